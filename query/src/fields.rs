@@ -147,7 +147,8 @@ impl ValuesPlan {
         let predicate = predicate_in(&request.of.query, start, end)?;
         let by = Some(facet(&request.name)?);
         let limit = at_most("limit", request.limit.unwrap_or(VALUES), VALUES_MAX)?;
-        let histogram = Histogram { predicate, start, end, buckets: TimeBuckets::ONE, by };
+        let histogram =
+            Histogram { predicate, start, end, buckets: TimeBuckets::ONE, integers: None, by };
         Ok(ValuesPlan { histogram, prefix: request.prefix.to_lowercase(), limit })
     }
 
@@ -247,6 +248,7 @@ mod tests {
             ..FieldValuesRequest::default()
         };
         let group = |value: Option<&str>, count| Group {
+            integers: Vec::new(),
             value: value.map(str::to_owned),
             counts: vec![count],
         };

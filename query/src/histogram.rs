@@ -69,6 +69,7 @@ impl HistogramPlan {
             end: request.end,
             buckets: buckets.unwrap_or(TimeBuckets::ONE),
             by: request.by.as_deref().map(facet).transpose()?,
+            integers: None,
         };
         Ok(HistogramPlan { histogram, layout: buckets.is_some(), values_max })
     }
@@ -202,7 +203,7 @@ fn largest(
     values_max: usize,
 ) -> (Vec<HistogramGroup>, Option<OtherValues>) {
     let total =
-        |Group { value, counts }| HistogramGroup { value, total: counts.iter().sum(), counts };
+        |Group { value, counts, .. }| HistogramGroup { value, total: counts.iter().sum(), counts };
     let (mut named, without): (Vec<_>, Vec<_>) =
         counts.groups.into_iter().map(total).partition(|group| group.value.is_some());
     named.sort_unstable_by(|one, other| {
@@ -351,6 +352,7 @@ mod tests {
     #[test]
     fn values_beyond_the_limit_are_summed() {
         let group = |value: Option<&str>, counts: [u64; 2]| Group {
+            integers: Vec::new(),
             value: value.map(str::to_owned),
             counts: counts.to_vec(),
         };

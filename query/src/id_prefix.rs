@@ -11,8 +11,14 @@ use crate::limits::{ID_PREFIX_CHARACTERS_MIN, IDS_FOUND, IDS_FOUND_KEPT};
 use crate::response::{FoundId, FoundIdKind, IdsAnswer, IdsRequest};
 use crate::search::completeness;
 
-const COLUMNS: [&str; 5] =
-    [column::TRACE_ID, column::SPAN_ID, column::REQUEST_ID, column::MORE_IDS, column::SERVICE_NAME];
+const COLUMNS: [&str; 6] = [
+    column::TIMESTAMP,
+    column::TRACE_ID,
+    column::SPAN_ID,
+    column::REQUEST_ID,
+    column::MORE_IDS,
+    column::SERVICE_NAME,
+];
 
 /// Collects the ids that begin, and perhaps end, in a certain way.
 pub(crate) struct Finder {

@@ -14,7 +14,7 @@ use crate::histogram;
 use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
 use crate::search::completeness;
 
-const COLUMNS: [&str; 2] = [column::DURATION, column::STATUS_CODE];
+const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::DURATION, column::STATUS_CODE];
 const BANDS_PER_POWER: f64 = 2.0;
 
 /// Which spans are read, and how their times are divided.

@@ -27,7 +27,7 @@ use crate::stitch::{
 };
 
 /// The columns that identify the journey of a record.
-const COLUMNS: [&str; 2] = [column::TRACE_ID, column::REQUEST_ID];
+const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::TRACE_ID, column::REQUEST_ID];
 
 /// What the estimation reads from.
 pub(crate) trait ClockReader: journey::JourneyReader {

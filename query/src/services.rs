@@ -12,7 +12,8 @@ use crate::response::{CompletenessState, ServiceSummary, ServicesAnswer};
 use crate::search::completeness;
 
 /// The columns that are read.
-const COLUMNS: [&str; 5] = [
+const COLUMNS: [&str; 6] = [
+    column::TIMESTAMP,
     column::SERVICE_NAME,
     column::SEVERITY_NUMBER,
     column::KIND,
@@ -144,10 +145,9 @@ impl Service {
             Signal::Spans => {
                 self.spans += 1;
                 self.errors += u64::from(view.status(row) == Some(StatusCode::ERROR));
-                self.add_duration(
-                    view.kind(row).unwrap_or_default(),
-                    view.duration_ns(row).unwrap_or(0),
-                );
+                if let Some(duration_ns) = view.duration_ns(row) {
+                    self.add_duration(view.kind(row).unwrap_or_default(), duration_ns);
+                }
             }
         }
     }

@@ -20,7 +20,8 @@ use crate::stitch::StitchOptions;
 use crate::{graph, search};
 
 /// What is read of a record to know its journey and its end.
-const COLUMNS: [&str; 3] = [column::TRACE_ID, column::REQUEST_ID, column::DURATION];
+const COLUMNS: [&str; 4] =
+    [column::TIMESTAMP, column::TRACE_ID, column::REQUEST_ID, column::DURATION];
 
 /// The place of a journey in the list: by duration, then id.
 type Rank = (Reverse<i64>, CanonicalId);

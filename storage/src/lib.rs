@@ -36,8 +36,9 @@ pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, ExcludedRecords, FieldComparison,
     FoundRecords, FoundTemplates, Group, HeaderProjection, Histogram, HistogramCounts,
-    MatchesByPredicate, ReadError, RecordSets, RecordsSince, Search, SelectedAndBaseline,
-    SkipReason, Snapshot, SnapshotPart, SnapshotVersion, TemplateScan, TimeBuckets,
+    IntegerStats, MatchesByPredicate, ReadError, RecordSets, RecordsSince, Search,
+    SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion, TemplateScan,
+    TimeBuckets,
 };
 pub use read::table::{
     ColumnFile, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan, ValueType,

@@ -44,7 +44,8 @@ pub struct StoreSettings {
     pub dedup_window_ms: u64,
     /// Shards kept open for reading.
     pub open_shards_max: usize,
-    /// Memory in bytes for the cache of blocks and pages of shards.
+    /// Memory in bytes for the cache of blocks and pages of shards. Their summaries may take half
+    /// as much again.
     pub block_cache_bytes_max: usize,
     /// Memory in bytes for the cache of log templates (`| patterns`) of shards: two bytes a record,
     /// and the templates.

@@ -269,6 +269,10 @@ impl Run<'_> {
     fn measure_slow_spans(&mut self) {
         let slow = slow_spans(self.of_service().1);
         self.again("by service, duration and attribute, newest 100", &slow, "<= 8 ms");
+        // No span is this slow, so the search cannot stop early.
+        let query = format!("service:{SERVICE} duration>1h http.response.status_code>=500");
+        let none = CheckedQuery::search(query, PAGE_RECORDS, Expected::Records(0));
+        self.again("by service, duration and attribute, no match", &none, "");
     }
 
     /// Number of records of the searched service, and of those that match.

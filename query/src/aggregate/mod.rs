@@ -1,7 +1,7 @@
 //! Computes aggregations: the pipe of the query language, as in `level:error | count() by service`.
 //! `docs/query-language.md` is its reference.
 
-mod count_fast_path;
+mod fast_path;
 mod plan;
 #[cfg(test)]
 mod tests;
@@ -40,27 +40,16 @@ impl Aggregation {
         )
     }
 
-    /// Computes the aggregation, without creating rows if only records are counted.
+    /// Computes the aggregation, without creating rows if that is possible.
     pub(crate) fn answer(
         &self,
         source: &QuerySource,
         executor: &Executor,
     ) -> Result<Table, QueryError> {
-        match count_fast_path::answer(self, source)? {
-            Some(table) => Ok(table),
-            None => self.computed(source, executor),
-        }
-    }
-
-    /// Computes the aggregation from rows.
-    fn computed(&self, source: &QuerySource, executor: &Executor) -> Result<Table, QueryError> {
-        let known = plan::known_fields(&self.pipe, source)?;
-        let mut table = run(source, executor, "", async || {
-            let context =
-                session::context(&executor.memory).map_err(|error| error::of(&error, ""))?;
-            let plan = plan::of(self, source, &known).map_err(|error| error::of(&error, ""))?;
-            Ok((context, plan))
-        })?;
+        let mut table = match fast_path::answer(self, source, executor)? {
+            Some(table) => table,
+            None => self.computed(source, executor)?,
+        };
         let first = table.columns.len() - self.pipe.functions.len();
         for (column, function) in table.columns[first..].iter_mut().zip(&self.pipe.functions) {
             if function.measure.is_duration() {
@@ -68,6 +57,17 @@ impl Aggregation {
             }
         }
         Ok(table)
+    }
+
+    /// Computes the aggregation from rows.
+    fn computed(&self, source: &QuerySource, executor: &Executor) -> Result<Table, QueryError> {
+        let known = plan::known_fields(&self.pipe, source)?;
+        run(source, executor, "", async || {
+            let context =
+                session::context(&executor.memory).map_err(|error| error::of(&error, ""))?;
+            let plan = plan::of(self, source, &known).map_err(|error| error::of(&error, ""))?;
+            Ok((context, plan))
+        })
     }
 
     /// The columns that determine the order of rows: those of the pipe, then time, then the first

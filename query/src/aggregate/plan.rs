@@ -132,7 +132,7 @@ fn measured(measure: &Aggregate, columns: &mut Vec<NamedColumn>, known: &FieldCo
 }
 
 /// Integers if all values of the fields are integers.
-fn number_type(fields: &[Field], known: &FieldCounts) -> ValueType {
+pub(super) fn number_type(fields: &[Field], known: &FieldCounts) -> ValueType {
     let are_integers = |field: &Field| match field {
         Field::Duration | Field::Severity | Field::Time => true,
         Field::Any(keys) => {

@@ -29,7 +29,13 @@ fn any_pipe() -> impl Strategy<Value = PipeParts> {
         ("p99", "duration"),
         ("p90", "code"),
     ];
-    let functions = prop::sample::subsequence(functions.to_vec(), 1..4);
+    // Functions of one field have a fast path.
+    let of_one = |field| {
+        let all = ["sum", "avg", "min", "max"].map(|function| (function, field));
+        prop::sample::subsequence([&all[..], &[("count", "")]].concat(), 1..4)
+    };
+    let any = prop::sample::subsequence(functions.to_vec(), 1..4);
+    let functions = prop_oneof![3 => any, 1 => of_one("code"), 1 => of_one("duration")];
     let by = prop::sample::subsequence(
         vec!["service", "level", "kind", "http.route", "code", "status", "trace", "host.name"],
         0..3,

@@ -1,6 +1,7 @@
 //! Stores accepted records that are not yet in a shard, as batches in memory. They have an index of
 //! their ids, and a filter of their words once people search them. Other searches scan the columns.
 
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,8 +20,8 @@ use crate::wal::{DecodedRequest, Frame, SharedDecoder};
 
 /// Small batches are coalesced up to this many rows, so that a query reads few of them.
 const COALESCED_ROWS_MAX: usize = 16_384;
-/// And up to this many bytes, far below the 2 GiB that the offsets of a text column can address.
-const COALESCED_BYTES_MAX: usize = 32 << 20;
+/// And up to this many bytes. Copying larger ones costs ingest more than it saves queries.
+const COALESCED_BYTES_MAX: usize = 3 << 19;
 
 /// Accepted records of one tenant and signal, in order of acceptance.
 #[derive(Debug)]
@@ -160,7 +161,7 @@ impl MemBatch {
 
     /// The rows that have one of the ids, ascending, without duplicates.
     pub(crate) fn rows_with(&self, terms: &[IdTerm]) -> Vec<usize> {
-        let view = self.view();
+        let view = LazyCell::new(|| self.view());
         let mut rows: Vec<usize> = Vec::new();
         for (term, wanted) in terms.iter().flat_map(|term| term.keys().map(move |key| (term, key)))
         {

@@ -471,6 +471,7 @@ impl AttributesBuilder {
     }
 
     /// Adds a string.
+    #[inline]
     pub fn push_str(&mut self, key: &str, value: &str) {
         self.push_with(key, ValueKind::String, |text| text.push_str(value));
     }
@@ -543,50 +544,25 @@ impl AttributesBuilder {
         if self.entries.iter().all(|e| e.kind == ValueKind::String) {
             self.types.append_null();
         } else {
-            let letters: String =
-                self.entries.iter().map(|e| char::from(e.kind.letter())).collect();
-            self.types.append_value(letters);
+            self.scratch.clear();
+            self.scratch.extend(self.entries.iter().map(|e| char::from(e.kind.letter())));
+            self.types.append_value(&self.scratch);
         }
         self.discard_row();
     }
 
     /// Parquet maps (and DuckDB's) have unique keys; the last value wins, as for OTLP and JSON.
     fn drop_repeated_keys(&mut self) {
-        /// Up to this number of attributes comparing every pair is cheaper than hashing.
-        const PAIRWISE_MAX: usize = 24;
-        if self.has_keys_of_last_row() {
-            return;
-        }
         let scratch = &self.scratch;
         let key = |e: &StagedAttribute| &scratch[e.key_start..e.key_end];
-        let repeated = if self.entries.len() <= PAIRWISE_MAX {
-            self.entries
-                .iter()
-                .enumerate()
-                .any(|(n, e)| self.entries[..n].iter().any(|before| key(before) == key(e)))
-        } else {
-            let distinct: HashSet<&str, ahash::RandomState> =
-                self.entries.iter().map(key).collect();
-            distinct.len() < self.entries.len()
-        };
-        if repeated {
-            let mut seen: HashSet<&str, ahash::RandomState> = HashSet::default();
+        if may_repeat_a_key(&self.entries, key) {
+            let mut seen: HashSet<&str, ahash::RandomState> =
+                HashSet::with_capacity_and_hasher(self.entries.len(), Default::default());
             let mut kept: Vec<StagedAttribute> =
                 self.entries.iter().rev().filter(|e| seen.insert(key(e))).copied().collect();
             kept.reverse();
             self.entries = kept;
         }
-    }
-
-    /// Whether the row has the keys of the row before it, in their order. These are all different.
-    fn has_keys_of_last_row(&self) -> bool {
-        let [.., start, end] = self.offsets[..] else { return false };
-        let (ends, texts) = (self.keys.offsets_slice(), self.keys.values_slice());
-        (end - start) as usize == self.entries.len()
-            && self.entries.iter().zip(start as usize..).all(|(entry, at)| {
-                let key = &self.scratch[entry.key_start..entry.key_end];
-                *key.as_bytes() == texts[ends[at] as usize..ends[at + 1] as usize]
-            })
     }
 
     /// The map of all rows, and the letters of their kinds.
@@ -610,6 +586,25 @@ impl AttributesBuilder {
         let map = MapArray::new(entry_field, offsets, entries, None, false);
         (Arc::new(map), Arc::new(self.types.finish()))
     }
+}
+
+/// Whether two attributes may have the same key. In a short row, keys are compared only if they
+/// have the same length and the same first and last byte.
+fn may_repeat_a_key<'k>(
+    entries: &[StagedAttribute],
+    key: impl Fn(&StagedAttribute) -> &'k str,
+) -> bool {
+    const SHORT_ROW_MAX: usize = 64;
+    let mut seen = [0_u64; 32];
+    entries.len() > SHORT_ROW_MAX
+        || entries.iter().enumerate().any(|(at, entry)| {
+            let own = key(entry);
+            let [first, last] = [own.bytes().next(), own.bytes().next_back()]
+                .map(|byte| usize::from(byte.unwrap_or(0)));
+            let (slot, bit) = (&mut seen[first % 32], 1 << ((last + 11 * own.len()) % 64));
+            let was_seen = std::mem::replace(slot, *slot | bit) & bit != 0;
+            was_seen && entries[..at].iter().any(|before| key(before) == own)
+        })
 }
 
 fn append_id<const N: usize>(builder: &mut FixedSizeBinaryBuilder, id: Option<&[u8; N]>) {

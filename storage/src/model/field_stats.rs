@@ -127,6 +127,15 @@ impl FieldCounts {
         self.more || keys.iter().any(is_held)
     }
 
+    /// Whether a resource may have a value, an object or a member under a key.
+    pub(crate) fn resource_may_have(&self, key: &str) -> bool {
+        let known = &self.resource;
+        self.more
+            || known.contains_key(key)
+            || has_object(known, key)
+            || may_have_member(known, key)
+    }
+
     /// Adds the counts of another part.
     pub(crate) fn add_all(&mut self, other: FieldCounts) {
         for (name, count) in other.columns {
@@ -154,11 +163,10 @@ impl FieldCounts {
 
 /// The texts of a dictionary that occur in some rows, each with its number of rows.
 fn by_text<'a>(texts: DictionaryView<'a>, rows: &[u32]) -> impl Iterator<Item = (&'a str, u64)> {
-    let mut by_code: BTreeMap<usize, u64> = BTreeMap::new();
-    for code in rows.iter().filter_map(|row| texts.code(*row as usize)) {
-        *by_code.entry(code).or_default() += 1;
-    }
-    by_code.into_iter().map(move |(code, count)| (texts.values().value(code), count))
+    let mut by_code = vec![0; texts.texts()];
+    rows.iter().filter_map(|row| texts.code(*row as usize)).for_each(|code| by_code[code] += 1);
+    let used = by_code.into_iter().enumerate().filter(|(_, count)| *count > 0);
+    used.map(move |(code, count)| (texts.values().value(code), count))
 }
 
 /// The keys of a scope, of events or of links, with the kinds of their values.

@@ -13,15 +13,37 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// A trace id: 16 bytes, not all zero (W3C Trace Context, section 3.2.2.3).
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct TraceId(pub [u8; 16]);
 
 /// A span id: 8 bytes, not all zero.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SpanId(pub [u8; 8]);
+
+/// Orders ids by their bytes. Comparing them as numbers needs no call of `memcmp`.
+macro_rules! order_as_number {
+    ($id:ty, $number:ty) => {
+        impl Ord for $id {
+            #[inline]
+            fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+                <$number>::from_be_bytes(self.0).cmp(&<$number>::from_be_bytes(other.0))
+            }
+        }
+
+        impl PartialOrd for $id {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+    };
+}
+order_as_number!(TraceId, u128);
+order_as_number!(SpanId, u64);
 
 impl TraceId {
     /// The id of exactly 16 bytes that are not all zero.
+    #[inline]
     pub fn from_bytes(bytes: &[u8]) -> Option<TraceId> {
         <[u8; 16]>::try_from(bytes).ok().filter(|id| *id != [0; 16]).map(TraceId)
     }
@@ -47,6 +69,7 @@ impl TraceId {
 
 impl SpanId {
     /// The id of exactly 8 bytes that are not all zero.
+    #[inline]
     pub fn from_bytes(bytes: &[u8]) -> Option<SpanId> {
         <[u8; 8]>::try_from(bytes).ok().filter(|id| *id != [0; 8]).map(SpanId)
     }

@@ -16,8 +16,11 @@ mod view;
 mod within;
 
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
+pub(crate) use column_specs::{
+    EXCEPTION_PREFIX, ORIGINAL_KEY, attribute_column, attribute_key, dictionary_type,
+    is_text_attribute, time_type,
+};
 pub use column_specs::{RecordField, column};
-pub(crate) use column_specs::{attribute_column, attribute_key, dictionary_type, time_type};
 pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
 pub use record::{
@@ -30,6 +33,7 @@ pub(crate) use tokenizer::has_ascii_word;
 pub use tokenizer::{words, words_lowercase};
 pub(crate) use value::write_json_map;
 pub use value::{Attributes, ColumnValue, Value, ValueKind};
+pub(crate) use view::AttributeValues;
 pub use view::{AttributeColumn, DictionaryView, RecordReader, RecordsView};
 pub use within::Within;
 pub(crate) use within::{

@@ -4,8 +4,7 @@
 use arrow::array::{Array as _, AsArray as _};
 use memchr::memmem;
 
-use super::evaluate::{EXCEPTION_PREFIX, ORIGINAL_KEY};
-use crate::model::{RecordsView, column};
+use crate::model::{EXCEPTION_PREFIX, ORIGINAL_KEY, RecordsView, column};
 
 /// For each row, whether its body has a lower-case word, or a word with this prefix. None unless
 /// everything is ASCII.

@@ -4,8 +4,8 @@ use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::model::{
-    AttributeColumn, CanonicalId, ColumnValue, RecordsView, Severity, Signal, SpanKind, StatusCode,
-    TraceId, UnixNanos, Value, ValueKind, words_lowercase,
+    AttributeColumn, CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, Severity, Signal,
+    SpanKind, StatusCode, TraceId, UnixNanos, Value, ValueKind, is_text_attribute, words_lowercase,
 };
 
 /// Whether the record of a row matches.
@@ -32,16 +32,6 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
     }
 }
 
-/// The prefix of attributes that describe an exception.
-pub(super) const EXCEPTION_PREFIX: &str = "exception.";
-/// The attribute with the original line of a log record whose body is only a part of it.
-pub(crate) const ORIGINAL_KEY: &str = "log.record.original";
-
-/// Whether the text of an attribute is searched like a body.
-pub(crate) fn is_text_attribute(key: &str) -> bool {
-    key.starts_with(EXCEPTION_PREFIX) || key == ORIGINAL_KEY
-}
-
 /// Attributes of which a log of an exception has at least one (OpenTelemetry's semantic
 /// conventions, "exceptions in logs").
 const EXCEPTION_KEYS: [&str; 3] = ["exception.type", "exception.message", "exception.stacktrace"];
@@ -53,7 +43,7 @@ pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl 
         .into_iter()
         .flatten()
         .for_each(&mut visit);
-    let own = view.attribute_columns().iter().filter(|column| is_text_attribute(column.key));
+    let own = view.text_columns().iter();
     own.filter_map(|column| column.get(row)).for_each(|value| visit(&value.text()));
     if view.may_have_other_attributes() {
         let others = view.other_attributes(row).filter(|(key, _)| is_text_attribute(key));

@@ -2,13 +2,16 @@
 
 use std::borrow::Cow;
 
-use arrow::array::StringArray;
+use arrow::array::{Array as _, AsArray as _, StringArray};
+use arrow::buffer::NullBuffer;
+use arrow::datatypes::{Int32Type, UInt8Type};
 use serde::{Deserialize, Serialize};
 
 use super::Field;
 use super::within::WithinReader;
 use crate::model::{
-    AttributeColumn, ColumnValue, DictionaryView, RecordsView, Signal, Value, Within,
+    AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordsView, Severity, Signal,
+    SpanKind, StatusCode, Value, Within, column,
 };
 
 /// The field by which records are grouped.
@@ -41,17 +44,16 @@ enum FacetColumn<'v, 'a> {
     Signal(Signal),
     Services(DictionaryView<'a>),
     Texts(DictionaryView<'a>),
-    Level(&'v RecordsView<'a>),
+    Level(&'v RecordsView<'a>, &'a [u8]),
+    Plain(&'a StringArray),
     /// A number of each row, and its name.
-    Enum(&'v RecordsView<'a>, EnumOfRow<'a>),
+    Enum(&'a [i32], fn(i32) -> &'static str),
     Row(&'v RecordsView<'a>, fn(&RecordsView<'a>, usize) -> Option<Cow<'a, str>>),
     Attribute(AttributeColumn<'a>),
     OtherAttributes(&'v RecordsView<'a>, &'v str),
     Resource(DictionaryView<'a>, &'v [String]),
     Within(WithinReader<'v, 'a>),
 }
-
-type EnumOfRow<'a> = fn(&RecordsView<'a>, usize) -> Option<(i32, &'static str)>;
 
 impl<'v, 'a> FacetValues<'v, 'a> {
     /// The values of a facet in a view; empty without a facet.
@@ -109,17 +111,12 @@ impl FacetValues<'_, '_> {
     ) {
         let Some((place, _)) = self.places.first() else { return add(None, rows.len() as u64) };
         let mut codes = Codes { counts: std::mem::take(&mut self.by_code), firsts: Vec::new() };
-        let mut others = Vec::new();
-        if let Some(all) = place.dictionary().and_then(|texts| texts.codes()) {
-            rows.iter().for_each(|row| codes.add(*row, all[*row as usize] as usize));
-        } else {
-            for row in rows {
-                match place.code(*row as usize) {
-                    Some(code) => codes.add(*row, code),
-                    None => others.push(*row),
-                }
-            }
-        }
+        // Without a further column, a row that is null has no value.
+        let nulls = place.nulls().filter(|_| self.places.len() == 1);
+        let present = nulls.map(|nulls| rows_in(nulls, rows));
+        let mut absent = (rows.len() - present.as_ref().map_or(rows.len(), Vec::len)) as u64;
+        let rows = present.as_deref().unwrap_or(rows);
+        let mut others = place.count_codes(rows, &mut codes);
         let Codes { mut counts, firsts } = codes;
         for (row, code) in firsts {
             let count = std::mem::take(&mut counts[code]);
@@ -134,7 +131,7 @@ impl FacetValues<'_, '_> {
             }
         }
         self.by_code = counts;
-        let mut absent = 0;
+
         for row in others {
             match self.number(row as usize, number_of) {
                 None => absent += 1,
@@ -144,6 +141,34 @@ impl FacetValues<'_, '_> {
         if absent > 0 {
             add(None, absent);
         }
+    }
+
+    /// The number of each row's value, or `absent`.
+    pub(crate) fn numbers(
+        &mut self,
+        rows: &[u32],
+        absent: u32,
+        number_of: &mut dyn FnMut(&str) -> u32,
+    ) -> Vec<u32> {
+        let rows = rows.iter().map(|row| *row as usize);
+        let Some((texts, codes)) = self.as_dictionary() else {
+            return rows.map(|row| self.number(row, number_of).unwrap_or(absent)).collect();
+        };
+        let (mut known, codes) = (vec![None; texts.len()], rows.map(|row| codes[row] as usize));
+        codes.map(|code| *known[code].get_or_insert_with(|| number_of(texts.value(code)))).collect()
+    }
+
+    /// Whether the view has no column with a value.
+    pub(crate) fn is_absent(&self) -> bool {
+        self.places.is_empty()
+    }
+
+    /// The attribute whose column has all values, in a view with this number of rows.
+    pub(crate) fn only_attribute(&self, rows: usize) -> Option<&str> {
+        let ((FacetColumn::Attribute(column), _), further) = self.places.split_first()? else {
+            return None;
+        };
+        (further.is_empty() || column.present().1 == rows).then_some(column.key)
     }
 
     /// The dictionary that has the value of every row, and the code of each row.
@@ -164,17 +189,36 @@ struct Codes {
 }
 
 impl Codes {
-    #[inline]
-    fn add(&mut self, row: u32, code: usize) {
-        if code >= self.counts.len() {
-            self.counts.resize(code + 1, 0);
+    /// Counts rows by their codes. Returns those that have none.
+    fn add(&mut self, rows: &[u32], code_of: impl Fn(usize) -> Option<usize>) -> Vec<u32> {
+        let mut others = Vec::new();
+        for row in rows {
+            let Some(code) = code_of(*row as usize) else {
+                others.push(*row);
+                continue;
+            };
+            match self.counts.get_mut(code) {
+                Some(count @ 1..) => *count += 1,
+                _ => {
+                    self.counts.resize(self.counts.len().max(code + 1), 0);
+                    self.counts[code] = 1;
+                    self.firsts.push((*row, code));
+                }
+            }
         }
-        let count = &mut self.counts[code];
-        if *count == 0 {
-            self.firsts.push((row, code));
-        }
-        *count += 1;
+        others
     }
+}
+
+/// The rows that are not null. The loop has no branch, because nulls are not predictable.
+fn rows_in(nulls: &NullBuffer, rows: &[u32]) -> Vec<u32> {
+    let (mut present, mut count) = (vec![0; rows.len()], 0);
+    for row in rows {
+        present[count] = *row;
+        count += usize::from(nulls.is_valid(*row as usize));
+    }
+    present.truncate(count);
+    present
 }
 
 fn add_places<'v, 'a>(
@@ -182,27 +226,28 @@ fn add_places<'v, 'a>(
     view: &'v RecordsView<'a>,
     places: &mut Vec<FacetColumn<'v, 'a>>,
 ) {
+    let plain = |name| Some(FacetColumn::Plain(view.array(name)?.as_string()));
+    let named = |name, name_of| {
+        Some(FacetColumn::Enum(view.array(name)?.as_primitive::<Int32Type>().values(), name_of))
+    };
     match field {
         Field::Service => places.extend(view.services().map(FacetColumn::Services)),
         Field::Name => places.extend(view.names().map(FacetColumn::Texts)),
         Field::EventName => places.extend(view.event_names().map(FacetColumn::Texts)),
         Field::Time => places
             .push(FacetColumn::Row(view, |view, row| Some(view.time(row).0.to_string().into()))),
-        Field::Severity => places.push(FacetColumn::Level(view)),
-        Field::Body => {
-            places.push(FacetColumn::Row(view, |view, row| view.body(row).map(Cow::Borrowed)));
+        Field::Severity => {
+            let numbers =
+                view.array(column::SEVERITY_NUMBER).map(|all| all.as_primitive::<UInt8Type>());
+            places.extend(numbers.map(|numbers| FacetColumn::Level(view, numbers.values())));
         }
+        Field::Body => places.extend(plain(column::BODY)),
         Field::Duration => places.push(FacetColumn::Row(view, |view, row| {
             view.duration_ns(row).map(|nanos| nanos.to_string().into())
         })),
-        Field::Status => places.push(FacetColumn::Enum(view, |view, row| {
-            view.status(row).map(|status| (status.0, status.name()))
-        })),
-        Field::StatusMessage => places
-            .push(FacetColumn::Row(view, |view, row| view.status_message(row).map(Cow::Borrowed))),
-        Field::SpanKind => places.push(FacetColumn::Enum(view, |view, row| {
-            view.kind(row).map(|kind| (kind.0, kind.name()))
-        })),
+        Field::Status => places.extend(named(column::STATUS_CODE, |code| StatusCode(code).name())),
+        Field::StatusMessage => places.extend(plain(column::STATUS_MESSAGE)),
+        Field::SpanKind => places.extend(named(column::KIND, |kind| SpanKind(kind).name())),
         Field::Attribute(keys) => add_attributes(keys, view, places),
         Field::Resource(keys) => {
             places.extend(view.resource().map(|resources| FacetColumn::Resource(resources, keys)));
@@ -219,7 +264,7 @@ fn add_places<'v, 'a>(
             places.extend(view.resource().map(|resources| FacetColumn::Resource(resources, keys)));
             let within = Within::ALL.into_iter();
             let readers = within.filter_map(|within| WithinReader::new(within, keys, view));
-            places.extend(readers.map(FacetColumn::Within));
+            places.extend(readers.filter(WithinReader::may_have_values).map(FacetColumn::Within));
         }
     }
 }
@@ -255,25 +300,51 @@ impl FacetColumn<'_, '_> {
         }
     }
 
+    /// Which rows are null.
+    fn nulls(&self) -> Option<&NullBuffer> {
+        match self {
+            FacetColumn::Plain(texts) => texts.nulls(),
+            FacetColumn::Attribute(column) => column.nulls(),
+            _ => self.dictionary()?.keys.nulls(),
+        }
+    }
+
+    /// Counts rows by [`FacetColumn::code`], with a loop of its own for each frequent type of
+    /// column.
+    fn count_codes(&self, rows: &[u32], codes: &mut Codes) -> Vec<u32> {
+        let small = |number| small_number(ColumnValue::Int(number));
+        match (self, self.dictionary()) {
+            (_, Some(texts)) => codes.add(rows, |row| texts.code(row)),
+            (FacetColumn::Level(_, numbers), _) => codes.add(rows, |row| level_code(numbers[row])),
+            (FacetColumn::Enum(numbers, _), _) => codes.add(rows, |row| small(numbers[row].into())),
+            (
+                FacetColumn::Attribute(AttributeColumn {
+                    values: AttributeValues::Int(all), ..
+                }),
+                _,
+            ) => codes.add(rows, |row| small(all.value(row)).filter(|_| all.is_valid(row))),
+            _ => codes.add(rows, |row| self.code(row)),
+        }
+    }
+
     /// A small number that identifies the value of a row in this column.
     #[inline]
     fn code(&self, row: usize) -> Option<usize> {
         match self {
             FacetColumn::Signal(_) => Some(0),
-            FacetColumn::Enum(view, of) => small_number(ColumnValue::Int(of(view, row)?.0.into())),
+            FacetColumn::Enum(numbers, _) => small_number(ColumnValue::Int(numbers[row].into())),
             FacetColumn::Services(texts)
             | FacetColumn::Texts(texts)
             | FacetColumn::Resource(texts, _) => texts.code(row),
-            FacetColumn::Level(view) => Some(view.severity(row))
-                .filter(|severity| !severity.level().is_empty())
-                .map(|severity| severity.0.into()),
+            FacetColumn::Level(_, numbers) => level_code(numbers[row]),
             FacetColumn::Attribute(column) => match column.dictionary() {
                 Some(texts) => texts.code(row),
                 None => small_number(column.get(row)?),
             },
-            FacetColumn::Row(..) | FacetColumn::OtherAttributes(..) | FacetColumn::Within(_) => {
-                None
-            }
+            FacetColumn::Row(..)
+            | FacetColumn::Plain(_)
+            | FacetColumn::OtherAttributes(..)
+            | FacetColumn::Within(_) => None,
         }
     }
 
@@ -286,13 +357,14 @@ impl FacetColumn<'_, '_> {
                 texts.get(row).filter(|service| !service.is_empty()).map(Cow::Borrowed)
             }
             FacetColumn::Texts(texts) => texts.get(row).map(Cow::Borrowed),
-            FacetColumn::Level(view) => match view.severity(row).level() {
+            FacetColumn::Plain(texts) => texts.is_valid(row).then(|| texts.value(row).into()),
+            FacetColumn::Level(view, _) => match view.severity(row).level() {
                 // The source's own level, such as `notice2`.
                 "" => view.severity_text(row).map(Cow::Borrowed),
                 level => Some(level.into()),
             },
             FacetColumn::Row(view, text) => text(view, row),
-            FacetColumn::Enum(view, of) => of(view, row).map(|(_, name)| name.into()),
+            FacetColumn::Enum(numbers, name_of) => Some(name_of(numbers[row]).into()),
             FacetColumn::Attribute(column) => column.get(row).map(|value| value.text()),
             FacetColumn::OtherAttributes(view, key) => view
                 .other_attributes(row)
@@ -315,4 +387,8 @@ fn small_number(value: ColumnValue<'_>) -> Option<usize> {
         ColumnValue::Bool(truth) => Some(usize::from(truth)),
         _ => None,
     }
+}
+
+fn level_code(number: u8) -> Option<usize> {
+    (!Severity(number).level().is_empty()).then_some(number.into())
 }

@@ -6,6 +6,7 @@ mod body_search;
 mod evaluate;
 mod facet;
 mod literal;
+mod ranges;
 mod reader;
 mod required_columns;
 mod required_terms;
@@ -27,11 +28,12 @@ use crate::model::{
     SpanKind, StatusCode, UnixNanos, Within, attribute_column, column,
 };
 
-pub(crate) use evaluate::{ORIGINAL_KEY, for_each_text, resource_test_holds};
+pub(crate) use evaluate::{for_each_text, resource_test_holds};
 use evaluate::{severity_number_holds, word_holds};
 pub use facet::Facet;
 pub(crate) use facet::FacetValues;
 pub use literal::{Literal, duration_ns, number, time, unit_ns};
+pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub(crate) use reader::FieldReader;
 pub(crate) use required_columns::{RequiredColumns, TIME_COLUMNS};
 pub(crate) use select::{matching_among, matching_rows, matching_rows_of_each, without};
@@ -155,14 +157,15 @@ impl Predicate {
         };
         match self {
             Predicate::And(inner) => Predicate::And(all(inner)),
-            Predicate::Or(inner) => Predicate::Or(all(inner)),
+            Predicate::Or(inner) => {
+                let mut any: Vec<Predicate> = all(inner);
+                any.retain(|inner| !inner.is_nothing());
+                if let [_] = any.as_slice() { any.remove(0) } else { Predicate::Or(any) }
+            }
             Predicate::Not(inner) => Predicate::Not(Box::new(inner.simplify_for(fields))),
             Predicate::Field { field: Field::Anywhere(keys), test } => {
-                let place =
-                    |field| Predicate::Field { field, test: test.clone() }.simplify_for(fields);
-                let mut places: Vec<Predicate> = places_of(keys).map(place).collect();
-                places.retain(|place| !place.is_nothing());
-                if let [_] = places.as_slice() { places.remove(0) } else { Predicate::Or(places) }
+                let place = |field| Predicate::Field { field, test: test.clone() };
+                Predicate::Or(places_of(keys).map(place).collect()).simplify_for(fields)
             }
             Predicate::Field { field: Field::Within(within, keys), test }
                 if !fields.may_hold_within(*within, keys, matches!(test, FieldTest::Exists)) =>

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::evaluate::{ORIGINAL_KEY, is_text_attribute};
 use super::within::places_of;
 use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
-use crate::model::{IdField, IdTerm, Within, attribute_key, column, is_object_of};
+use crate::model::field_stats::FieldCounts;
+use crate::model::{
+    IdField, IdTerm, ORIGINAL_KEY, Within, attribute_key, column, is_object_of, is_text_attribute,
+};
 
 /// The columns with times.
 pub(crate) const TIME_COLUMNS: [&str; 3] =
@@ -16,6 +18,8 @@ pub(crate) const TIME_COLUMNS: [&str; 3] =
 pub(crate) struct RequiredColumns {
     names: BTreeSet<&'static str>,
     attributes: BTreeSet<String>,
+    /// Keys that are searched in resources.
+    resource_keys: BTreeSet<String>,
     /// Keys that are searched within other parts of a record.
     within: BTreeSet<(Within, String)>,
     /// Also attributes with searchable text.
@@ -126,7 +130,24 @@ impl RequiredColumns {
         let attribute = || {
             attribute_key(name).is_some_and(|key| self.attributes.contains(key) || self.also(key))
         };
-        self.names.contains(name) || attribute() || self.keys_within(name).is_some()
+        self.names.contains(name)
+            || attribute()
+            || (name == column::RESOURCE && !self.resource_keys.is_empty())
+            || self.keys_within(name).is_some()
+    }
+
+    /// Whether resources are needed of records that have these fields.
+    pub(crate) fn contain_resource_of<'f>(
+        &self,
+        fields: impl Fn() -> Option<&'f FieldCounts>,
+    ) -> bool {
+        let may_have = |key: &String| fields().is_none_or(|fields| fields.resource_may_have(key));
+        self.names.contains(column::RESOURCE) || self.resource_keys.iter().any(may_have)
+    }
+
+    /// Whether no other columns are needed than these.
+    pub(crate) fn are_among(&self, names: &[&'static str]) -> bool {
+        self.clone().without(names) == RequiredColumns::default()
     }
 
     /// For a column that is needed only for some keys within another part of a record: that part
@@ -223,16 +244,16 @@ impl RequiredColumns {
             Field::SpanKind => self.add(&[column::KIND]),
             Field::EventName => self.add(&[column::EVENT_NAME]),
             Field::Attribute(keys) => self.add_attributes(keys),
-            Field::Resource(_) => self.add(&[column::RESOURCE]),
+            Field::Resource(keys) => self.resource_keys.extend(keys.iter().cloned()),
             Field::Any(keys) => {
                 self.add_attributes(keys);
-                self.add(&[column::RESOURCE]);
+                self.resource_keys.extend(keys.iter().cloned());
             }
             Field::Anywhere(keys) => places_of(keys).for_each(|place| self.add_field(&place)),
             Field::Within(within, keys) => {
                 if *within == Within::Members {
                     self.add_attributes(&[]);
-                    self.add(&[column::RESOURCE]);
+                    self.resource_keys.extend(keys.iter().cloned());
                 }
                 self.within.extend(keys.iter().map(|key| (*within, key.clone())));
             }

@@ -2,14 +2,14 @@
 
 use super::body_search::{bodies_with, has_other_texts, may_have_attribute};
 use super::evaluate::{
-    AttributeReader, CachedIdTest, ORIGINAL_KEY, field_holds, holds, resource_test_holds, some_text,
+    AttributeReader, CachedIdTest, field_holds, holds, resource_test_holds, some_text,
 };
 use super::required_terms::RequiredTerms;
 use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
 use super::{Field, FieldTest, Predicate, TextTest};
-use crate::model::{ColumnValue, DictionaryView, RecordsView, ValueKind};
+use crate::model::{ColumnValue, DictionaryView, ORIGINAL_KEY, RecordsView, ValueKind};
 
 /// The number of rows between two checks whether the query was cancelled.
 const ROWS_BETWEEN_CHECKS: usize = 256;

@@ -66,6 +66,13 @@ impl<'q, 'v> WithinReader<'q, 'v> {
         *by_code[code].get_or_insert_with(|| self.json_holds(texts.values().value(code), tests))
     }
 
+    /// False if the keys can only name objects, whose members have separate columns.
+    pub(super) fn may_have_values(&self) -> bool {
+        self.within != Within::Members
+            || self.view.may_have_other_attributes()
+            || self.view.resource().is_some()
+    }
+
     /// The first value of a row.
     pub(super) fn first(&self, row: usize) -> Option<Value> {
         let mut first = None;

@@ -8,16 +8,18 @@ use lru::LruCache;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 
-use super::templates::TemplateCache;
+use super::derived_cache::DerivedCache;
+use super::templates::RowTemplates;
 use crate::settings::StoreSettings;
-use crate::shard::{ReadCache, ShardError, ShardMeta, ShardReader};
+use crate::shard::{ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary};
 
 pub(crate) struct ShardCache {
     objects: Arc<dyn ObjectStore>,
     open: Mutex<LruCache<String, Arc<ShardReader>>>,
     read: Arc<ReadCache>,
     /// The log templates of shards that a query read completely.
-    pub(crate) templates: TemplateCache,
+    pub(crate) templates: DerivedCache<RowTemplates>,
+    summaries: DerivedCache<ShardSummary>,
     /// The maximum size in bytes of the records in one page of a response.
     pub(crate) page_bytes_max: usize,
 }
@@ -31,7 +33,11 @@ impl ShardCache {
             objects,
             open: Mutex::new(LruCache::new(open_max)),
             read: Arc::new(ReadCache::new(settings.block_cache_bytes_max)),
-            templates: TemplateCache::new(settings.template_cache_bytes_max),
+            templates: DerivedCache::new(settings.template_cache_bytes_max, RowTemplates::bytes),
+            summaries: DerivedCache::new(
+                settings.block_cache_bytes_max / 2,
+                ShardSummary::memory_bytes,
+            ),
             page_bytes_max: settings.page_bytes_max,
         }
     }
@@ -40,6 +46,20 @@ impl ShardCache {
     pub(crate) fn close(&self, path: &str) {
         self.open.lock().pop(path);
         self.templates.forget(path);
+        self.summaries.forget(path);
+    }
+
+    /// The summary of a shard, if it has one.
+    pub(crate) fn summary(
+        &self,
+        meta: &ShardMeta,
+    ) -> Result<Option<Arc<ShardSummary>>, ShardError> {
+        if let Some(known) = self.summaries.get(&meta.path) {
+            return Ok(known);
+        }
+        let summary = self.get(meta)?.summary()?.map(Arc::new);
+        self.summaries.put(&meta.path, summary.clone());
+        Ok(summary)
     }
 
     /// The open shard.

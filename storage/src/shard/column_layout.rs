@@ -5,7 +5,7 @@
 //! with their types, and so do values of another kind than their column.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use arrow::array::{
     Array, ArrayBuilder, ArrayRef, BooleanBuilder, Float64Builder, Int64Array, Int64Builder,
@@ -15,6 +15,7 @@ use arrow::compute::interleave;
 use arrow::datatypes::{DataType, Field, Int32Type, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use indexmap::IndexMap;
+use twox_hash::XxHash3_64;
 
 use super::ShardError;
 use crate::model::{
@@ -63,18 +64,24 @@ struct OwnColumn {
 #[derive(Default)]
 struct KeyStats {
     rows: usize,
-    distinct: HashSet<u64, ahash::RandomState>,
+    /// The hashes of the values, without some of the repetitions.
+    hashes: Vec<u32>,
+    recent: [u32; 16],
 }
 
 impl KeyStats {
     fn add(&mut self, value: &ColumnValue<'_>) {
-        static HASH: LazyLock<ahash::RandomState> =
-            LazyLock::new(|| ahash::RandomState::with_seeds(1, 2, 3, 4));
+        let hash = XxHash3_64::oneshot(value.text().as_bytes()) as u32;
         self.rows += 1;
-        self.distinct.insert(match value {
-            ColumnValue::Text(_, text) => HASH.hash_one(text),
-            value => HASH.hash_one(value.text()),
-        });
+        if std::mem::replace(&mut self.recent[hash as usize % 16], hash) != hash {
+            self.hashes.push(hash);
+        }
+    }
+
+    /// Whether the average value occurs more than twice.
+    fn repeats(&self) -> bool {
+        let distinct = || self.hashes.iter().collect::<HashSet<_, ahash::RandomState>>().len();
+        self.hashes.len() * 2 < self.rows || distinct() * 2 < self.rows
     }
 }
 
@@ -155,7 +162,7 @@ impl ColumnLayout {
             wanted.take(OWN_COLUMNS_MAX).map(|((key, kind), _)| ((*key).to_owned(), *kind));
         let column = |(key, kind): ColumnType| {
             let seen = frequent.iter().find(|(known, _)| *known == (&key, kind));
-            let repeats = seen.is_none_or(|(_, seen)| seen.distinct.len() * 2 < seen.rows);
+            let repeats = seen.is_none_or(|(_, seen)| seen.repeats());
             OwnColumn { key, kind, repeats }
         };
         let mut own: Vec<OwnColumn> = agree(wanted.collect())?.into_iter().map(column).collect();
@@ -175,18 +182,12 @@ impl ColumnLayout {
         ColumnLayout { signal, schema: Arc::new(Schema::new(fields)), own, slots }
     }
 
-    /// The position of a key's column. `last` has those of the keys of the last row.
-    fn slot(&self, key: &str, place: usize, last: &mut Vec<usize>) -> Option<usize> {
-        let known = last.get(place).copied();
-        if let Some(slot) = known.filter(|slot| self.own[*slot].key == key) {
-            return Some(slot);
+    /// The position of a key's column. `expected` is that of the key which came at this point last.
+    fn slot(&self, key: &str, expected: &mut usize) -> Option<usize> {
+        if self.own.get(*expected).is_none_or(|own| own.key != key) {
+            *expected = *self.slots.get(key)?;
         }
-        let slot = self.slots.get(key).copied()?;
-        if last.len() <= place {
-            last.resize(place + 1, slot);
-        }
-        last[place] = slot;
-        Some(slot)
+        Some(*expected)
     }
 
     /// The schema, with the separate columns last.
@@ -209,7 +210,11 @@ impl ColumnLayout {
         views: &[RecordsView<'_>],
         order: &[(usize, usize)],
     ) -> Result<RecordBatch, ArrowError> {
-        let own = ColumnWriter::new(self, views).fill(order);
+        let own = ColumnWriter::new(self, views, order.len()).fill(order);
+        // Arrow's cost grows with the number of sources, and rows of one time are in few batches.
+        let numbers = || order.iter().map(|(batch, _)| *batch);
+        let (first, last) = (numbers().min().unwrap_or(0), numbers().max().unwrap_or(0));
+        let places: Vec<_> = order.iter().map(|(batch, row)| (batch - first, *row)).collect();
         let mut columns: Vec<ArrayRef> = Vec::with_capacity(self.schema.fields().len());
         let fixed = self.signal.schema().fields().len() + 1;
         for field in &self.schema.fields()[..fixed] {
@@ -218,7 +223,7 @@ impl ColumnLayout {
                 column::ATTRIBUTE_TYPES => own.other_types.clone(),
                 column::REQUEST_ID_KEY => own.request_keys.clone(),
                 column::OBSERVED_AFTER => Arc::new(observed_after(views, order)),
-                _ => gather_column(field, batches, order)?,
+                _ => gather_column(field, &batches[first..=last], &places)?,
             });
         }
         columns.extend(own.columns);
@@ -296,13 +301,17 @@ struct ColumnWriter<'a> {
     columns: Vec<ColumnBuilder>,
     others: AttributesBuilder,
     request_keys: StringDictionaryBuilder<Int32Type>,
-    /// For the n-th attribute without a column of the last row, the position of its new column.
-    /// Most rows have the same keys in the same order.
-    last_slots: Vec<usize>,
+    /// For each column, and for the start of a row: the column of the key that followed it last.
+    /// Most rows have their keys in the same order, also if some are absent.
+    successors: Vec<usize>,
 }
 
 impl<'a> ColumnWriter<'a> {
-    fn new(layout: &'a ColumnLayout, views: &'a [RecordsView<'a>]) -> ColumnWriter<'a> {
+    fn new(
+        layout: &'a ColumnLayout,
+        views: &'a [RecordsView<'a>],
+        rows: usize,
+    ) -> ColumnWriter<'a> {
         let slots = views
             .iter()
             .map(|view| {
@@ -312,7 +321,7 @@ impl<'a> ColumnWriter<'a> {
                     .collect()
             })
             .collect();
-        let columns = layout.own.iter().map(|own| ColumnBuilder::of(own.kind)).collect();
+        let columns = layout.own.iter().map(|own| ColumnBuilder::of(own.kind, rows)).collect();
         ColumnWriter {
             layout,
             views,
@@ -320,7 +329,7 @@ impl<'a> ColumnWriter<'a> {
             columns,
             others: AttributesBuilder::default(),
             request_keys: StringDictionaryBuilder::new(),
-            last_slots: Vec::new(),
+            successors: vec![0; layout.own.len() + 1],
         }
     }
 
@@ -329,18 +338,22 @@ impl<'a> ColumnWriter<'a> {
             let view = &self.views[*batch];
             let request_id = view.request_id(*row);
             let mut request_key = None;
-            let own = view.attribute_columns().iter().zip(&self.slots[*batch]);
-            let own = own.filter_map(|(own, slot)| Some((own.key, *slot, own.get(*row)?)));
-            let others = view.other_attributes(*row).enumerate().map(|(n, (key, value))| {
-                (key, self.layout.slot(key, n, &mut self.last_slots), value)
-            });
-            for (key, slot, value) in own.chain(others) {
+            let mut add = |key, slot, value| {
                 if request_key.is_none() && is_text(&value, request_id) {
                     request_key = Some(key);
                 } else {
                     place(&mut self.columns, &mut self.others, slot, at, key, value);
                 }
+            };
+            for (own, slot) in view.attribute_columns().iter().zip(&self.slots[*batch]) {
+                own.get(*row).into_iter().for_each(|value| add(own.key, *slot, value));
             }
+            let mut before = self.layout.own.len();
+            view.other_attributes(*row).for_each(|(key, value)| {
+                let slot = self.layout.slot(key, &mut self.successors[before]);
+                before = slot.unwrap_or(before);
+                add(key, slot, value);
+            });
             self.request_keys.append_option(request_key);
             self.others.finish_row();
         }
@@ -375,6 +388,16 @@ fn place(
     }
 }
 
+/// Appends nulls up to a length. Appending none would still give the column a bitmap of nulls,
+/// which makes each further value slower (arrow, `NullBufferBuilder::append_n_nulls`).
+macro_rules! pad_with_nulls {
+    ($builder:ident, $length:expr) => {
+        if $builder.len() < $length {
+            $builder.append_nulls($length - $builder.len());
+        }
+    };
+}
+
 enum ColumnBuilder {
     Text(StringBuilder),
     Int(Int64Builder),
@@ -383,12 +406,13 @@ enum ColumnBuilder {
 }
 
 impl ColumnBuilder {
-    fn of(kind: ValueKind) -> ColumnBuilder {
+    fn of(kind: ValueKind, rows: usize) -> ColumnBuilder {
+        const TEXT_BYTES_USUAL: usize = 16;
         match kind {
-            ValueKind::Int => ColumnBuilder::Int(Int64Builder::new()),
-            ValueKind::Double => ColumnBuilder::Double(Float64Builder::new()),
-            ValueKind::Bool => ColumnBuilder::Bool(BooleanBuilder::new()),
-            _ => ColumnBuilder::Text(StringBuilder::new()),
+            ValueKind::Int => ColumnBuilder::Int(Int64Builder::with_capacity(rows)),
+            ValueKind::Double => ColumnBuilder::Double(Float64Builder::with_capacity(rows)),
+            ValueKind::Bool => ColumnBuilder::Bool(BooleanBuilder::with_capacity(rows)),
+            _ => ColumnBuilder::Text(StringBuilder::with_capacity(rows, rows * TEXT_BYTES_USUAL)),
         }
     }
 
@@ -398,7 +422,7 @@ impl ColumnBuilder {
         match self {
             ColumnBuilder::Text(texts) => {
                 let ColumnValue::Text(ValueKind::String, text) = value else { return false };
-                texts.append_nulls(at - texts.len());
+                pad_with_nulls!(texts, at);
                 texts.append_value(text);
             }
             ColumnBuilder::Int(numbers) => {
@@ -406,7 +430,7 @@ impl ColumnBuilder {
                 else {
                     return false;
                 };
-                numbers.append_nulls(at - numbers.len());
+                pad_with_nulls!(numbers, at);
                 numbers.append_value(number);
             }
             ColumnBuilder::Double(numbers) => {
@@ -414,7 +438,7 @@ impl ColumnBuilder {
                 else {
                     return false;
                 };
-                numbers.append_nulls(at - numbers.len());
+                pad_with_nulls!(numbers, at);
                 numbers.append_value(number);
             }
             ColumnBuilder::Bool(values) => {
@@ -423,7 +447,7 @@ impl ColumnBuilder {
                     ColumnValue::Text(ValueKind::Bool, text) => text == "true",
                     _ => return false,
                 };
-                values.append_nulls(at - values.len());
+                pad_with_nulls!(values, at);
                 values.append_value(truth);
             }
         }
@@ -433,19 +457,19 @@ impl ColumnBuilder {
     fn finish(self, rows: usize) -> ArrayRef {
         match self {
             ColumnBuilder::Text(mut texts) => {
-                texts.append_nulls(rows - texts.len());
+                pad_with_nulls!(texts, rows);
                 Arc::new(texts.finish())
             }
             ColumnBuilder::Int(mut numbers) => {
-                numbers.append_nulls(rows - numbers.len());
+                pad_with_nulls!(numbers, rows);
                 Arc::new(numbers.finish())
             }
             ColumnBuilder::Double(mut numbers) => {
-                numbers.append_nulls(rows - numbers.len());
+                pad_with_nulls!(numbers, rows);
                 Arc::new(numbers.finish())
             }
             ColumnBuilder::Bool(mut values) => {
-                values.append_nulls(rows - values.len());
+                pad_with_nulls!(values, rows);
                 Arc::new(values.finish())
             }
         }

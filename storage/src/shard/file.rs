@@ -247,7 +247,7 @@ impl Read for SequentialReader {
     }
 }
 
-/// The name of the fingerprint index among the files of the index; the others belong to tantivy.
+/// The name of the fingerprint index among the files of the index.
 pub(super) const PAGES_FILE: &str = "pages";
 
 /// The position of an index file in the shard.
@@ -287,10 +287,16 @@ impl IndexDirectory {
         IndexDirectory { file, files: Arc::new(files) }
     }
 
-    /// Reads a range of the fingerprint index.
-    pub(super) fn read_pages(&self, range: Range<u64>) -> io::Result<Bytes> {
-        let place = self.find(FilePath::new(PAGES_FILE)).map_err(io::Error::other)?;
+    /// Reads a range of a file.
+    pub(super) fn read(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
+        let place = self.find(FilePath::new(name)).map_err(io::Error::other)?;
         self.file.read(place.range(range)?)
+    }
+
+    /// Reads a whole file without caching it; none if the shard does not have it.
+    pub(super) fn read_optional(&self, name: &str) -> io::Result<Option<Bytes>> {
+        let place = self.find(FilePath::new(name)).ok();
+        place.map(|place| self.file.read_once(place.range(0..place.bytes)?)).transpose()
     }
 
     fn find(&self, path: &FilePath) -> Result<&IndexFile, OpenReadError> {

@@ -19,7 +19,6 @@
 //! padding        8 bytes
 //! ```
 
-use std::collections::HashSet;
 use std::io;
 use std::ops::Range;
 
@@ -99,32 +98,26 @@ pub(super) enum PageMatch {
     In(RowRanges),
 }
 
-/// The keys that were added last. Most columns have few different values, and most of the others
-/// need not be looked for among all keys of a page.
-pub(super) struct RecentFingerprints([Option<Fingerprint>; 64]);
-
-impl Default for RecentFingerprints {
-    fn default() -> Self {
-        RecentFingerprints([None; 64])
-    }
-}
-
-impl RecentFingerprints {
-    /// Adds a key. False if it is one of the last.
-    pub(super) fn insert(&mut self, key: Fingerprint) -> bool {
-        let slot = &mut self.0[key.0 as usize % 64];
-        slot.replace(key) != Some(key)
-    }
-}
+/// The builder sorts entries as one number: the page replaces these low bits of the key, which are
+/// not stored.
+const PAGE_MASK: u64 = (1 << 20) - 1;
+/// The number of entries that the builder remembers, to drop most repetitions before it sorts.
+const RECENT_ENTRIES: usize = 4_096;
 
 /// Collects the entries of all pages.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct FingerprintIndexBuilder {
     page: u32,
-    /// The keys of the current page.
-    current: HashSet<Fingerprint, ahash::RandomState>,
-    entries: Vec<(Fingerprint, u32)>,
+    recent: Box<[Option<u64>; RECENT_ENTRIES]>,
+    entries: Vec<u64>,
     ids: Vec<IdHash>,
+}
+
+impl Default for FingerprintIndexBuilder {
+    fn default() -> Self {
+        let recent = Box::new([None; RECENT_ENTRIES]);
+        FingerprintIndexBuilder { page: 0, recent, entries: Vec::new(), ids: Vec::new() }
+    }
 }
 
 impl FingerprintIndexBuilder {
@@ -135,23 +128,24 @@ impl FingerprintIndexBuilder {
         }
     }
 
-    /// Adds a key of a row. Returns whether it is new in its page.
+    /// Adds a key of a row. False if its page is known to have it already.
+    #[inline]
     pub(super) fn add(&mut self, key: Fingerprint, row: u32) -> bool {
         if row / PAGE_ROWS != self.page {
-            self.end_page();
+            self.recent.fill(None);
             self.page = row / PAGE_ROWS;
         }
-        self.current.insert(key)
-    }
-
-    fn end_page(&mut self) {
-        self.entries.extend(self.current.drain().map(|key| (key, self.page)));
+        let is_new = self.recent[key.0 as usize % RECENT_ENTRIES].replace(key.0) != Some(key.0);
+        if is_new {
+            self.entries.push(key.0 & !PAGE_MASK | u64::from(self.page));
+        }
+        is_new
     }
 
     /// The bytes, their layout, and the hashes of all ids, ascending and unique.
     pub(super) fn finish(mut self) -> (Vec<u8>, FingerprintIndexLayout, Vec<IdHash>) {
-        self.end_page();
         self.entries.sort_unstable();
+        self.entries.dedup();
         let pages = self.page + 1;
         let page_bits = u32::BITS - pages.leading_zeros();
         let entries = with_everywhere(&self.entries, pages, page_bits);
@@ -165,13 +159,16 @@ impl FingerprintIndexBuilder {
         let mut bytes = Vec::new();
         let mut begun = 0;
         for bucket in 0..=1_u64 << description.bucket_bits {
-            begun += entries[begun..].partition_point(|(key, _)| description.bucket(*key) < bucket);
+            begun += entries[begun..]
+                .iter()
+                .take_while(|entry| description.bucket(Fingerprint(**entry)) < bucket)
+                .count();
             bytes.extend((begun as u32).to_le_bytes());
         }
         let mut packed = BitWriter::default();
-        for (key, page) in &entries {
-            packed.push(description.fingerprint(*key), description.fingerprint_bits);
-            packed.push(u64::from(*page), description.page_bits);
+        for entry in entries {
+            packed.push(description.fingerprint(Fingerprint(entry)), description.fingerprint_bits);
+            packed.push(entry & PAGE_MASK, description.page_bits);
         }
         bytes.extend(packed.finish());
         bytes.extend(PADDING);
@@ -182,16 +179,12 @@ impl FingerprintIndexBuilder {
 }
 
 /// The entries, with a single one for each key that occurs in too many pages.
-fn with_everywhere(
-    entries: &[(Fingerprint, u32)],
-    pages: u32,
-    page_bits: u32,
-) -> Vec<(Fingerprint, u32)> {
+fn with_everywhere(entries: &[u64], pages: u32, page_bits: u32) -> Vec<u64> {
     let many = pages as usize / EVERYWHERE_SHARE;
     let mut kept = Vec::with_capacity(entries.len());
-    for of_key in entries.chunk_by(|one, other| one.0 == other.0) {
+    for of_key in entries.chunk_by(|one, other| one ^ other <= PAGE_MASK) {
         if pages >= EVERYWHERE_PAGES_MIN && of_key.len() > many {
-            kept.push((of_key[0].0, everywhere(page_bits)));
+            kept.push(of_key[0] & !PAGE_MASK | u64::from(everywhere(page_bits)));
         } else {
             kept.extend_from_slice(of_key);
         }

@@ -9,9 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::page_reader;
 use crate::model::{
-    ColumnValue, RecordField, RecordsView, Value, ValueKind, Within, for_each_member, has_members,
+    ColumnValue, DictionaryView, ORIGINAL_KEY, RecordField, RecordsView, Value, ValueKind, Within,
+    for_each_member, has_members,
 };
-use crate::predicate::ORIGINAL_KEY;
 
 /// Longer values are not in the index.
 pub(super) const VALUE_BYTES_MAX: usize = 64;
@@ -76,7 +76,6 @@ fn unpacked<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Str
 pub(super) struct IndexCoverageBuilder {
     doubles: BTreeSet<String>,
     resources: BTreeSet<String>,
-    last_resource: Option<String>,
 }
 
 impl IndexCoverageBuilder {
@@ -89,12 +88,12 @@ impl IndexCoverageBuilder {
         !double && key != ORIGINAL_KEY
     }
 
-    /// Adds the resource of a row.
-    pub(super) fn add_resource(&mut self, json: Option<&str>) {
-        if json.is_some() && json != self.last_resource.as_deref() {
-            self.last_resource = json.map(str::to_owned);
-            if self.resources.len() <= RESOURCES_MAX {
-                self.resources.extend(json.map(str::to_owned));
+    /// Adds the resources of some rows.
+    pub(super) fn add_resources(&mut self, resources: DictionaryView<'_>) {
+        let mut seen = vec![false; resources.texts()];
+        for code in resources.keys.iter().flatten().map(|code| code as usize) {
+            if !std::mem::replace(&mut seen[code], true) && self.resources.len() <= RESOURCES_MAX {
+                self.resources.insert(resources.values().value(code).to_owned());
             }
         }
     }

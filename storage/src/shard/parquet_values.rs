@@ -275,11 +275,11 @@ impl Run<'_> {
             Run::Repeated(0) => 0,
             Run::Repeated(_) => count,
             Run::Packed(bytes) => {
-                let whole = bytes[..(count / 8).min(bytes.len())]
-                    .iter()
-                    .map(|byte| byte.count_ones())
-                    .sum::<u32>();
-                let rest = bits(bytes, count / 8 * 8, (count % 8) as u32).count_ones();
+                let (words, _) = bytes[..(count / 8).min(bytes.len())].as_chunks();
+                let whole: u32 =
+                    words.iter().map(|word| u64::from_le_bytes(*word).count_ones()).sum();
+                let counted = 64 * words.len();
+                let rest = bits(bytes, counted, (count - counted).min(63) as u32).count_ones();
                 (whole + rest) as usize
             }
         }
@@ -369,10 +369,11 @@ impl<'a> ByteArrayValues<'a> {
     }
 
     /// The next text.
+    #[inline]
     pub(super) fn next(&mut self) -> Result<&'a [u8]> {
-        let length = take(&mut self.rest, 4)?;
-        self.next += 1;
-        take(&mut self.rest, little_endian(length) as usize)
+        let (length, rest) = self.rest.split_first_chunk().ok_or_else(ends_early)?;
+        (self.rest, self.next) = (rest, self.next + 1);
+        take(&mut self.rest, u32::from_le_bytes(*length) as usize)
     }
 }
 
@@ -397,21 +398,26 @@ pub(super) fn sums(mut bytes: &[u8], count: usize) -> Result<Vec<u64>> {
             }
             let width = u32::from(*width).min(u64::BITS);
             let packed_bytes = (part.saturating_mul(width as usize) / 8).min(bytes.len());
-            let packed = take(&mut bytes, packed_bytes)?;
-            numbers.extend((0..wanted).map(|at| {
-                number = number.wrapping_add(smallest).wrapping_add(bits(
+            // With the bytes that follow, so that the last numbers are also read as whole words.
+            let packed = bytes;
+            take(&mut bytes, packed_bytes)?;
+            let start = numbers.len();
+            numbers.resize(start + wanted, 0);
+            for (at, slot) in numbers[start..].iter_mut().enumerate() {
+                number = number.wrapping_add(smallest.wrapping_add(bits(
                     packed,
                     at * width as usize,
                     width,
-                ));
-                number
-            }));
+                )));
+                *slot = number;
+            }
         }
     }
     Ok(numbers)
 }
 
 /// Removes and returns the first bytes.
+#[inline]
 pub(super) fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8]> {
     let (first, rest) = bytes.split_at_checked(count).ok_or_else(ends_early)?;
     *bytes = rest;
@@ -429,6 +435,7 @@ fn fixed(bytes: &[u8], width: usize, place: usize) -> Result<&[u8]> {
 }
 
 /// `count` bits from bit `from` on, the lowest of a byte first; missing ones are zero.
+#[inline]
 fn bits(bytes: &[u8], from: usize, count: u32) -> u64 {
     let bytes = bytes.get(from / 8..).unwrap_or_default();
     if let Some(word) = bytes.first_chunk::<8>()
@@ -445,6 +452,7 @@ fn bits(bytes: &[u8], from: usize, count: u32) -> u64 {
 
 /// Reads a varint: seven bits of each byte, the lowest first, until the highest bit of a byte is
 /// zero.
+#[inline]
 pub(super) fn varint(bytes: &mut &[u8]) -> Result<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {

@@ -51,6 +51,12 @@ impl Postings {
         }
     }
 
+    /// The frequent terms, each with its number of rows.
+    pub(super) fn frequent(&self) -> impl Iterator<Item = (&str, u32)> {
+        let terms = self.terms.iter().zip(&self.counts).map(|(term, (rows, _))| (&**term, *rows));
+        terms.filter(|(_, rows)| *rows > self.frequent_rows)
+    }
+
     /// Writes the terms as a field of the index.
     pub(super) fn write(
         self,

@@ -5,23 +5,25 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
-use arrow::datatypes::{DataType, Field, FieldRef, Schema};
+use arrow::datatypes::{FieldRef, Schema};
 use object_store::ObjectStore;
 use object_store::path::Path;
 use parquet::arrow::arrow_reader::{
     ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReader, RowGroups as _, RowSelection,
 };
 use parquet::arrow::{FieldLevels, ProjectionMask, parquet_to_arrow_field_levels};
-use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
-use parquet::file::page_index::column_index::ColumnIndexMetaData;
+use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
 use super::index::{Candidates, ShardIndex};
 use super::meta::ShardMeta;
+use super::outliers::OutlierRows;
 use super::page_reader::{self, GroupRows, SelectedPages};
+use super::parquet_metadata::{Page, footer_entry, pages, picked_columns, with_dictionaries};
 use super::point_read::{PointColumn, PointReader};
 use super::read_cache::ReadCache;
 use super::row_ranges::RowRanges;
+use super::summary::ShardSummary;
 use super::write::{IndexDescription, ShardDescription, is_empty_column};
 use super::{
     BLOCKS_KEY, FIELDS_KEY, FIRST_INDEXED_FORMAT, FORMAT, INDEX_KEY, SHARD_KEY, ShardError,
@@ -30,10 +32,9 @@ use super::{
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
 use crate::model::id_terms::IdMatcher;
 use crate::model::{
-    IdTerm, Record, RecordsView, Signal, UnixNanos, attribute_column, attribute_key, column,
-    dictionary_type,
+    IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key, column,
 };
-use crate::predicate::{ORIGINAL_KEY, Predicate, RequiredColumns};
+use crate::predicate::{Predicate, RequiredColumns};
 
 /// The number of rows in a batch.
 const BATCH_ROWS: usize = 8_192;
@@ -83,14 +84,6 @@ enum Index {
     Damaged(String),
     /// Its format is no longer supported: columns are scanned until a merge rewrites the shard.
     Older,
-}
-
-/// Consecutive rows, and their time range.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Page {
-    pub(crate) rows: Range<u32>,
-    pub(crate) time_min: UnixNanos,
-    pub(crate) time_max: UnixNanos,
 }
 
 /// Receives some rows and their numbers; returns false to end the read.
@@ -217,6 +210,18 @@ impl ShardReader {
             self.warn_of_index(&error);
             Candidates::All
         })
+    }
+
+    /// Rows that may match all conditions, judging by their numbers; none if that rules out no row.
+    pub(crate) fn outlier_rows(&self, conditions: &[Predicate]) -> Option<OutlierRows> {
+        let Index::Open(index) = &self.index else { return None };
+        index.outlier_rows(conditions).inspect_err(|error| self.warn_of_index(error)).ok()?
+    }
+
+    /// Its summary, if it has one.
+    pub(crate) fn summary(&self) -> Result<Option<ShardSummary>, ShardError> {
+        let Index::Open(index) = &self.index else { return Ok(None) };
+        index.summary_file()?.map(|bytes| ShardSummary::parse(&self.meta, &bytes)).transpose()
     }
 
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the
@@ -552,6 +557,7 @@ impl ShardReader {
 
     fn is_wanted(&self, columns: &RequiredColumns, name: &str) -> bool {
         match name {
+            column::RESOURCE => columns.contain_resource_of(|| self.noted_fields()),
             column::TIME_NANOS => columns.contain(self.meta.signal.time_column()),
             column::REQUEST_ID | column::REQUEST_ID_KEY => {
                 columns.contain(name) || columns.contain_attribute_of(&self.request_keys)
@@ -576,6 +582,9 @@ impl ShardReader {
     fn covered(&self, rows: &RowRanges) -> RowRanges {
         let mut covered = RowRanges::default();
         for range in rows.ranges() {
+            if covered.ranges().last().is_some_and(|last| range.end <= last.end) {
+                continue;
+            }
             let start = self.cuts.partition_point(|cut| *cut <= range.start).saturating_sub(1);
             let end = self.cuts.partition_point(|cut| *cut < range.end);
             covered.push(self.cuts[start]..self.cuts[end.min(self.cuts.len() - 1)]);
@@ -604,20 +613,6 @@ impl ShardReader {
     }
 }
 
-/// For each field of the schema: its column for point reads, if it supports them.
-fn picked_columns(parquet: &ArrowReaderMetadata) -> Vec<Option<PointColumn>> {
-    let fields = parquet.schema().fields();
-    let mut columns = vec![Vec::new(); fields.len()];
-    for column in 0..parquet.parquet_schema().num_columns() {
-        columns[parquet.parquet_schema().get_column_root_idx(column)].push(column);
-    }
-    let picked = |(field, columns): (&FieldRef, Vec<usize>)| match columns.as_slice() {
-        [column] => PointColumn::of(field, *column, parquet.metadata()),
-        _ => None,
-    };
-    fields.iter().zip(columns).map(picked).collect()
-}
-
 /// The positions of rows within the rows that cover them.
 fn places_in(rows: &RowRanges, covered: &RowRanges) -> impl Iterator<Item = Range<usize>> {
     let mut before = 0;
@@ -635,31 +630,6 @@ fn places_in(rows: &RowRanges, covered: &RowRanges) -> impl Iterator<Item = Rang
     places.into_iter()
 }
 
-/// Text columns that have a dictionary in every page are read as dictionary columns, so that a
-/// value is tested once, not once per row.
-fn with_dictionaries(parquet: ArrowReaderMetadata) -> Result<ArrowReaderMetadata, ShardError> {
-    let metadata = parquet.metadata().clone();
-    let has_dictionary = |name: &str| {
-        metadata.row_groups().iter().all(|group| {
-            let chunk = group.columns().iter().find(|chunk| chunk.column_path().parts() == [name]);
-            chunk.is_some_and(|chunk| chunk.dictionary_page_offset().is_some())
-        })
-    };
-    let fields = parquet.schema().fields().iter().map(|field| {
-        let text = attribute_key(field.name()).is_some() && *field.data_type() == DataType::Utf8;
-        if text && has_dictionary(field.name()) {
-            Arc::new(Field::new(field.name(), dictionary_type(), true))
-        } else {
-            field.clone()
-        }
-    });
-    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-    let options = ArrowReaderOptions::new()
-        .with_page_index_policy(PageIndexPolicy::Required)
-        .with_schema(schema);
-    Ok(ArrowReaderMetadata::try_new(metadata, options)?)
-}
-
 fn open_index(
     meta: &ShardMeta,
     file: &ShardFile,
@@ -674,6 +644,7 @@ fn open_index(
             IndexDirectory::new(file.clone(), index.files),
             index.pages,
             index.cover,
+            index.outliers,
             has_originals,
         )
     });
@@ -681,67 +652,6 @@ fn open_index(
         |error| Index::Damaged(error.to_string()),
         |index| Index::Open(Box::new(index)),
     )
-}
-
-/// The pages of the time column, with their time ranges; without a page index, each row group is
-/// one page without a range.
-fn pages(signal: Signal, step_nanos: i64, metadata: &ParquetMetaData) -> Vec<Page> {
-    let time = signal.time_column();
-    let mut pages = Vec::new();
-    let mut first = 0;
-    for (number, group) in metadata.row_groups().iter().enumerate() {
-        let end = u32::try_from(group.num_rows()).unwrap_or(0).saturating_add(first);
-        let column = group.columns().iter().position(|chunk| chunk.column_path().parts() == [time]);
-        match column.and_then(|column| page_bounds(metadata, number, column, step_nanos)) {
-            Some(bounds) => {
-                let starts: Vec<u32> =
-                    bounds.iter().map(|(start, ..)| start.saturating_add(first)).collect();
-                let ends = starts.iter().copied().skip(1).chain([end]);
-                let ranges = starts.iter().copied().zip(ends);
-                pages.extend(bounds.into_iter().zip(ranges).map(
-                    |((_, time_min, time_max), (start, end))| Page {
-                        rows: start..end,
-                        time_min,
-                        time_max,
-                    },
-                ));
-            }
-            None => pages.push(Page {
-                rows: first..end,
-                time_min: UnixNanos::MIN,
-                time_max: UnixNanos::MAX,
-            }),
-        }
-        first = end;
-    }
-    pages
-}
-
-/// First row, earliest and latest time of each page of a column of times.
-fn page_bounds(
-    metadata: &ParquetMetaData,
-    group: usize,
-    column: usize,
-    step_nanos: i64,
-) -> Option<Vec<(u32, UnixNanos, UnixNanos)>> {
-    let ColumnIndexMetaData::INT64(bounds) = metadata.column_index()?.get(group)?.get(column)?
-    else {
-        return None;
-    };
-    let places = metadata.offset_index()?.get(group)?.get(column)?.page_locations();
-    if places.len() != bounds.min_values().len() {
-        return None;
-    }
-    // A column saturates in the year 2262; later times sort after everything else.
-    let latest =
-        |time: i64| if time == i64::MAX { UnixNanos::MAX } else { UnixNanos::from_column(time) };
-    let times = bounds.min_values().iter().zip(bounds.max_values());
-    let bounds = places.iter().zip(times).map(|(place, (min, max))| {
-        let first = u32::try_from(place.first_row_index).unwrap_or(0);
-        let max = max.saturating_mul(step_nanos).saturating_add(step_nanos - 1);
-        (first, UnixNanos::from_column(min.saturating_mul(step_nanos)), latest(max))
-    });
-    Some(bounds.collect())
 }
 
 #[cfg(test)]
@@ -756,21 +666,6 @@ impl ShardReader {
             .map(|file| file.offset as usize..(file.offset + file.bytes) as usize)
             .collect()
     }
-}
-
-pub(super) fn footer_entry<T: serde::de::DeserializeOwned>(
-    parquet: &ArrowReaderMetadata,
-    key: &str,
-) -> Result<T, ShardError> {
-    let entries = parquet.metadata().file_metadata().key_value_metadata();
-    let entry = entries
-        .and_then(|entries| entries.iter().find(|entry| entry.key == key))
-        .and_then(|entry| entry.value.as_deref());
-    let json = entry.ok_or_else(|| {
-        ShardError::Form(format!("the footer has no entry {key}: it is not a shard of needle"))
-    })?;
-    serde_json::from_str(json)
-        .map_err(|error| ShardError::Form(format!("footer entry {key}: {error}")))
 }
 
 #[cfg(test)]

@@ -71,6 +71,9 @@ impl RowRanges {
 
     /// The rows that are not in the other set.
     pub(crate) fn without(&self, other: &RowRanges) -> RowRanges {
+        if other.is_empty() {
+            return self.clone();
+        }
         let mut left = RowRanges::default();
         for own in &self.0 {
             let mut start = own.start;
@@ -101,11 +104,10 @@ impl RowRanges {
     /// The rows in `range`, found by binary search.
     pub(crate) fn within(&self, range: Range<u32>) -> RowRanges {
         let from = self.0.partition_point(|own| own.end <= range.start);
-        let mut inside = RowRanges::default();
-        for own in self.0[from..].iter().take_while(|own| own.start < range.end) {
-            inside.push(own.start.max(range.start)..own.end.min(range.end));
-        }
-        inside
+        let count =
+            self.0[from..].partition_point(|own| own.start < range.end && !range.is_empty());
+        let inside = self.0[from..from + count].iter();
+        RowRanges(inside.map(|own| own.start.max(range.start)..own.end.min(range.end)).collect())
     }
 }
 

@@ -60,6 +60,14 @@ pub(super) fn stored(signal: Signal, records: RecordBatch) -> (ShardMeta, Vec<u8
     (meta, built.bytes.to_vec())
 }
 
+/// An open shard of these records.
+pub(super) fn opened(signal: Signal, records: RecordBatch) -> ShardReader {
+    let (meta, bytes) = stored(signal, records);
+    let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+    block_on(objects.put(&Path::from(meta.path.as_str()), bytes.into())).unwrap();
+    ShardReader::open(objects, meta).unwrap()
+}
+
 /// All rows, and the rows of an id by the index.
 fn read(meta: &ShardMeta, bytes: Vec<u8>) -> Result<(Vec<RecordBatch>, Vec<u32>), ShardError> {
     let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());

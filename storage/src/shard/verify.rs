@@ -16,7 +16,8 @@ use super::index_coverage::{
 };
 use super::inspect::{open, read_meta};
 use super::meta::ShardMeta;
-use super::read::{Projection, ShardReader, footer_entry};
+use super::parquet_metadata::footer_entry;
+use super::read::{Projection, ShardReader};
 use super::row_ranges::RowRanges;
 use super::write::ShardDescription;
 use super::{BLOCKS_KEY, FORMAT, SHARD_KEY, ShardError, footer};
@@ -141,6 +142,7 @@ fn examine_rows(reader: &ShardReader, examined: &mut VerifiedShard) -> Result<()
         Ok(true)
     })?;
     examined.faults.extend(wrongly_skipped(reader)?);
+    examined.faults.extend(reader.summary().err().map(|error| error.to_string()));
     examined.faults.extend(walk.bounds(&examined.meta));
     examined.faults.extend(walk.pages());
     examined.faults.extend(walk.order());

@@ -20,6 +20,7 @@ use super::fingerprint_index::FingerprintIndexLayout;
 use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
+use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
     BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer, sort_order,
     time_columns,
@@ -95,6 +96,8 @@ pub(super) struct IndexDescription {
     pub(super) files: Vec<IndexFile>,
     pub(super) pages: FingerprintIndexLayout,
     pub(super) cover: IndexCoverage,
+    #[serde(default)]
+    pub(super) outliers: Option<OutliersLayout>,
 }
 
 /// Builds a shard whose columns need not match those of others.
@@ -122,7 +125,7 @@ pub(crate) fn build_with(
     let order = sort_order::by_journey(&views);
     let layout = ColumnLayout::choose(signal, &views, agree)?;
     let schema = time_columns::split(signal, &RecordBatch::new_empty(layout.schema()))?.schema();
-    let mut index = IndexBuilder::new(order.len());
+    let (mut index, mut outliers) = (IndexBuilder::new(order.len()), OutliersBuilder::default());
     let mut writer =
         ArrowWriter::try_new(Vec::new(), schema.clone(), Some(properties(signal, &layout)))?;
     let mut empty_columns: BTreeSet<String> =
@@ -140,6 +143,7 @@ pub(crate) fn build_with(
         fields.add(&view, &(0..view.len() as u32).collect::<Vec<_>>());
         collect_keys(&mut general_keys, view.general_keys());
         index.add(&view);
+        outliers.add(&chunk, &view);
         writer.write(&stored)?;
     }
     writer.flush()?;
@@ -150,19 +154,14 @@ pub(crate) fn build_with(
         general_keys,
         ..describe(id, tenant, signal, flush_ids, &views)
     };
-    let BuiltIndex { files, pages: (pages, pages_description), cover, keys } = index.finish()?;
-    let files = files.into_iter().chain([(PAGES_FILE.into(), pages)]).collect();
-    let placed = write_index_files(&mut writer, files)?;
+    let (index, keys) = write_index(&mut writer, index.finish()?, outliers, &description)?;
     let blocks = BlockChecksums::of(writer.inner());
     writer.append_key_value_metadata(entry(BLOCKS_KEY, &blocks));
     writer.append_key_value_metadata(entry(SHARD_KEY, &description));
     if fields.keys() <= KEYS_MAX {
         writer.append_key_value_metadata(entry(FIELDS_KEY, &fields));
     }
-    writer.append_key_value_metadata(entry(
-        INDEX_KEY,
-        &IndexDescription { files: placed, pages: pages_description, cover },
-    ));
+    writer.append_key_value_metadata(entry(INDEX_KEY, &index));
     let (bytes, tail) = write_footer(writer, blocks.bytes)?;
     Ok(BuiltShard {
         bytes,
@@ -176,16 +175,27 @@ pub(crate) fn build_with(
     })
 }
 
-/// Writes the files of the index after the rows. Returns their places.
-fn write_index_files(
+/// Writes the files of the index after the rows. Also returns the hashes of all ids.
+fn write_index(
     writer: &mut ArrowWriter<Vec<u8>>,
-    mut files: Vec<(PathBuf, Vec<u8>)>,
-) -> Result<Vec<IndexFile>, ShardError> {
+    index: BuiltIndex,
+    outliers: OutliersBuilder,
+    shard: &ShardDescription,
+) -> Result<(IndexDescription, Vec<IdHash>), ShardError> {
+    let BuiltIndex { mut files, pages: (pages_file, pages), cover, keys } = index;
+    files.push((PAGES_FILE.into(), pages_file));
+    let has_all_values = |key: &str| {
+        !shard.request_keys.contains(key)
+            && shard.general_keys.as_ref().is_some_and(|keys| !keys.contains(key))
+    };
+    let (tiers, outliers) = outliers.finish(has_all_values).unzip();
     // The small files last: opening the shard reads them completely, and of the others only the
     // end, together with the footer region.
     files.sort_by_key(|(_, bytes)| std::cmp::Reverse(bytes.len()));
     let mut placed = Vec::new();
-    for (name, bytes) in files {
+    for (name, bytes) in
+        tiers.map(|bytes| (PathBuf::from(OUTLIERS_FILE), bytes)).into_iter().chain(files)
+    {
         placed.push(IndexFile {
             name,
             offset: writer.bytes_written() as u64,
@@ -194,7 +204,7 @@ fn write_index_files(
         writer.write_all(&bytes)?;
     }
     writer.sync()?;
-    Ok(placed)
+    Ok((IndexDescription { files: placed, pages, cover, outliers }, keys))
 }
 
 /// Writes the footer and its checksum. Returns the complete shard and its footer region, which

@@ -82,6 +82,8 @@ impl Frame {
             Vec::with_capacity(request.body.len() / 4),
             COMPRESSION_LEVEL,
         )?;
+        // With the length, zstd allocates and clears only small tables for a short request.
+        encoder.set_pledged_src_size(Some((envelope.len() + request.body.len()) as u64))?;
         std::io::Write::write_all(&mut encoder, &envelope)?;
         std::io::Write::write_all(&mut encoder, &request.body)?;
         let payload = Bytes::from(encoder.finish()?);

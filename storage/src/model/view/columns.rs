@@ -5,6 +5,7 @@ use std::ops::Range;
 use arrow::array::{
     Array, AsArray, BooleanArray, Float64Array, Int32Array, Int64Array, StringArray,
 };
+use arrow::buffer::NullBuffer;
 use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type};
 
 use crate::model::column_specs::attribute_key;
@@ -13,7 +14,7 @@ use crate::model::value::{ColumnValue, ValueKind};
 /// A text column with a dictionary.
 #[derive(Clone, Copy, Debug)]
 pub struct DictionaryView<'a> {
-    keys: &'a Int32Array,
+    pub(crate) keys: &'a Int32Array,
     values: &'a StringArray,
 }
 
@@ -24,11 +25,13 @@ impl<'a> DictionaryView<'a> {
     }
 
     /// The text of a row.
+    #[inline]
     pub fn get(&self, row: usize) -> Option<&'a str> {
         self.code(row).map(|code| self.values.value(code))
     }
 
     /// The position of a row's text in the dictionary.
+    #[inline]
     pub fn code(&self, row: usize) -> Option<usize> {
         self.keys.is_valid(row).then(|| self.keys.value(row) as usize)
     }
@@ -54,11 +57,11 @@ impl<'a> DictionaryView<'a> {
 pub struct AttributeColumn<'a> {
     /// The key.
     pub key: &'a str,
-    values: AttributeValues<'a>,
+    pub(crate) values: AttributeValues<'a>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum AttributeValues<'a> {
+pub(crate) enum AttributeValues<'a> {
     Text(&'a StringArray),
     Dictionary(DictionaryView<'a>),
     Int(&'a Int64Array),
@@ -81,6 +84,7 @@ impl<'a> AttributeColumn<'a> {
     }
 
     /// The value of a row, if it has one of the column's kind.
+    #[inline]
     pub fn get(&self, row: usize) -> Option<ColumnValue<'a>> {
         match self.values {
             AttributeValues::Text(texts) => {
@@ -125,6 +129,17 @@ impl<'a> AttributeColumn<'a> {
             AttributeValues::Int(numbers) => (ValueKind::Int, valid(numbers)),
             AttributeValues::Double(numbers) => (ValueKind::Double, valid(numbers)),
             AttributeValues::Bool(values) => (ValueKind::Bool, valid(values)),
+        }
+    }
+
+    /// Which rows have no value.
+    pub(crate) fn nulls(&self) -> Option<&'a NullBuffer> {
+        match self.values {
+            AttributeValues::Text(texts) => texts.nulls(),
+            AttributeValues::Dictionary(texts) => texts.keys.nulls(),
+            AttributeValues::Int(numbers) => numbers.nulls(),
+            AttributeValues::Double(numbers) => numbers.nulls(),
+            AttributeValues::Bool(values) => values.nulls(),
         }
     }
 

@@ -11,9 +11,11 @@ use arrow::datatypes::{
     Int32Type, Int64Type, TimestampNanosecondType, UInt8Type, UInt32Type, UInt64Type,
 };
 
+pub(crate) use self::columns::AttributeValues;
 pub use self::columns::{AttributeColumn, DictionaryView};
 pub use self::reader::RecordReader;
 use super::column_specs::column;
+use super::column_specs::is_text_attribute;
 use super::ids::{SpanId, TraceId};
 use super::record::{RecordId, SpanKind, StatusCode};
 use super::schema::Signal;
@@ -36,9 +38,10 @@ pub struct RecordsView<'a> {
     request_id_key: Option<DictionaryView<'a>>,
     more_ids: Option<&'a ListArray>,
     service: Option<DictionaryView<'a>>,
-    attributes: Option<&'a MapArray>,
+    attributes: Option<GeneralColumn<'a>>,
     attribute_types: Option<DictionaryView<'a>>,
     attribute_columns: Vec<AttributeColumn<'a>>,
+    text_columns: Vec<AttributeColumn<'a>>,
     resource: Option<DictionaryView<'a>>,
     scope: Option<DictionaryView<'a>>,
     flags: Option<&'a UInt32Array>,
@@ -79,6 +82,8 @@ impl<'a> RecordsView<'a> {
             |name: &str| column(name).map(|array: &dyn Array| array.as_primitive::<UInt64Type>());
         let i32s =
             |name: &str| column(name).map(|array: &dyn Array| array.as_primitive::<Int32Type>());
+        let attribute_columns = attribute_columns(batch);
+        let texts = attribute_columns.iter().filter(|column| is_text_attribute(column.key));
         RecordsView {
             signal,
             batch,
@@ -91,9 +96,10 @@ impl<'a> RecordsView<'a> {
             request_id_key: dictionary(column::REQUEST_ID_KEY),
             more_ids: column(column::MORE_IDS).map(|array| array.as_list()),
             service: dictionary(column::SERVICE_NAME),
-            attributes: column(column::ATTRIBUTES).map(|array| array.as_map()),
+            attributes: column(column::ATTRIBUTES).map(|array| GeneralColumn::of(array.as_map())),
             attribute_types: dictionary(column::ATTRIBUTE_TYPES),
-            attribute_columns: attribute_columns(batch),
+            text_columns: texts.copied().collect(),
+            attribute_columns,
             resource: dictionary(column::RESOURCE),
             scope: dictionary(column::SCOPE),
             flags: u32s(column::FLAGS),
@@ -137,11 +143,13 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The record's id.
+    #[inline]
     pub fn record_id(&self, row: usize) -> RecordId {
         RecordId(self.record_id.map_or(0, |ids| ids.value(row)))
     }
 
     /// The raw value of the time column.
+    #[inline]
     pub(crate) fn time_column(&self, row: usize) -> i64 {
         self.time.map_or(0, |times| times.value(row))
     }
@@ -158,6 +166,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// Event time of a log, start of a span.
+    #[inline]
     pub fn time(&self, row: usize) -> UnixNanos {
         let column = self.time_column(row);
         if column == i64::MAX
@@ -170,21 +179,25 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The trace.
+    #[inline]
     pub fn trace_id(&self, row: usize) -> Option<TraceId> {
         binary(self.trace_id, row).and_then(TraceId::from_bytes)
     }
 
     /// The span, or the span a log belongs to.
+    #[inline]
     pub fn span_id(&self, row: usize) -> Option<SpanId> {
         binary(self.span_id, row).and_then(SpanId::from_bytes)
     }
 
     /// The parent span.
+    #[inline]
     pub fn parent_span_id(&self, row: usize) -> Option<SpanId> {
         binary(self.parent_span_id, row).and_then(SpanId::from_bytes)
     }
 
     /// The first request id, as spelled.
+    #[inline]
     pub fn request_id(&self, row: usize) -> Option<&'a str> {
         string(self.request_id, row)
     }
@@ -200,6 +213,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// `service.name`.
+    #[inline]
     pub fn service(&self, row: usize) -> &'a str {
         self.service.and_then(|services| services.get(row)).unwrap_or("")
     }
@@ -212,6 +226,11 @@ impl<'a> RecordsView<'a> {
     /// The column of event names of logs.
     pub fn event_names(&self) -> Option<DictionaryView<'a>> {
         self.event_name
+    }
+
+    /// The column of levels as the sources wrote them.
+    pub(crate) fn severity_texts(&self) -> Option<DictionaryView<'a>> {
+        self.severity_text
     }
 
     /// The column of services.
@@ -234,14 +253,24 @@ impl<'a> RecordsView<'a> {
         &self.attribute_columns
     }
 
+    /// Those of them whose text is searched like a body.
+    pub(crate) fn text_columns(&self) -> &[AttributeColumn<'a>] {
+        &self.text_columns
+    }
+
     /// The keys of attributes that are stored only in the column of request ids.
     pub(crate) fn request_keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.request_id_key.into_iter().flat_map(|keys| keys.values().iter().flatten())
     }
 
+    /// The column with the key of that attribute for each row.
+    pub(crate) fn request_id_keys(&self) -> Option<DictionaryView<'a>> {
+        self.request_id_key
+    }
+
     /// The keys in the general column of attributes, with duplicates.
     pub(crate) fn general_keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        self.attributes.into_iter().flat_map(|map| map.keys().as_string::<i32>().iter().flatten())
+        self.attributes.into_iter().flat_map(|map| map.keys.iter().flatten())
     }
 
     /// The attribute of a row that is stored only in the column of request ids.
@@ -263,27 +292,25 @@ impl<'a> RecordsView<'a> {
         self.request_attribute(row).into_iter().chain(self.general_attributes(row))
     }
 
-    fn general_attributes(
+    /// The attributes of a row in the general column.
+    #[inline]
+    pub(crate) fn general_attributes(
         &self,
         row: usize,
     ) -> impl Iterator<Item = (&'a str, ColumnValue<'a>)> + use<'a> {
         let letters =
             self.attribute_types.and_then(|types| types.get(row)).unwrap_or("").as_bytes();
-        self.attributes.into_iter().flat_map(move |map| {
-            let offsets = map.value_offsets();
-            let (keys, values) = (map.keys().as_string::<i32>(), map.values().as_string::<i32>());
-            (offsets[row] as usize..offsets[row + 1] as usize).enumerate().map(move |(n, at)| {
-                let kind = letters
-                    .get(n)
-                    .map_or(ValueKind::String, |letter| ValueKind::from_letter(*letter));
-                (
-                    keys.value(at),
-                    ColumnValue::Text(
-                        kind,
-                        if values.is_valid(at) { values.value(at) } else { "" },
-                    ),
-                )
-            })
+        let map = self.attributes;
+        let entries =
+            map.map_or(0..0, |map| map.offsets[row] as usize..map.offsets[row + 1] as usize);
+        entries.enumerate().filter_map(move |(n, at)| {
+            let GeneralColumn { keys, values, .. } = map?;
+            let kind =
+                letters.get(n).map_or(ValueKind::String, |letter| ValueKind::from_letter(*letter));
+            Some((
+                keys.value(at),
+                ColumnValue::Text(kind, if values.is_valid(at) { values.value(at) } else { "" }),
+            ))
         })
     }
 
@@ -298,6 +325,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// Severity of a log.
+    #[inline]
     pub fn severity(&self, row: usize) -> Severity {
         Severity(self.severity_number.map_or(0, |numbers| numbers.value(row)))
     }
@@ -308,41 +336,49 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The event name of a log.
+    #[inline]
     pub fn event_name(&self, row: usize) -> Option<&'a str> {
         self.event_name.and_then(|names| names.get(row))
     }
 
     /// The body's column text.
+    #[inline]
     pub fn body(&self, row: usize) -> Option<&'a str> {
         string(self.body, row)
     }
 
     /// The span's name.
+    #[inline]
     pub fn name(&self, row: usize) -> Option<&'a str> {
         self.name.and_then(|names| names.get(row))
     }
 
     /// End minus start, in nanoseconds.
+    #[inline]
     pub fn duration_ns(&self, row: usize) -> Option<i64> {
         self.duration.map(|durations| durations.value(row))
     }
 
     /// The role of the span.
+    #[inline]
     pub fn kind(&self, row: usize) -> Option<SpanKind> {
         self.kind.map(|kinds| SpanKind(kinds.value(row)))
     }
 
     /// The status of the span.
+    #[inline]
     pub fn status(&self, row: usize) -> Option<StatusCode> {
         self.status_code.map(|codes| StatusCode(codes.value(row)))
     }
 
     /// The text of the span's status.
+    #[inline]
     pub fn status_message(&self, row: usize) -> Option<&'a str> {
         string(self.status_message, row)
     }
 
     /// The span's events as typed JSON.
+    #[inline]
     pub fn events_json(&self, row: usize) -> Option<&'a str> {
         string(self.events, row)
     }
@@ -358,8 +394,24 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The span's links as typed JSON.
+    #[inline]
     pub fn links_json(&self, row: usize) -> Option<&'a str> {
         string(self.links, row)
+    }
+}
+
+/// The map of the attributes without a separate column.
+#[derive(Clone, Copy, Debug)]
+struct GeneralColumn<'a> {
+    offsets: &'a [i32],
+    keys: &'a StringArray,
+    values: &'a StringArray,
+}
+
+impl GeneralColumn<'_> {
+    fn of(map: &MapArray) -> GeneralColumn<'_> {
+        let (keys, values) = (map.keys().as_string(), map.values().as_string());
+        GeneralColumn { offsets: map.value_offsets(), keys, values }
     }
 }
 
@@ -368,10 +420,12 @@ fn attribute_columns(batch: &RecordBatch) -> Vec<AttributeColumn<'_>> {
     named.filter_map(|(field, array)| AttributeColumn::of(field.name(), array.as_ref())).collect()
 }
 
+#[inline]
 fn binary(column: Option<&FixedSizeBinaryArray>, row: usize) -> Option<&[u8]> {
     column.filter(|ids| ids.is_valid(row)).map(|ids| ids.value(row))
 }
 
+#[inline]
 fn string(column: Option<&StringArray>, row: usize) -> Option<&str> {
     column.filter(|texts| texts.is_valid(row)).map(|texts| texts.value(row))
 }

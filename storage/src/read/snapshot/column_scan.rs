@@ -1,6 +1,6 @@
 //! Scans selected columns row by row, batch by batch.
 
-use crate::model::{RecordsView, UnixNanos};
+use crate::model::{RecordsView, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 
 use super::overlaps;
@@ -15,7 +15,8 @@ pub struct ColumnScan<'a> {
     pub start: Option<UnixNanos>,
     /// Up to this time, exclusive.
     pub end: Option<UnixNanos>,
-    /// The columns to read, besides times and those that the predicate needs.
+    /// The columns to read, besides those that the predicate needs. `timestamp` stands for the time
+    /// of either signal.
     pub columns: &'a [&'static str],
     /// The attributes to read.
     pub attributes: &'a [&'a str],
@@ -27,6 +28,12 @@ pub struct ColumnScan<'a> {
 pub(super) type RowVisitor<'a> = dyn FnMut(&RecordsView<'_>, &[u32]) + 'a;
 
 impl ColumnScan<'_> {
+    /// Whether the caller reads the times of rows.
+    pub(super) fn needs_time(&self) -> bool {
+        let also = self.also.map(RequiredColumns::of).unwrap_or_default();
+        also.with(self.columns).contain(column::TIMESTAMP)
+    }
+
     /// The columns to read.
     pub(super) fn columns(&self) -> RequiredColumns {
         let columns = RequiredColumns::default()
@@ -41,6 +48,7 @@ impl ColumnScan<'_> {
 pub(super) struct TimeBounded<'a> {
     pub(super) start: Option<UnixNanos>,
     pub(super) end: Option<UnixNanos>,
+    pub(super) needs_time: bool,
     pub(super) visit: &'a mut RowVisitor<'a>,
 }
 
@@ -54,6 +62,16 @@ impl TimeBounded<'_> {
 impl RowSink for TimeBounded<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         overlaps((time_min, time_max), self.start.unwrap_or(UnixNanos::MIN), self.end)
+    }
+
+    fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        !self.needs_time && self.contains(time_min, time_max)
+    }
+
+    fn take_between(&mut self, view: &RecordsView<'_>, rows: &[u32], _: UnixNanos, _: UnixNanos) {
+        if !rows.is_empty() {
+            (self.visit)(view, rows);
+        }
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {

@@ -1,14 +1,16 @@
 //! Counts every value of every field separately for two sets of records.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::Hash;
 
-use arrow::array::{Array, AsArray as _, StringArray};
+use arrow::array::{Array as _, AsArray as _, StringArray};
+use arrow::buffer::{BooleanBuffer, NullBuffer};
 use indexmap::IndexMap;
 
 use crate::model::field_stats::{PART_COLUMNS, field_columns};
 use crate::model::{
-    AttributeColumn, ColumnValue, DictionaryView, RecordField, RecordsView, UnixNanos, Value,
-    column,
+    AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordField, RecordsView,
+    UnixNanos, Value, column,
 };
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, matching_among, without,
@@ -65,7 +67,7 @@ pub struct ComparedField {
     /// Records that have the field.
     pub present: SelectedAndBaseline,
     /// The number of records for each value; empty if the field was skipped.
-    pub values: BTreeMap<String, SelectedAndBaseline>,
+    pub values: HashMap<String, SelectedAndBaseline, ahash::RandomState>,
     /// Why the field was skipped, if it was.
     pub skip_reason: Option<SkipReason>,
     /// Length of all values, in bytes.
@@ -90,7 +92,8 @@ const ALL_VALUES_MAX: usize = 256 << 10;
 /// The maximum number of fields.
 const FIELDS_MAX: usize = 2_000;
 const PENDING_RESOURCES_MAX: usize = 8_192;
-const INTEGER_BYTES_MAX: usize = "-9223372036854775808".len();
+/// The set of the lengths that an integer may have as text.
+const INTEGER_LENGTHS: u64 = (2 << "-9223372036854775808".len()) - 2;
 
 /// The fields that are not attributes and whose values many records share, with their columns.
 fn compared_fields() -> Vec<(&'static str, Facet)> {
@@ -166,8 +169,9 @@ impl ComparisonCollector<'_> {
 
     /// Counts the rows within the time range, for each set that they are in.
     fn count(&mut self, view: &RecordsView<'_>, rows: Vec<u32>) {
-        self.id_lengths =
-            view.array(column::REQUEST_ID).map_or(0, |ids| lengths_in(ids.as_string()));
+        self.id_lengths = view
+            .array(column::REQUEST_ID)
+            .map_or(0, |ids| lengths_in(ids.as_string()) & !length_bit(0));
         // A cancelled query has no result, so nothing is counted.
         let Some(selected) =
             matching_among(&self.comparison.selected, view, rows.clone(), self.cancelled)
@@ -191,10 +195,14 @@ impl ComparisonCollector<'_> {
                 rows.len() as u64,
             );
             self.count_columns(view, rows, side);
-            view.attribute_columns().iter().for_each(|own| self.count_own(own, view, rows, side));
-            self.count_others(view, rows, side);
+            let set = RowSet::of(rows, view.len());
+            view.attribute_columns().iter().for_each(|own| self.count_own(own, view, &set, side));
+            self.count_request_keys(view, &set, side);
+            if view.general_keys().next().is_some() {
+                self.count_general(view, rows, side);
+            }
             if let Some(resources) = view.resource() {
-                self.count_resources(resources, rows, side);
+                self.count_resources(resources, &set, side);
             }
         }
     }
@@ -218,14 +226,9 @@ impl ComparisonCollector<'_> {
                 counts[number as usize] += count;
             };
             FacetValues::of(Some(facet), view).count(rows, &mut number_of, &mut add);
-            for (value, number) in numbers {
-                self.add(
-                    ComparedPlace::Column(name),
-                    &value,
-                    side,
-                    counts.get(number as usize).copied().unwrap_or(0),
-                );
-            }
+            let count_of = |number: u32| counts.get(number as usize).copied().unwrap_or(0);
+            let values = numbers.into_iter().map(|(value, number)| (value, count_of(number)));
+            self.add_all(ComparedPlace::Column(name), values, side);
         }
     }
 
@@ -234,98 +237,64 @@ impl ComparisonCollector<'_> {
         &mut self,
         own: &AttributeColumn<'_>,
         view: &RecordsView<'_>,
-        rows: &[u32],
+        rows: &RowSet,
         side: usize,
     ) {
         let place = ComparedPlace::Attribute(own.key.to_owned());
-        let rows = rows.iter().map(|row| *row as usize);
-        let Some(texts) = own.dictionary() else {
-            return self.count_values(
-                place,
-                rows.filter_map(|row| Some((row, own.get(row)?))),
-                view,
-                side,
-            );
+        let present = rows.without(own.nulls());
+        let lengths = match own.values {
+            AttributeValues::Text(texts) => lengths_in(texts),
+            AttributeValues::Dictionary(texts) => lengths_in(texts.values()),
+            AttributeValues::Int(_) => INTEGER_LENGTHS,
+            AttributeValues::Double(_) | AttributeValues::Bool(_) => 0,
         };
-        let mut counts = vec![0_u64; texts.values().len()];
-        match texts.codes() {
-            Some(codes) => rows.clone().for_each(|row| counts[codes[row] as usize] += 1),
-            None => {
-                rows.clone().filter_map(|row| texts.code(row)).for_each(|code| counts[code] += 1);
-            }
-        }
-        let is_id = |row| texts.get(row).is_some_and(|text| view.request_id(row) == Some(text));
-        if lengths_in(texts.values()) & self.id_lengths != 0 && rows.clone().any(is_id) {
+        let is_id = |row| own.get(row).is_some_and(|value| is_request_id(value, view, row));
+        if lengths & self.id_lengths != 0 && present.set_indices().any(is_id) {
             self.leave_out(&place, SkipReason::Ids);
         }
         if self.is_left_out(&place) {
-            return self.add(place, "", side, counts.iter().sum());
+            return self.add(place, "", side, present.count_set_bits() as u64);
         }
-        for (code, count) in counts.into_iter().enumerate().filter(|(_, count)| *count > 0) {
-            self.add(place.clone(), texts.values().value(code), side, count);
+        let counts = match own.values {
+            AttributeValues::Dictionary(texts) => {
+                return self.add_all(place, rows.count_texts(texts), side);
+            }
+            AttributeValues::Text(texts) => count_equal(&present, |row| texts.value(row)),
+            AttributeValues::Int(numbers) => count_equal(&present, |row| numbers.value(row)),
+            AttributeValues::Double(numbers) => {
+                count_equal(&present, |row| numbers.value(row).to_bits())
+            }
+            AttributeValues::Bool(truths) => count_equal(&present, |row| truths.value(row)),
+        };
+        let values =
+            counts.into_iter().filter_map(|(row, count)| Some((own.get(row)?.text(), count)));
+        self.add_all(place, values, side);
+    }
+
+    /// Counts the attributes whose values are stored as request ids.
+    fn count_request_keys(&mut self, view: &RecordsView<'_>, rows: &RowSet, side: usize) {
+        for (key, count) in
+            view.request_id_keys().into_iter().flat_map(|keys| rows.count_texts(keys))
+        {
+            let place = ComparedPlace::Attribute(key.to_owned());
+            self.leave_out(&place, SkipReason::Ids);
+            self.add(place, "", side, count);
         }
     }
 
-    fn count_others(&mut self, view: &RecordsView<'_>, rows: &[u32], side: usize) {
+    /// Counts the attributes in the general column.
+    fn count_general(&mut self, view: &RecordsView<'_>, rows: &[u32], side: usize) {
         let mut by_key: IndexMap<&str, Vec<_>, ahash::RandomState> = IndexMap::default();
         for row in rows.iter().map(|row| *row as usize) {
-            view.other_attributes(row)
+            view.general_attributes(row)
                 .for_each(|(key, value)| by_key.entry(key).or_default().push((row, value)));
         }
         for (key, values) in by_key {
-            self.count_values(
-                ComparedPlace::Attribute(key.to_owned()),
-                values.into_iter(),
-                view,
-                side,
-            );
-        }
-    }
-
-    /// Counts the values that rows have in one attribute. Equal values are added together, so that
-    /// a number becomes text only once.
-    fn count_values<'v>(
-        &mut self,
-        place: ComparedPlace,
-        values: impl Iterator<Item = (usize, ColumnValue<'v>)>,
-        view: &RecordsView<'_>,
-        side: usize,
-    ) {
-        let mut counts: IndexMap<(u64, Option<&str>), (ColumnValue<'_>, u64), ahash::RandomState> =
-            IndexMap::default();
-        let (is_left_out, mut has_ids, mut present) = (self.is_left_out(&place), false, 0);
-        let has_short_ids =
-            (1..=INTEGER_BYTES_MAX).any(|bytes| self.id_lengths & length_bit(bytes) != 0);
-        for (row, value) in values {
-            let identity = match value {
-                ColumnValue::Text(_, text) => (0, Some(text)),
-                ColumnValue::Int(number) => (number.cast_unsigned(), None),
-                ColumnValue::Double(number) => (number.to_bits(), None),
-                ColumnValue::Bool(truth) => (truth.into(), None),
-            };
-            has_ids |= match value {
-                ColumnValue::Text(_, text) => {
-                    self.id_lengths & length_bit(text.len()) != 0
-                        && view.request_id(row) == Some(text)
-                }
-                ColumnValue::Int(number) => {
-                    has_short_ids && view.request_id(row).is_some_and(|id| id.parse() == Ok(number))
-                }
-                ColumnValue::Double(_) | ColumnValue::Bool(_) => false,
-            };
-            present += 1;
-            if !is_left_out {
-                counts.entry(identity).or_insert((value, 0)).1 += 1;
+            let place = ComparedPlace::Attribute(key.to_owned());
+            if values.iter().any(|(row, value)| is_request_id(*value, view, *row)) {
+                self.leave_out(&place, SkipReason::Ids);
             }
-        }
-        if has_ids {
-            self.leave_out(&place, SkipReason::Ids);
-        }
-        if is_left_out {
-            return self.add(place, "", side, present);
-        }
-        for (value, count) in counts.into_values() {
-            self.add(place.clone(), &value.text(), side, count);
+            self.add_all(place, values.iter().map(|(_, value)| (value.text(), 1)), side);
         }
     }
 
@@ -335,13 +304,8 @@ impl ComparisonCollector<'_> {
     }
 
     /// Each resource is parsed once, however many rows have it.
-    fn count_resources(&mut self, resources: DictionaryView<'_>, rows: &[u32], side: usize) {
-        let mut by_code = vec![0; resources.texts()];
-        rows.iter()
-            .filter_map(|row| resources.code(*row as usize))
-            .for_each(|code| by_code[code] += 1);
-        for (code, count) in by_code.into_iter().enumerate().filter(|(_, count)| *count > 0) {
-            let json = resources.values().value(code);
+    fn count_resources(&mut self, resources: DictionaryView<'_>, rows: &RowSet, side: usize) {
+        for (json, count) in rows.count_texts(resources) {
             let at = self.resources.get_index_of(json);
             let at = at.unwrap_or_else(|| self.resources.insert_full(json.to_owned(), [0; 2]).0);
             self.resources[at][side] += count;
@@ -381,28 +345,86 @@ impl ComparisonCollector<'_> {
     }
 
     fn add(&mut self, place: ComparedPlace, value: &str, side: usize, count: u64) {
-        let room = ALL_VALUES_MAX > self.all_values;
-        let Some(field) = self.field(place).filter(|_| count > 0) else { return };
-        field.present[side] += count;
-        if field.skip_reason.is_some() {
-            return;
+        self.add_all(place, [(value, count)].into_iter(), side);
+    }
+
+    /// Adds values of one field, each with its number of records.
+    fn add_all(
+        &mut self,
+        place: ComparedPlace,
+        values: impl Iterator<Item = (impl AsRef<str>, u64)>,
+        side: usize,
+    ) {
+        let mut values = values.filter(|(_, count)| *count > 0).peekable();
+        let mut all_values = self.all_values;
+        let Some(field) = values.peek().and_then(|_| self.field(place)) else { return };
+        for (value, count) in values {
+            let value = value.as_ref();
+            field.present[side] += count;
+            if let Some(counts) = field.values.get_mut(value) {
+                counts[side] += count;
+            } else if field.skip_reason.is_none()
+                && all_values < ALL_VALUES_MAX
+                && field.values.len() < VALUES_MAX
+                && field.bytes + value.len() <= VALUES_BYTES_MAX
+            {
+                field.bytes += value.len();
+                field.values.entry(value.to_owned()).or_default()[side] = count;
+                all_values += 1;
+            } else {
+                all_values -= field.leave_out(SkipReason::TooMany);
+            }
         }
-        if let Some(counts) = field.values.get_mut(value) {
-            counts[side] += count;
-        } else if room
-            && field.values.len() < VALUES_MAX
-            && field.bytes + value.len() <= VALUES_BYTES_MAX
-        {
-            field.bytes += value.len();
-            let mut counts = SelectedAndBaseline::default();
-            counts[side] = count;
-            field.values.insert(value.to_owned(), counts);
-            self.all_values += 1;
-        } else {
-            let given_back = field.leave_out(SkipReason::TooMany);
-            self.all_values -= given_back;
+        self.all_values = all_values;
+    }
+}
+
+/// Some rows of a view, as one bit each.
+struct RowSet(BooleanBuffer);
+
+impl RowSet {
+    fn of(rows: &[u32], length: usize) -> RowSet {
+        let mut words = vec![0_u8; length.div_ceil(8)];
+        rows.iter().for_each(|row| words[*row as usize / 8] |= 1 << (row % 8));
+        RowSet(BooleanBuffer::new(words.into(), 0, length))
+    }
+
+    fn without(&self, nulls: Option<&NullBuffer>) -> BooleanBuffer {
+        nulls.map_or_else(|| self.0.clone(), |nulls| &self.0 & nulls.inner())
+    }
+
+    /// The texts that the rows have, each with its number of rows.
+    fn count_texts<'v>(&self, texts: DictionaryView<'v>) -> impl Iterator<Item = (&'v str, u64)> {
+        let (mut counts, codes) = (vec![0; texts.texts()], texts.keys.values());
+        self.without(texts.keys.nulls())
+            .set_indices()
+            .for_each(|row| counts[codes[row] as usize] += 1);
+        let used = counts.into_iter().enumerate().filter(|(_, count)| *count > 0);
+        used.map(move |(code, count)| (texts.values().value(code), count))
+    }
+}
+
+/// For each different value of some rows: one row with it, and the number of such rows.
+fn count_equal<T: Eq + Hash>(
+    rows: &BooleanBuffer,
+    value_of: impl Fn(usize) -> T,
+) -> Vec<(usize, u64)> {
+    let mut counts: HashMap<T, (usize, u64), ahash::RandomState> = HashMap::default();
+    for row in rows.set_indices() {
+        match counts.get_mut(&value_of(row)) {
+            Some((_, count)) => *count += 1,
+            None => _ = counts.insert(value_of(row), (row, 1)),
         }
     }
+    counts.into_values().collect()
+}
+
+fn is_request_id(value: ColumnValue<'_>, view: &RecordsView<'_>, row: usize) -> bool {
+    view.request_id(row).is_some_and(|id| match value {
+        ColumnValue::Text(_, text) => id == text,
+        ColumnValue::Int(number) => id.parse() == Ok(number),
+        ColumnValue::Double(_) | ColumnValue::Bool(_) => false,
+    })
 }
 
 /// A set of the lengths of some texts.

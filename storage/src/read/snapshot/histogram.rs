@@ -1,9 +1,14 @@
 //! Counts records by time and by the values of a facet, without converting rows to records.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use crate::model::{RecordsView, UnixNanos};
-use crate::predicate::{Facet, FacetValues, Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::predicate::{
+    Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, matching_rows,
+};
+use crate::read::table;
+use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
 use super::scan::{RowNumbers, RowSink};
 use super::{Coverage, overlaps};
@@ -21,6 +26,8 @@ pub struct Histogram {
     pub buckets: TimeBuckets,
     /// Counts are grouped by the values of this facet.
     pub by: Option<Facet>,
+    /// The integers of the first of these fields with a value are added up.
+    pub integers: Option<Vec<Field>>,
 }
 
 /// Consecutive time buckets of equal width. Earlier records count in the first, later ones in the
@@ -53,6 +60,31 @@ pub struct Group {
     pub value: Option<String>,
     /// By bucket.
     pub counts: Vec<u64>,
+    /// By bucket; empty if the histogram only counts.
+    pub integers: Vec<IntegerStats>,
+}
+
+/// The totals of some integers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IntegerStats {
+    /// Their number.
+    pub count: u64,
+    /// Their sum.
+    pub sum: i128,
+    /// The smallest one, if there are any.
+    pub min: i64,
+    /// The largest one, if there are any.
+    pub max: i64,
+}
+
+impl IntegerStats {
+    const EMPTY: IntegerStats = IntegerStats { count: 0, sum: 0, min: i64::MAX, max: i64::MIN };
+
+    fn add(&mut self, number: i64) {
+        self.count += 1;
+        self.sum += i128::from(number);
+        (self.min, self.max) = (self.min.min(number), self.max.max(number));
+    }
 }
 
 /// The memory limit for separate groups; values that first occur after it is reached are counted
@@ -84,7 +116,8 @@ impl Histogram {
     /// The columns to read if the time of each row is needed.
     pub(super) fn columns(&self) -> RequiredColumns {
         let columns = RequiredColumns::default().with(&TIME_COLUMNS);
-        self.by.iter().fold(columns, RequiredColumns::with_facet)
+        let integers = self.integers.clone().map(Facet::First);
+        self.by.iter().chain(&integers).fold(columns, RequiredColumns::with_facet)
     }
 
     /// Whether the range contains all times between two.
@@ -98,6 +131,8 @@ impl Histogram {
 pub(super) struct HistogramCollector<'h> {
     histogram: &'h Histogram,
     groups: Groups,
+    /// Whether the groups of a summary have all columns that are needed.
+    fits_summary: bool,
 }
 
 /// The groups so far, with the numbers assigned to their values.
@@ -105,6 +140,7 @@ struct Groups {
     numbers: HashMap<String, u32, ahash::RandomState>,
     /// By number, then by bucket.
     counts: Vec<Vec<u64>>,
+    integers: Vec<Vec<IntegerStats>>,
     buckets: usize,
     bytes: usize,
 }
@@ -114,8 +150,15 @@ const WITHOUT: u32 = 0;
 const BEYOND: u32 = 1;
 
 impl Groups {
-    fn new(buckets: usize) -> Groups {
-        Groups { numbers: HashMap::default(), counts: vec![vec![0; buckets]; 2], buckets, bytes: 0 }
+    fn new(buckets: usize, has_integers: bool) -> Groups {
+        let integers = vec![IntegerStats::EMPTY; if has_integers { buckets } else { 0 }];
+        Groups {
+            numbers: HashMap::default(),
+            counts: vec![vec![0; buckets]; 2],
+            integers: vec![integers; 2],
+            buckets,
+            bytes: 0,
+        }
     }
 
     /// The number of the group of a value.
@@ -123,7 +166,8 @@ impl Groups {
         if let Some(number) = self.numbers.get(value) {
             return *number;
         }
-        let bytes = self.bytes + GROUP_BYTES + value.len() + self.buckets * size_of::<u64>();
+        let cells = size_of_val(&*self.counts[0]) + size_of_val(&*self.integers[0]);
+        let bytes = self.bytes + GROUP_BYTES + value.len() + cells;
         if bytes > GROUPS_BYTES_MAX {
             return BEYOND;
         }
@@ -131,34 +175,88 @@ impl Groups {
         let number = self.counts.len() as u32;
         self.numbers.insert(value.to_owned(), number);
         self.counts.push(vec![0; self.buckets]);
+        self.integers.push(vec![IntegerStats::EMPTY; self.integers[0].len()]);
         number
     }
 }
 
 impl<'h> HistogramCollector<'h> {
     pub(super) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
-        HistogramCollector { histogram, groups: Groups::new(histogram.buckets.count) }
+        let columns = RequiredColumns::of(&histogram.predicate);
+        let columns = histogram.by.iter().fold(columns, RequiredColumns::with_facet);
+        let fits_summary = columns.are_among(&SUMMARY_COLUMNS);
+        HistogramCollector {
+            histogram,
+            groups: Groups::new(histogram.buckets.count, histogram.integers.is_some()),
+            fits_summary,
+        }
     }
 
     pub(super) fn finish(self, coverage: Coverage) -> HistogramCounts {
-        let Groups { numbers, mut counts, .. } = self.groups;
+        let Groups { numbers, mut counts, mut integers, .. } = self.groups;
         let counted = |counts: &Vec<u64>| counts.iter().any(|count| *count > 0);
-        let without = std::mem::take(&mut counts[WITHOUT as usize]);
         let beyond = std::mem::take(&mut counts[BEYOND as usize]);
-        let without = counted(&without).then_some(Group { value: None, counts: without });
-        let named = numbers.into_iter().map(|(value, number)| Group {
-            value: Some(value),
+        let named = numbers.into_iter().map(|(value, number)| (Some(value), number));
+        let groups = [(None, WITHOUT)].into_iter().chain(named).map(|(value, number)| Group {
+            value,
             counts: std::mem::take(&mut counts[number as usize]),
+            integers: std::mem::take(&mut integers[number as usize]),
         });
         HistogramCounts {
             // A value that occurred only outside of the time range gets no group.
-            groups: without
-                .into_iter()
-                .chain(named.filter(|group| counted(&group.counts)))
-                .collect(),
+            groups: groups.filter(|group| counted(&group.counts)).collect(),
             overflow: if counted(&beyond) { beyond } else { Vec::new() },
             coverage,
         }
+    }
+
+    /// Counts rows one by one, and adds up their integers.
+    fn add_rows(&mut self, view: &RecordsView<'_>, rows: &[u32], bucket_of: impl Fn(u32) -> usize) {
+        let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
+        let groups = values.numbers(rows, WITHOUT, &mut |value| self.groups.number(value));
+        for (row, group) in rows.iter().zip(&groups) {
+            self.groups.counts[*group as usize][bucket_of(*row)] += 1;
+        }
+        let Some(fields) = &self.histogram.integers else { return };
+        let (_, numbers, nulls) = table::integers(fields, view, rows).into_parts();
+        let add = |at: usize| {
+            self.groups.integers[groups[at] as usize][bucket_of(rows[at])].add(numbers[at]);
+        };
+        match nulls {
+            Some(nulls) => nulls.valid_indices().for_each(add),
+            None => (0..rows.len()).for_each(add),
+        }
+    }
+
+    /// Counts the matching groups of a summary, or nothing if the boundary of a bucket is in a
+    /// slot.
+    fn add_groups(&mut self, summary: &ShardSummary) -> Option<()> {
+        let mut buckets = Vec::with_capacity(summary.rows.len());
+        for slot in &summary.slots {
+            let bucket = if self.wants(slot.time_min, slot.time_max) {
+                Some(self.bucket_of_all(slot.time_min, slot.time_max)?)
+            } else {
+                None
+            };
+            buckets.resize(slot.groups_end as usize, bucket);
+        }
+        let view = summary.view();
+        let mut values = FacetValues::of(self.histogram.by.as_ref(), &view);
+        for group in matching_rows(&self.histogram.predicate, &view, &|| false)? {
+            let Some(bucket) = buckets[group as usize] else { continue };
+            let number = values.number(group as usize, &mut |value| self.groups.number(value));
+            self.groups.counts[number.unwrap_or(WITHOUT) as usize][bucket] +=
+                u64::from(summary.rows[group as usize]);
+        }
+        Some(())
+    }
+
+    /// Counts the rows with a frequent word, if the whole shard is in one bucket.
+    fn add_word(&mut self, summary: &ShardSummary, word: &str) -> Option<()> {
+        let (first, last) = (summary.slots.first()?, summary.slots.last()?);
+        let bucket = self.bucket_of_all(first.time_min, last.time_max)?;
+        self.groups.counts[WITHOUT as usize][bucket] += u64::from(*summary.words.get(word)?);
+        Some(())
     }
 
     /// The bucket that contains all times between two, if there is one.
@@ -179,8 +277,21 @@ impl RowSink for HistogramCollector<'_> {
         )
     }
 
+    fn take_summary(&mut self, load: &dyn Fn() -> Option<Arc<ShardSummary>>) -> bool {
+        match (&self.histogram.predicate, &self.histogram.by) {
+            _ if self.histogram.integers.is_some() => false,
+            (Predicate::Text(TextTest::Word(word)), None) => {
+                load().and_then(|summary| self.add_word(&summary, word)).is_some()
+            }
+            _ => {
+                self.fits_summary && load().and_then(|summary| self.add_groups(&summary)).is_some()
+            }
+        }
+    }
+
     fn take_unseen(&mut self, time_min: UnixNanos, time_max: UnixNanos, rows: u64) -> bool {
-        let bucket = self.bucket_of_all(time_min, time_max).filter(|_| self.histogram.by.is_none());
+        let needs_no_column = self.histogram.by.is_none() && self.histogram.integers.is_none();
+        let bucket = self.bucket_of_all(time_min, time_max).filter(|_| needs_no_column);
         if let Some(bucket) = bucket {
             self.groups.counts[WITHOUT as usize][bucket] += rows;
         }
@@ -188,7 +299,12 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.bucket_of_all(time_min, time_max).is_some()
+        let fields = self.histogram.integers.iter().chain(match &self.histogram.by {
+            Some(Facet::First(fields)) => Some(fields),
+            _ => None,
+        });
+        let needs_time = fields.flatten().any(|field| *field == Field::Time);
+        !needs_time && self.bucket_of_all(time_min, time_max).is_some()
     }
 
     fn take_between(
@@ -199,6 +315,9 @@ impl RowSink for HistogramCollector<'_> {
         _time_max: UnixNanos,
     ) {
         let bucket = self.histogram.buckets.of(time_min);
+        if self.histogram.integers.is_some() {
+            return self.add_rows(view, rows, |_| bucket);
+        }
         let mut found = Vec::new();
         let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
         values.count(rows, &mut |value| self.groups.number(value), &mut |number, count| {
@@ -210,16 +329,10 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let histogram = self.histogram;
-        let mut values = FacetValues::of(histogram.by.as_ref(), view);
-        for row in rows.iter().map(|row| *row as usize) {
-            let time = view.time(row);
-            if histogram.contains(time, time) {
-                let number =
-                    values.number(row, &mut |value| self.groups.number(value)).unwrap_or(WITHOUT);
-                self.groups.counts[number as usize][histogram.buckets.of(time)] += 1;
-            }
-        }
+        let (histogram, time) = (self.histogram, |row: u32| view.time(row as usize));
+        let mut rows = rows.to_vec();
+        rows.retain(|row| histogram.contains(time(*row), time(*row)));
+        self.add_rows(view, &rows, |row| histogram.buckets.of(time(row)));
     }
 }
 
@@ -229,7 +342,7 @@ mod tests {
 
     #[test]
     fn values_beyond_the_bound_are_counted_together_and_known_ones_stay() {
-        let mut groups = Groups::new(2);
+        let mut groups = Groups::new(2, false);
         let first: Vec<u32> =
             (0..1_000).map(|value: u32| groups.number(&value.to_string())).collect();
         let kept = first.iter().take_while(|number| **number != BEYOND).count();

@@ -34,7 +34,7 @@ pub use compare::{
 };
 use fields::Fields;
 use histogram::HistogramCollector;
-pub use histogram::{Group, Histogram, HistogramCounts, TimeBuckets};
+pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
 use scan::{RowSink, Scan, ScanOrder};
 pub use templates::{FoundTemplates, TemplateScan};
@@ -401,11 +401,12 @@ impl Snapshot {
         let mut coverage = self.without_searching(&searched);
         let mut left = outline.whole_max as u64;
         for (number, batch) in self.batches.iter().enumerate() {
+            let mut rows: Vec<usize> = self.memory_rows_with(batch, terms).collect();
+            if rows.is_empty() {
+                continue;
+            }
             let view = batch.view();
-            let rows: Vec<usize> = self
-                .memory_rows_with(batch, terms)
-                .filter(|row| !known.has(view.record_id(*row)))
-                .collect();
+            rows.retain(|row| !known.has(view.record_id(*row)));
             let whole = left >= rows.len() as u64;
             left = left.saturating_sub(rows.len() as u64);
             let mut reader = if whole {
@@ -522,7 +523,8 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         visit: &'a mut RowVisitor<'a>,
     ) -> Result<Coverage, ReadError> {
-        let mut sink = TimeBounded { start: look.start, end: look.end, visit };
+        let mut sink =
+            TimeBounded { start: look.start, end: look.end, needs_time: look.needs_time(), visit };
         self.sweep(look.predicate, look.columns(), cancelled, &mut sink)
     }
 
@@ -540,6 +542,7 @@ impl Snapshot {
             end,
             buckets: TimeBuckets::ONE,
             by: None,
+            integers: None,
         };
         let HistogramCounts { groups, coverage, .. } = self.histogram(&whole, cancelled)?;
         Ok((groups.iter().map(Group::total).sum(), coverage))

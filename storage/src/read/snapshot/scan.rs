@@ -1,12 +1,13 @@
 //! Finds matching rows in one batch in memory or one shard.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use crate::memtable::{MemBatch, Tombstones};
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS, matching_among};
 use crate::read::shard_cache::ShardCache;
-use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader};
+use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
 use super::ReadError;
 use super::staged_filter::FilterSteps;
@@ -21,6 +22,12 @@ pub(super) enum ScanError {
 pub(super) trait RowSink {
     /// Whether rows between two times are needed. The answer may depend on earlier rows.
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool;
+    /// Counts the matching rows of a shard from the summary that `load` returns. False if the rows
+    /// must be read.
+    fn take_summary(&mut self, _load: &dyn Fn() -> Option<Arc<ShardSummary>>) -> bool {
+        false
+    }
+
     /// Accepts all rows of a matching shard by its metadata alone. False if the rows must be read.
     fn take_shard(&mut self, _shard: &ShardReader) -> bool {
         false
@@ -151,7 +158,12 @@ impl<'a> Scan<'a> {
         sink: &mut dyn RowSink,
     ) -> Result<(), ScanError> {
         let may_match = |time_min, time_max| self.predicate.may_match_between(time_min, time_max);
-        if !may_match(meta.time_min, meta.time_max) {
+        if !may_match(meta.time_min, meta.time_max) || self.predicate.excludes_signal(meta.signal) {
+            return Ok(());
+        }
+        // A summary also counts deleted rows. If it is unreadable, the scan reports why.
+        let summary = || catch_unwind(AssertUnwindSafe(|| cache.summary(meta).ok()?)).ok()?;
+        if self.tombstones.is_empty() && sink.take_summary(&summary) {
             return Ok(());
         }
         let mut stopped = false;
@@ -163,7 +175,7 @@ impl<'a> Scan<'a> {
             {
                 return Ok(());
             }
-            let candidates = reader.among_all(reader.narrow(self.predicate)).without(&deleted);
+            let candidates = self.conditions.begin_shard(reader, self.predicate).without(&deleted);
             let mut pages: Vec<&Page> = reader
                 .pages()
                 .iter()

@@ -12,12 +12,14 @@ use crate::model::{RecordsView, Within};
 use crate::predicate::{
     Comparison, Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_rows,
 };
-use crate::shard::{Projection, RowRanges, RowVisitor, ShardError, ShardReader};
+use crate::shard::{OutlierRows, Projection, RowRanges, RowVisitor, ShardError, ShardReader};
 
 /// A filter that keeps at least one in this many rows is not selective enough for a separate step.
 const LEFT_OF: u64 = 8;
 /// Fewer rows are not enough to judge the selectivity.
 const JUDGED_ROWS: u64 = 512;
+/// Up to this many candidates are read without looking up their numbers.
+const SCANNED_ROWS_MAX: u64 = if cfg!(test) { 0 } else { 2_048 };
 
 /// Receives the matching rows of a view, and the numbers of all its rows.
 pub(super) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;
@@ -41,6 +43,8 @@ const KEPT_ROWS: u64 = 1 << 17;
 
 struct FilterStep<'a> {
     predicate: &'a Predicate,
+    /// Whether all candidates of the current shard are known to pass it.
+    is_decided: Cell<bool>,
     /// Whether the filter proved not to be selective.
     is_unselective: Cell<bool>,
 }
@@ -52,10 +56,31 @@ impl<'a> FilterSteps<'a> {
         let (last, mut first): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|condition| matches!(condition, Predicate::Not(_)));
         first.sort_by_key(|condition| weight(condition));
-        let alone = first
-            .into_iter()
-            .map(|predicate| FilterStep { predicate, is_unselective: Cell::new(false) });
+        let alone = first.into_iter().map(|predicate| FilterStep {
+            predicate,
+            is_decided: Cell::new(false),
+            is_unselective: Cell::new(false),
+        });
         FilterSteps { alone: alone.collect(), last, left_to_keep: Cell::new(KEPT_ROWS) }
+    }
+
+    /// Begins a shard, and returns its rows that may match. Only these may be read.
+    pub(super) fn begin_shard(&self, reader: &ShardReader, predicate: &Predicate) -> RowRanges {
+        self.alone.iter().for_each(|step| step.is_decided.set(false));
+        let candidates = reader.among_all(reader.narrow(predicate));
+        if candidates.len() <= SCANNED_ROWS_MAX {
+            return candidates;
+        }
+        let conditions = self.alone.iter().map(|step| step.predicate).chain(self.last.clone());
+        let conditions: Vec<Predicate> = conditions.map(|one| reader.known(one)).collect();
+        let Some(OutlierRows { rows, decided }) = reader.outlier_rows(&conditions) else {
+            return candidates;
+        };
+        self.alone
+            .iter()
+            .zip(decided)
+            .for_each(|(step, is_decided)| step.is_decided.set(is_decided));
+        rows.and(&candidates)
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
@@ -71,7 +96,8 @@ impl<'a> FilterSteps<'a> {
         let left_to_keep = self.left_to_keep.get().saturating_sub(reader.rows_around(&rows));
         self.left_to_keep.set(left_to_keep);
         let read = if left_to_keep > 0 { ShardReader::read } else { ShardReader::read_once };
-        for FilterStep { predicate, is_unselective } in &self.alone {
+        let undecided = self.alone.iter().filter(|step| !step.is_decided.get());
+        for FilterStep { predicate, is_unselective, .. } in undecided {
             if rows.is_empty() {
                 return Ok(true);
             }

@@ -3,6 +3,7 @@
 
 mod compare;
 mod histogram;
+mod summary;
 mod table;
 mod templates;
 

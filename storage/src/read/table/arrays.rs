@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanBuilder, Float64Builder, Int32Array, Int64Builder,
+    Array, ArrayRef, AsArray, BooleanBuilder, Float64Builder, Int32Array, Int64Array, Int64Builder,
     ListBuilder, RecordBatch, RecordBatchOptions, StringViewArray, StringViewBuilder,
     TimestampNanosecondArray, UInt8Array, UInt32Array, new_null_array,
 };
@@ -28,6 +28,12 @@ pub(crate) fn batch(
         .expect("every array has the type of its column")
 }
 
+/// The integers that some rows of a view have in the first of these fields with a value.
+pub(crate) fn integers(fields: &[Field], view: &RecordsView<'_>, rows: &[u32]) -> Int64Array {
+    let column = TableColumn::Value(fields.to_vec(), ValueType::Int);
+    Rows { view, rows }.array(&column).as_primitive().clone()
+}
+
 /// Rows without columns: only their number matters.
 pub(crate) fn batch_of_nothing(schema: &SchemaRef, rows: u64) -> RecordBatch {
     let options = RecordBatchOptions::new().with_row_count(usize::try_from(rows).ok());
@@ -47,30 +53,39 @@ impl Rows<'_, '_> {
             TableColumn::Record(record) => self.record_array(*record),
             TableColumn::Text(facet) => self.facet(facet),
             TableColumn::Value(fields, value_type) => {
-                self.stored_integers(fields, *value_type).unwrap_or_else(|| {
+                self.stored_numbers(fields, *value_type).unwrap_or_else(|| {
                     self.values(&mut FieldReader::new(fields, self.view), *value_type)
                 })
             }
         }
     }
 
-    /// These rows of a column of integers, if no row has its value elsewhere.
-    fn stored_integers(&self, fields: &[Field], value_type: ValueType) -> Option<ArrayRef> {
-        let (Field::Attribute(keys) | Field::Any(keys) | Field::Anywhere(keys)) = fields.first()?
-        else {
-            return None;
+    /// These rows of a column of numbers, if no row has its value elsewhere.
+    fn stored_numbers(&self, fields: &[Field], value_type: ValueType) -> Option<ArrayRef> {
+        let facet = Facet::First(fields.to_vec());
+        let array = match (fields, FacetValues::of(Some(&facet), self.view)) {
+            ([Field::Duration, ..], _) => self.view.array(column::DURATION)?,
+            (_, values) if values.is_absent() => {
+                let data_type = TableColumn::Value(Vec::new(), value_type).data_type();
+                return Some(new_null_array(&data_type, self.rows.len()));
+            }
+            (_, values) => {
+                self.view.array(&attribute_column(values.only_attribute(self.view.len())?))?
+            }
         };
-        let array = self.view.array(&attribute_column(keys.first()?))?;
-        let is_only_place = matches!(fields, [Field::Attribute(keys)] if keys.len() == 1)
-            && !self.view.may_have_other_attributes();
-        let picked = (is_only_place || array.null_count() == 0).then(|| self.pick(array))?;
-        let integers = picked.as_primitive_opt::<Int64Type>()?;
-        match value_type {
-            ValueType::Int => Some(picked),
-            ValueType::Double => {
+        match (array.data_type(), value_type) {
+            (DataType::Int64, ValueType::Int) => Some(self.pick(array)),
+            (DataType::Int64, ValueType::Double) => {
+                let picked = self.pick(array);
+                let integers = picked.as_primitive::<Int64Type>();
                 Some(Arc::new(integers.unary::<_, Float64Type>(|number| number as f64)))
             }
-            ValueType::Bool => None,
+            (DataType::Float64, ValueType::Double) => {
+                let has_nan =
+                    array.as_primitive::<Float64Type>().values().iter().any(|n| n.is_nan());
+                (!has_nan).then(|| self.pick(array))
+            }
+            _ => None,
         }
     }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::{UnixNanos, column, time_type};
 use crate::predicate::{Facet, Field, Predicate, RequiredColumns};
 
-pub(crate) use arrays::{batch, batch_of_nothing};
+pub(crate) use arrays::{batch, batch_of_nothing, integers};
 pub use column_file::{ColumnFile, ColumnValues};
 pub use file::parquet_file;
 

@@ -13,7 +13,7 @@ mod rows;
 pub(crate) use aggregate::TemplateCounts;
 pub use aggregate::{LogTemplate, RecentRecord, TemplateStats};
 pub(crate) use mask::mask;
-pub(crate) use rows::{RowTemplates, TemplateCache, TemplateTable};
+pub(crate) use rows::{RowTemplates, TemplateTable};
 
 /// The kind of a masked value. In a template each is one control character, which is removed from
 /// all texts.

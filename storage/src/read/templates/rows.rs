@@ -1,11 +1,7 @@
 //! Caches the log template of each row of a shard.
 
 use std::collections::HashMap;
-use std::num::NonZeroUsize;
 use std::sync::Arc;
-
-use lru::LruCache;
-use parking_lot::Mutex;
 
 /// The code of a row without a body.
 const NONE: u16 = u16::MAX;
@@ -13,8 +9,6 @@ const NONE: u16 = u16::MAX;
 const TEMPLATE_BYTES: usize = 64;
 /// The templates of a shard are cached if they take at most this many bytes.
 const TABLE_BYTES_MAX: usize = 4 << 20;
-/// The maximum number of cached shards, including those that have too many templates.
-const SHARDS_MAX: usize = 16_384;
 
 /// Numbers templates in order of occurrence.
 #[derive(Default)]
@@ -75,58 +69,9 @@ impl RowTemplates {
         self.table.text(code)
     }
 
-    fn bytes(&self) -> usize {
+    /// Its approximate memory.
+    pub(crate) fn bytes(&self) -> usize {
         self.table.bytes + self.codes.len() * size_of::<u16>()
-    }
-}
-
-/// The cached templates of shards; the least recently used are removed first.
-pub(crate) struct TemplateCache {
-    kept: Mutex<Kept>,
-    bytes_max: usize,
-}
-
-struct Kept {
-    /// By the path of the shard; none if it has too many templates.
-    shards: LruCache<String, Option<Arc<RowTemplates>>>,
-    bytes: usize,
-}
-
-impl TemplateCache {
-    /// A cache of at most this many bytes.
-    pub(crate) fn new(bytes_max: usize) -> TemplateCache {
-        let shards = LruCache::new(NonZeroUsize::new(SHARDS_MAX).expect("it is not 0"));
-        TemplateCache { kept: Mutex::new(Kept { shards, bytes: 0 }), bytes_max }
-    }
-
-    /// The cached result for a shard; none if it was not read yet.
-    pub(crate) fn get(&self, path: &str) -> Option<Option<Arc<RowTemplates>>> {
-        self.kept.lock().shards.get(path).cloned()
-    }
-
-    /// Caches the templates of a shard, or that it has too many.
-    pub(crate) fn put(&self, path: &str, templates: Option<Arc<RowTemplates>>) {
-        let bytes = |templates: &Option<Arc<RowTemplates>>| {
-            templates.as_ref().map_or(0, |templates| templates.bytes())
-        };
-        let mut kept = self.kept.lock();
-        kept.bytes += bytes(&templates);
-        if let Some((_, before)) = kept.shards.push(path.to_owned(), templates) {
-            kept.bytes -= bytes(&before);
-        }
-        while kept.bytes > self.bytes_max
-            && let Some((_, oldest)) = kept.shards.pop_lru()
-        {
-            kept.bytes -= bytes(&oldest);
-        }
-    }
-
-    /// Removes a shard.
-    pub(crate) fn forget(&self, path: &str) {
-        let mut kept = self.kept.lock();
-        if let Some(Some(templates)) = kept.shards.pop(path) {
-            kept.bytes -= templates.bytes();
-        }
     }
 }
 
@@ -160,26 +105,5 @@ mod tests {
         let mut long = TemplateTable::default();
         long.code(&"x".repeat(TABLE_BYTES_MAX));
         assert!(long.is_full());
-    }
-
-    #[test]
-    fn the_least_recently_used_is_evicted_at_the_limit() {
-        let bytes = rows(1_000).map_or(0, |rows| rows.bytes());
-        let cache = TemplateCache::new(2 * bytes);
-        cache.put("one", rows(1_000));
-        cache.put("two", rows(1_000));
-        cache.put("none", None);
-        assert!(cache.get("one").is_some());
-        cache.put("three", rows(1_000));
-        assert!(
-            cache.get("two").is_none()
-                && matches!(cache.get("none"), Some(None))
-                && cache.get("one").is_some()
-        );
-        cache.put("one", rows(1_000));
-        assert!(cache.get("three").is_some(), "cached twice, counted once");
-        cache.forget("one");
-        assert!(cache.get("one").is_none());
-        assert_eq!(cache.kept.lock().bytes, bytes);
     }
 }

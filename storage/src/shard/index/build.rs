@@ -23,14 +23,14 @@ use crate::predicate::for_each_text;
 use crate::shard::ShardError;
 use crate::shard::fingerprint_index::{
     FieldKey, Fingerprint, FingerprintIndexBuilder, FingerprintIndexLayout, PAGE_ROWS,
-    RecentFingerprints,
 };
 use crate::shard::index_coverage::{
     IndexCoverage, IndexCoverageBuilder, VALUE_BYTES_MAX, for_each_column_value,
     for_each_member_value, for_each_part_value, for_each_value, parts_of,
 };
 use crate::shard::postings::Postings;
-use crate::shard::word_terms::{is_number, truncated};
+use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
+use crate::shard::word_terms::{is_number, may_be_cut, truncated};
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -42,6 +42,7 @@ pub(in crate::shard) struct IndexBuilder {
     words: Postings,
     pages: FingerprintIndexBuilder,
     cover: IndexCoverageBuilder,
+    summary: SummaryBuilder,
     /// The scopes of earlier rows in the same page.
     scopes: HashSet<String, ahash::RandomState>,
     /// The request id of the previous row, and its hash.
@@ -50,7 +51,7 @@ pub(in crate::shard) struct IndexBuilder {
 
 /// A complete index that can be written into the shard.
 pub(in crate::shard) struct BuiltIndex {
-    /// The files of the tantivy segment.
+    /// The files of the tantivy segment, and the summary.
     pub(in crate::shard) files: Vec<(PathBuf, Vec<u8>)>,
     pub(in crate::shard) pages: (Vec<u8>, FingerprintIndexLayout),
     pub(in crate::shard) cover: IndexCoverage,
@@ -66,6 +67,7 @@ impl IndexBuilder {
             words: Postings::new(rows),
             pages: FingerprintIndexBuilder::default(),
             cover: IndexCoverageBuilder::default(),
+            summary: SummaryBuilder::default(),
             scopes: HashSet::default(),
             last_request: None,
         }
@@ -73,6 +75,8 @@ impl IndexBuilder {
 
     /// Adds the next rows.
     pub(in crate::shard) fn add(&mut self, view: &RecordsView<'_>) {
+        self.summary.add(view);
+        view.resource().into_iter().for_each(|resources| self.cover.add_resources(resources));
         let mut start = 0;
         while start < view.len() {
             let left_in_page = (PAGE_ROWS - self.rows % PAGE_ROWS) as usize;
@@ -92,13 +96,9 @@ impl IndexBuilder {
             return;
         }
         let field = FieldKey::of_attribute(column.key);
-        let mut recent = RecentFingerprints::default();
         column.for_each_text(rows, |text| {
             if text.len() <= VALUE_BYTES_MAX {
-                let key = Fingerprint::of_value(field, text);
-                if recent.insert(key) {
-                    self.pages.add(key, self.rows);
-                }
+                self.pages.add(Fingerprint::of_value(field, text), self.rows);
             }
         });
     }
@@ -120,7 +120,6 @@ impl IndexBuilder {
                 });
             });
             self.add_fields(view, local, row);
-            self.cover.add_resource(view.resource().and_then(|resources| resources.get(local)));
         }
     }
 
@@ -188,6 +187,9 @@ impl IndexBuilder {
         let (_, fields) = schema();
         let directory = RamDirectory::create();
         let cover = self.cover.finish();
+        let words = self.words.frequent().filter(|(word, _)| !may_be_cut(word));
+        let summary =
+            self.summary.finish(words.map(|(word, rows)| (word.to_owned(), rows)).collect());
         // A segment without documents, whose terms and postings are then replaced. It has no stored
         // fields, fast fields, norms or positions, but all files that tantivy needs to open a
         // segment.
@@ -215,6 +217,7 @@ impl IndexBuilder {
                 files.push((name, bytes));
             }
         }
+        files.extend(summary.map(|bytes| (SUMMARY_FILE.into(), bytes)));
         files.sort();
         let (pages, description, keys) = self.pages.finish();
         Ok(BuiltIndex { files, pages: (pages, description), cover, keys })

@@ -16,15 +16,16 @@ use tantivy::tokenizer::{RawTokenizer, TokenizerManager};
 use tantivy::{DocSet as _, Index, InvertedIndexReader, SegmentReader, TERMINATED};
 
 use super::ShardError;
-use super::file::IndexDirectory;
+use super::file::{IndexDirectory, PAGES_FILE};
 use super::fingerprint_index::{FieldKey, Fingerprint, FingerprintIndexLayout, PageMatch};
 use super::index_coverage::{IndexCoverage, VALUE_BYTES_MAX};
+use super::outliers::{OUTLIERS_FILE, OutlierRows, OutlierSearch, OutliersLayout};
 use super::row_ranges::RowRanges;
+use super::summary::SUMMARY_FILE;
 use super::word_terms::{is_number, may_be_cut, may_be_in_number, truncated};
-use crate::model::{IdTerm, Signal, Value, Within, column, words_lowercase};
+use crate::model::{IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, words_lowercase};
 use crate::predicate::{
-    Comparison, Field, FieldTest, Literal, ORIGINAL_KEY, Predicate, TextTest, json_holds,
-    resource_test_holds,
+    Comparison, Field, FieldTest, Literal, Predicate, TextTest, json_holds, resource_test_holds,
 };
 
 pub(super) use build::{BuiltIndex, IndexBuilder};
@@ -101,6 +102,7 @@ pub(super) struct ShardIndex {
     pages: FingerprintIndexLayout,
     directory: IndexDirectory,
     cover: IndexCoverage,
+    outliers: Option<OutliersLayout>,
     /// Whether the words of original lines are missing.
     lacks_words: bool,
 }
@@ -112,6 +114,7 @@ impl ShardIndex {
         directory: IndexDirectory,
         pages: FingerprintIndexLayout,
         cover: IndexCoverage,
+        outliers: Option<OutliersLayout>,
         has_originals: bool,
     ) -> Result<ShardIndex, ShardError> {
         if !pages.is_valid() {
@@ -136,6 +139,7 @@ impl ShardIndex {
             pages,
             directory,
             cover,
+            outliers,
             lacks_words,
         })
     }
@@ -149,14 +153,29 @@ impl ShardIndex {
         Ok(rows)
     }
 
+    /// Rows that may match all conditions, judging by their numbers.
+    pub(super) fn outlier_rows(
+        &self,
+        conditions: &[Predicate],
+    ) -> Result<Option<OutlierRows>, ShardError> {
+        let Some(layout) = &self.outliers else { return Ok(None) };
+        let read = |range| self.directory.read(OUTLIERS_FILE, range);
+        OutlierSearch { layout, signal: self.signal, read: &read }.rows(conditions)
+    }
+
+    pub(super) fn summary_file(&self) -> io::Result<Option<bytes::Bytes>> {
+        self.directory.read_optional(SUMMARY_FILE)
+    }
+
     /// Whether it has values within other parts of a record.
     pub(super) fn covers_within(&self) -> bool {
         self.cover.within
     }
 
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
-        let read =
-            |range: Range<u64>| -> io::Result<bytes::Bytes> { self.directory.read_pages(range) };
+        let read = |range: Range<u64>| -> io::Result<bytes::Bytes> {
+            self.directory.read(PAGES_FILE, range)
+        };
         Ok(match self.pages.find(key, self.rows, read)? {
             PageMatch::Everywhere => Candidates::All,
             PageMatch::In(rows) => Candidates::Rows(rows),

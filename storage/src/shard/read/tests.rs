@@ -9,8 +9,8 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::model::{
-    LogRow, LogsBuilder, Record, RowIds, Severity, SpanId, SpanRow, SpansBuilder, TraceId,
-    ValueKind,
+    LogRow, LogsBuilder, Record, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId,
+    UnixNanos, ValueKind,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, matching_rows};
 use crate::shard::checksums::BLOCK_BYTES;

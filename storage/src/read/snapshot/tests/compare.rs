@@ -116,7 +116,9 @@ pub(super) fn assert_compared(
     );
     let fields: Fields = fields
         .into_iter()
-        .map(|(place, field)| (place, (field.present, field.values, field.skip_reason)))
+        .map(|(place, field)| {
+            (place, (field.present, field.values.into_iter().collect(), field.skip_reason))
+        })
         .collect();
     assert_eq!(fields, compared([&one, &other]), "{comparison:?}");
 }

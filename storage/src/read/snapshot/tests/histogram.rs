@@ -202,12 +202,13 @@ pub(super) fn assert_counted(snapshot: &Snapshot, predicate: &Predicate, number:
     let found = snapshot.search(&search, &|| false).unwrap();
     let (fields, _) = snapshot.fields(predicate, start, end, &|| false).unwrap();
     assert_eq!(fields, fields_of(&found.records), "{predicate:?}");
-    let histogram = Histogram { predicate: predicate.clone(), start, end, buckets, by };
+    let histogram =
+        Histogram { predicate: predicate.clone(), start, end, buckets, by, integers: None };
     let counts = snapshot.histogram(&histogram, &|| false).unwrap();
     assert_eq!(counts.coverage.failures, Vec::<String>::new());
     assert_eq!(counts.overflow, Vec::<u64>::new());
     let groups: Counted =
-        counts.groups.iter().cloned().map(|Group { value, counts }| (value, counts)).collect();
+        counts.groups.iter().cloned().map(|Group { value, counts, .. }| (value, counts)).collect();
     assert_eq!(groups.len(), counts.groups.len(), "a value is in two groups");
     assert_eq!(groups, counted(&found.records, histogram.by.as_ref(), buckets), "{histogram:?}");
 }
