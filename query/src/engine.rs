@@ -603,15 +603,6 @@ impl graph::GraphReader for QueryContext {
     fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
         self.snapshot.scan_columns(scan, &self.cancelled(), visit)
     }
-
-    fn count(
-        &self,
-        predicate: &Predicate,
-        start: Option<UnixNanos>,
-        end: Option<UnixNanos>,
-    ) -> Result<u64, ReadError> {
-        Ok(self.snapshot.count(predicate, start, end, &self.cancelled())?.0)
-    }
 }
 
 impl journey::JourneyReader for QueryContext {

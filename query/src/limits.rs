@@ -57,9 +57,10 @@ pub(crate) const DURATIONS_EXACT_MAX: usize = if cfg!(test) { 1_000 } else { 1 <
 /// Services that are counted separately.
 pub(crate) const SERVICES_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 
-/// Spans whose parents are searched for at a time. If there are more, the columns are read once for
-/// each group of traces. Tests use a small number to cover this case.
-pub(crate) const GRAPH_SPANS_AT_ONCE: u64 = if cfg!(test) { 16 } else { 1 << 20 };
+/// Spans that wait for the rest of their traces, and traces whose spans are counted at a time. If
+/// there are more, the columns are read again. Tests use small numbers to cover this case.
+pub(crate) const GRAPH_SPANS_AT_ONCE: usize = if cfg!(test) { 4 } else { 1 << 19 };
+pub(crate) const GRAPH_TRACES_AT_ONCE: usize = if cfg!(test) { 3 } else { 3 << 19 };
 /// Peers that are not services, and pairs of caller and callee, that are counted separately.
 pub(crate) const GRAPH_EDGES_MAX: usize = 10_000;
 /// Journeys that are stitched to find the callers of services that only log. This takes about a

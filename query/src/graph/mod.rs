@@ -8,34 +8,28 @@ mod spans;
 #[cfg(test)]
 mod tests;
 mod time_spent;
+mod traces;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{RecordsView, Signal, UnixNanos};
+use needle_storage::model::{RecordsView, Signal, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use crate::journey;
-use crate::limits::GRAPH_SPANS_AT_ONCE;
 use crate::response::{CompletenessState, GraphAnswer, GraphNode};
 use crate::search::completeness;
 use crate::services::{self, ServiceStats};
 use edges::{Callee, Edges};
 use peers::Peer;
-use spans::Spans;
+use spans::SpanReader;
 pub(crate) use time_spent::answer as time_spent;
+use traces::TraceGroups;
 
 /// What the graph is computed from.
 pub(crate) trait GraphReader: journey::JourneyReader {
     /// Calls `visit` with the rows of a scan.
     fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError>;
-    /// The number of matching records.
-    fn count(
-        &self,
-        predicate: &Predicate,
-        start: Option<UnixNanos>,
-        end: Option<UnixNanos>,
-    ) -> Result<u64, ReadError>;
 }
 
 /// Receives some rows of a view.
@@ -109,13 +103,13 @@ fn service_stats(
     coverage: &mut Coverage,
 ) -> Result<ServiceStats, ReadError> {
     let mut service_stats = ServiceStats::default();
-    let scan = services::scan(scope.start, scope.end, predicate);
+    let columns = &[column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
+    let scan = ColumnScan { columns, ..services::scan(scope.start, scope.end, predicate) };
     cover(coverage, read.scan(&scan, &mut |view, rows| service_stats.add(view, rows))?);
     Ok(service_stats)
 }
 
-/// Counts the calls between spans. Reads the spans of some traces at a time, so that memory is
-/// bounded.
+/// Counts the calls between spans.
 fn count_calls(
     read: &impl GraphReader,
     scope: &GraphScope,
@@ -123,24 +117,32 @@ fn count_calls(
     coverage: &mut Coverage,
 ) -> Result<(), ReadError> {
     let are_spans = Predicate::Signal(Signal::Spans);
-    let parts = read.count(&are_spans, scope.start, scope.end)?.div_ceil(GRAPH_SPANS_AT_ONCE);
-    for part in 0..parts {
-        let mut spans = Spans::of_part(part, parts);
-        let scan = ColumnScan {
-            predicate: &are_spans,
-            start: scope.start,
-            end: scope.end,
-            columns: &spans::COLUMNS,
-            attributes: &peers::KEYS,
-            also: (!scope.has_no_filter()).then_some(&scope.predicate),
-        };
-        cover(
-            coverage,
-            read.scan(&scan, &mut |view, rows| spans.add(view, rows, scan.also, edges))?,
-        );
-        spans.count_calls(edges);
+    let scan = ColumnScan {
+        predicate: &are_spans,
+        start: scope.start,
+        end: scope.end,
+        columns: &spans::COLUMNS,
+        attributes: &peers::KEYS,
+        also: (!scope.has_no_filter()).then_some(&scope.predicate),
+    };
+    let of_ids = ColumnScan { columns: &[column::TRACE_ID], attributes: &[], also: None, ..scan };
+    let mut traces = TraceGroups::new();
+    loop {
+        cover(coverage, read.scan(&of_ids, &mut |view, rows| traces.count(view, rows))?);
+        while traces.has_unread() {
+            let covered = read.scan(&scan, &mut |view, rows| {
+                let mut reader = SpanReader::new(view, scan.also);
+                for group in traces.read(view, rows, |row| reader.span(row, edges)) {
+                    spans::count_calls(group, edges);
+                }
+            })?;
+            cover(coverage, covered);
+            traces.end_scan().for_each(|group| spans::count_calls(group, edges));
+        }
+        if !traces.next_range() {
+            return Ok(());
+        }
     }
-    Ok(())
 }
 
 /// Merges the coverage of another scan of the same shards.

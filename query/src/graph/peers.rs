@@ -1,8 +1,9 @@
 //! Reads the name of the called peer from the attributes of a span.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 
-use needle_storage::model::RecordsView;
+use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
 
 use crate::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
 
@@ -48,25 +49,67 @@ pub(super) struct Peer {
     pub(super) system: Option<String>,
 }
 
-impl Peer {
-    /// The peer that the span of a row names.
-    pub(super) fn of(view: &RecordsView<'_>, row: usize) -> Option<Peer> {
-        let mut texts: [Option<Cow<'_, str>>; KEYS.len()] = [const { None }; KEYS.len()];
-        for (key, value) in view.attributes(row) {
-            if let Some(at) = KEYS.iter().position(|known| *known == key) {
-                texts[at] = Some(value.text()).filter(|text| !text.is_empty());
+/// The name and the type of a peer, as a span has them.
+type PeerTexts<'a> = [Option<Cow<'a, str>>; 2];
+
+/// Reads the peers of the spans in one view.
+pub(super) struct PeerReader<'v, 'a> {
+    view: &'v RecordsView<'a>,
+    /// Each with the position of its key in [`KEYS`], ascending.
+    columns: Vec<(usize, AttributeColumn<'a>)>,
+    numbers: HashMap<PeerTexts<'a>, Option<u32>, ahash::RandomState>,
+}
+
+impl<'v, 'a> PeerReader<'v, 'a> {
+    pub(super) fn new(view: &'v RecordsView<'a>) -> Self {
+        let column_of = |key| view.attribute_columns().iter().find(|column| column.key == key);
+        let columns =
+            KEYS.into_iter().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
+        PeerReader { view, columns: columns.collect(), numbers: HashMap::default() }
+    }
+
+    /// The number of the peer that the span of a row names.
+    pub(super) fn number(
+        &mut self,
+        row: usize,
+        number_of: impl FnOnce(&Peer) -> u32,
+    ) -> Option<u32> {
+        let (mut texts, mut best) = (PeerTexts::default(), [KEYS.len(); 2]);
+        let mut offer = |at: usize, value: ColumnValue<'a>| {
+            let part = usize::from(at >= NAME_KEYS.len());
+            if at < best[part]
+                && let Some(text) = text_of(KEYS[at], value)
+            {
+                (texts[part], best[part]) = (Some(text), at);
             }
-        }
-        let (names, systems) = texts.split_at(NAME_KEYS.len());
-        let system = systems.iter().flatten().next().map(|system| system.to_lowercase());
-        let host = |(key, text): (&str, &Option<Cow<'_, str>>)| {
-            let text = text.as_deref()?;
-            Some(
-                if URL_KEYS.contains(&key) { host_of(authority_of(text)?) } else { text }
-                    .to_lowercase(),
-            )
         };
-        let name = NAME_KEYS.into_iter().zip(names).find_map(host).filter(|name| !name.is_empty());
+        for (at, column) in &self.columns {
+            column.get(row).into_iter().for_each(|value| offer(*at, value));
+        }
+        for (key, value) in self.view.other_attributes(row) {
+            KEYS.iter().position(|known| *known == key).into_iter().for_each(|at| offer(at, value));
+        }
+        *self
+            .numbers
+            .entry(texts)
+            .or_insert_with_key(|texts| Peer::of(texts).as_ref().map(number_of))
+    }
+}
+
+/// The part of a value that names a peer.
+fn text_of<'a>(key: &str, value: ColumnValue<'a>) -> Option<Cow<'a, str>> {
+    match value {
+        ColumnValue::Text(_, "") => None,
+        _ if !URL_KEYS.contains(&key) => Some(value.text()),
+        ColumnValue::Text(_, url) => Some(host_of(authority_of(url)?).into()),
+        _ => None,
+    }
+}
+
+impl Peer {
+    fn of(texts: &PeerTexts<'_>) -> Option<Peer> {
+        let [name, system] = texts.each_ref().map(|text| Some(text.as_ref()?.to_lowercase()));
+        let name = name.filter(|name| !name.is_empty());
         Some(Peer { name: name.or_else(|| system.clone())?, system })
     }
 

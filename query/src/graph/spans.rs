@@ -4,7 +4,7 @@ use needle_storage::model::{RecordId, RecordsView, SpanId, SpanKind, StatusCode,
 use needle_storage::predicate::Predicate;
 
 use super::edges::{Call, Edges, Pair, Target};
-use super::peers::Peer;
+use super::peers::PeerReader;
 
 /// The columns that are read.
 pub(super) const COLUMNS: [&str; 8] = [
@@ -21,7 +21,7 @@ pub(super) const COLUMNS: [&str; 8] = [
 /// The fields of a span that are needed to find its parent. Sorting by them puts copies next to
 /// each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Span {
+pub(super) struct Span {
     trace_id: TraceId,
     span_id: SpanId,
     kind: SpanKind,
@@ -50,85 +50,63 @@ impl Span {
     }
 }
 
-/// The spans of one group of traces.
-#[derive(Debug)]
-pub(super) struct Spans {
-    part: u64,
-    parts: u64,
-    spans: Vec<Span>,
+/// Reads the spans of one view.
+pub(super) struct SpanReader<'v, 'a> {
+    view: &'v RecordsView<'a>,
+    wanted: Option<&'v Predicate>,
+    /// The number of each service, by its code in the view.
+    services: Vec<Option<u32>>,
+    peers: PeerReader<'v, 'a>,
 }
 
-impl Spans {
-    /// An empty collection for the traces of group `part` of `parts`. All spans of a trace are in
-    /// one group.
-    pub(super) fn of_part(part: u64, parts: u64) -> Spans {
-        Spans { part, parts, spans: Vec::new() }
+impl<'v, 'a> SpanReader<'v, 'a> {
+    pub(super) fn new(view: &'v RecordsView<'a>, wanted: Option<&'v Predicate>) -> Self {
+        let services = vec![None; view.services().map_or(0, |names| names.texts())];
+        SpanReader { view, wanted, services, peers: PeerReader::new(view) }
     }
 
-    /// Adds the rows that belong to this group.
-    pub(super) fn add(
-        &mut self,
-        view: &RecordsView<'_>,
-        rows: &[u32],
-        wanted: Option<&Predicate>,
-        edges: &mut Edges,
-    ) {
-        let names = view.services();
-        let mut numbers = vec![None; names.map_or(0, |names| names.texts())];
-        for row in rows.iter().map(|row| *row as usize) {
-            let (Some(trace_id), Some(span_id)) = (view.trace_id(row), view.span_id(row)) else {
-                continue;
-            };
-            if part_of(trace_id, self.parts) != self.part {
-                continue;
+    pub(super) fn span(&mut self, row: usize, edges: &mut Edges) -> Option<Span> {
+        let view = self.view;
+        let mut number = || edges.service(view.service(row));
+        let service = match view.services().and_then(|names| names.code(row)) {
+            None => number(),
+            Some(code) => {
+                self.services[code] = self.services[code].or_else(number);
+                self.services[code]
             }
-            let number = |edges: &mut Edges| edges.service(view.service(row));
-            let service = match names.and_then(|names| names.code(row)) {
-                None => number(edges),
-                Some(code) => {
-                    numbers[code] = numbers[code].or_else(|| number(edges));
-                    numbers[code]
-                }
-            };
-            let Some(service) = service else { continue };
-            let mut span = Span {
-                trace_id,
-                span_id,
-                kind: view.kind(row).unwrap_or_default(),
-                service,
-                record_id: view.record_id(row),
-                parent: view.parent_span_id(row),
-                peer: None,
-                duration_ns: view.duration_ns(row).unwrap_or(0),
-                failed: view.status(row) == Some(StatusCode::ERROR),
-                matches: wanted.is_none_or(|wanted| wanted.matches(view, row)),
-            };
-            if span.calls() {
-                span.peer = Peer::of(view, row).map(|peer| edges.peer(&peer));
-            }
-            self.spans.push(span);
+        };
+        let mut span = Span {
+            trace_id: view.trace_id(row)?,
+            span_id: view.span_id(row)?,
+            kind: view.kind(row).unwrap_or_default(),
+            service: service?,
+            record_id: view.record_id(row),
+            parent: view.parent_span_id(row),
+            peer: None,
+            duration_ns: view.duration_ns(row).unwrap_or(0),
+            failed: view.status(row) == Some(StatusCode::ERROR),
+            matches: self.wanted.is_none_or(|wanted| wanted.matches(view, row)),
+        };
+        if span.calls() {
+            span.peer = self.peers.number(row, |peer| edges.peer(peer));
         }
-    }
-
-    /// Counts the calls. A call whose spans were received several times counts once.
-    pub(super) fn count_calls(mut self, edges: &mut Edges) {
-        self.spans.sort_unstable();
-        self.spans.dedup_by(|later, first| later.is_copy_of(first));
-        for trace in self.spans.chunk_by(|one, other| one.trace_id == other.trace_id) {
-            Trace(trace).count_calls(edges);
-        }
+        Some(span)
     }
 }
 
-/// The group of a trace. The ids are hashed, because some systems use consecutive ids.
-fn part_of(trace_id: TraceId, parts: u64) -> u64 {
-    let number = u128::from_be_bytes(trace_id.0);
-    let mixed = ((number >> 64) as u64 ^ number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (mixed >> 32) % parts
+/// Counts the calls of some whole traces. A call whose spans were received several times counts
+/// once.
+pub(super) fn count_calls(spans: Vec<Span>, edges: &mut Edges) {
+    let mut spans: Vec<&Span> = spans.iter().collect();
+    spans.sort_unstable();
+    spans.dedup_by(|later, first| later.is_copy_of(first));
+    for trace in spans.chunk_by(|one, other| one.trace_id == other.trace_id) {
+        Trace(trace).count_calls(edges);
+    }
 }
 
 /// The spans of a trace, sorted by id and without copies.
-struct Trace<'a>(&'a [Span]);
+struct Trace<'a>(&'a [&'a Span]);
 
 impl Trace<'_> {
     fn count_calls(&self, edges: &mut Edges) {
@@ -177,9 +155,9 @@ impl Trace<'_> {
     }
 
     /// The spans with an id, and the index of the first one.
-    fn with_id(&self, span_id: SpanId) -> (usize, &[Span]) {
+    fn with_id(&self, span_id: SpanId) -> (usize, &[&Span]) {
         let first = self.0.partition_point(|span| span.span_id < span_id);
-        let count = self.0[first..].partition_point(|span| span.span_id == span_id);
+        let count = self.0[first..].iter().take_while(|span| span.span_id == span_id).count();
         (first, &self.0[first..first + count])
     }
 
@@ -187,9 +165,9 @@ impl Trace<'_> {
         // In the model of Zipkin, the server span has the same id as the client span.
         let calling =
             if span.kind == SpanKind::SERVER { SpanKind::CLIENT } else { SpanKind::PRODUCER };
-        let (first, same_id) = self.with_id(span.span_id);
-        let callers =
-            same_id.iter().enumerate().filter(|(_, other)| span.handles() && other.kind == calling);
+        let (first, same_id) =
+            if span.handles() { self.with_id(span.span_id) } else { (0, &[][..]) };
+        let callers = same_id.iter().enumerate().filter(|(_, other)| other.kind == calling);
         if let Some((at, _)) = callers.min_by_key(|(_, caller)| caller.record_id) {
             return Parent::At(first + at);
         }
