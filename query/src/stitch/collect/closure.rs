@@ -5,7 +5,7 @@
 //! batch job. A hub joins requests that have nothing to do with each other, so it is reported and
 //! not followed. The id of a session is a hub however few requests it has.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use needle_storage::model::{CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
 use needle_storage::predicate::{IdKind, IdTest};
@@ -76,8 +76,8 @@ where
             break;
         }
         let IdSearch { seen, found, .. } = &mut search;
-        let is_known = |record_id| seen.contains(&record_id);
-        let known = if seen.is_empty() {
+        let is_known = |record_id| seen.contains(record_id);
+        let known = if seen.count == 0 {
             ExcludedRecords::nothing()
         } else {
             ExcludedRecords::of(&is_known)
@@ -91,7 +91,7 @@ where
         seen.extend(found.spans[first_span..].iter().map(|(span, _)| span.record_id));
         seen.extend(found.logs[first_log..].iter().map(|(log, _)| log.record_id));
         search.follow(coverage);
-        if search.seen.len() > CLOSE_RECORDS_MAX {
+        if search.seen.count > CLOSE_RECORDS_MAX {
             search.collected.cut.push(format!(
                 "the journey has more than {CLOSE_RECORDS_MAX} \
                 records; no further ids were followed"
@@ -164,11 +164,32 @@ impl ReachedRecords {
     }
 }
 
+/// Record ids as one bit each. Those of a large journey are mostly consecutive.
+#[derive(Default)]
+struct RecordSet {
+    words: HashMap<u64, u64, ahash::RandomState>,
+    count: usize,
+}
+
+impl RecordSet {
+    fn contains(&self, RecordId(id): RecordId) -> bool {
+        self.words.get(&(id / 64)).is_some_and(|word| word >> (id % 64) & 1 == 1)
+    }
+
+    /// Adds ids that are new.
+    fn extend(&mut self, ids: impl Iterator<Item = RecordId>) {
+        for RecordId(id) in ids {
+            *self.words.entry(id / 64).or_default() |= 1 << (id % 64);
+            self.count += 1;
+        }
+    }
+}
+
 /// A search in progress.
 struct IdSearch {
     found: ReachedRecords,
     /// The numbers of all records found.
-    seen: HashSet<RecordId, ahash::RandomState>,
+    seen: RecordSet,
     /// Ids that were searched for.
     followed: BTreeMap<CanonicalId, Expansion>,
     /// Ids to search for in the next round.
@@ -182,7 +203,7 @@ impl IdSearch {
         IdSearch {
             frontier: start.ids().collect(),
             found: ReachedRecords::new(start),
-            seen: HashSet::default(),
+            seen: RecordSet::default(),
             followed: BTreeMap::new(),
             first_round: true,
             collected: CollectedRecords::default(),
@@ -320,16 +341,18 @@ impl IdSearch {
             let belongs = belongs(id_set, span.span_id);
             if belongs { &mut collected.spans } else { &mut others }.push(span);
         }
-        for (log, id_set) in logs {
+        let own_log = |(log, id_set): (LogHeader, u32)| {
             if belongs(id_set, log.span_id) {
-                collected.logs.push(log);
-            } else {
-                log_bodies.remove(&log.record_id);
+                return Some(log);
             }
-        }
+            log_bodies.remove(&log.record_id);
+            None
+        };
+        collected.logs = logs.into_iter().filter_map(own_log).collect();
         let traces = collected.spans.iter().map(|span| span.trace_id);
         let traces = traces.chain(collected.logs.iter().map(|log| log.trace_id));
-        let own_traces: BTreeSet<TraceId> = traces.flatten().collect();
+        let mut own_traces = BTreeSet::new();
+        own_traces.extend(traces.flatten());
         let links = others.iter().filter_map(|span| incoming_link(span, &own_traces));
         collected.incoming.extend(links);
         collected.incoming.sort_by_key(|link| (link.trace_id, link.span_id));
@@ -368,7 +391,7 @@ fn terms_of(id: &CanonicalId) -> Vec<IdTerm> {
 }
 
 fn span_matches(span_id: Option<SpanId>, test: &IdTest) -> bool {
-    span_id.is_some_and(|span_id| test.spans().any(|wanted| wanted == span_id))
+    span_id.is_some_and(|span_id| test.spans.contains(&span_id))
 }
 
 /// The link of a span that was found only because it links to this journey.

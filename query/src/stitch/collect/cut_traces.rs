@@ -26,8 +26,8 @@ pub(crate) fn join_cut_traces(spans: &mut [SpanHeader], logs: &mut [LogHeader]) 
 /// The whole id of each trace id that was cut.
 fn whole_ids(spans: &[SpanHeader], logs: &[LogHeader]) -> HashMap<TraceId, TraceId> {
     let of_spans = spans.iter().filter_map(|span| span.trace_id);
-    let traces: BTreeSet<TraceId> =
-        of_spans.chain(logs.iter().filter_map(|log| log.trace_id)).collect();
+    let mut traces = BTreeSet::new();
+    traces.extend(of_spans.chain(logs.iter().filter_map(|log| log.trace_id)));
     let is_cut = |trace_id: &&TraceId| trace_id.0[..8] == [0; 8];
     let mut whole_by_low_half: BTreeMap<&[u8], Vec<TraceId>> = BTreeMap::new();
     for whole in traces.iter().filter(|trace_id| !is_cut(trace_id)) {

@@ -13,7 +13,11 @@ use super::records::{LogHeader, RecordSource, SpanHeader};
 /// the order of arrival. Only records with equal content keep the order in which they arrived.
 pub(crate) fn sort_by_time(spans: &mut [SpanHeader], logs: &mut [LogHeader]) {
     spans.sort_by(|a, b| RecordRef::Span(a).compare(RecordRef::Span(b)));
-    logs.sort_by(|a, b| RecordRef::Log(a).compare(RecordRef::Log(b)));
+    // Sorting by the times alone first moves each header once.
+    logs.sort_by_cached_key(|log| log.time);
+    for at_one_time in logs.chunk_by_mut(|a, b| a.time == b.time) {
+        at_one_time.sort_by(|a, b| RecordRef::Log(a).compare(RecordRef::Log(b)));
+    }
 }
 
 /// A span or a log record.
@@ -38,6 +42,7 @@ impl<'a> RecordRef<'a> {
         })
     }
 
+    #[inline]
     fn compare(self, other: RecordRef<'_>) -> Ordering {
         let by_time = self.time().cmp(&other.time());
         by_time
