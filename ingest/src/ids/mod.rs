@@ -171,7 +171,8 @@ impl IdFinder {
             keys.entry(plain.into()).or_insert(KeyKind::Request(order));
         }
         let mut ends = [false; 256];
-        keys.keys().filter_map(|key| key.last()).for_each(|end| ends[usize::from(*end)] = true);
+        let all = keys.keys().map(|key| &**key).chain(MESSAGE_KEYS.map(str::as_bytes));
+        all.filter_map(<[u8]>::last).for_each(|end| ends[usize::from(*end)] = true);
         IdFinder { keys, ends, text: TextPatterns::new(request_id_keys) }
     }
 
@@ -244,6 +245,11 @@ impl IdFinder {
         found: &mut FoundIds,
     ) {
         for (key, kind, text) in attributes {
+            // Most keys end in a letter or digit with which no key of an id or a message ends.
+            let end = key.bytes().next_back().filter(u8::is_ascii_alphanumeric);
+            if end.is_some_and(|end| !self.ends[usize::from(end.to_ascii_lowercase())]) {
+                continue;
+            }
             let key_use = match known.get(key) {
                 Some(key_use) => *key_use,
                 None if known.len() >= KNOWN_KEYS_MAX => self.use_of(key),
@@ -459,20 +465,21 @@ impl FoundIds {
     }
 }
 
+/// As [`plain_bytes`] leaves them.
+const MESSAGE_KEYS: [&str; 9] = [
+    "message",
+    "msg",
+    "log",
+    "logmessage",
+    "logline",
+    "logrecordoriginal",
+    "exceptionmessage",
+    "event",
+    "text",
+];
+
 /// Whether an attribute of that key holds a log line: bridges from other formats put it there.
 fn is_message(key: &str) -> bool {
-    /// As [`plain_bytes`] leaves them.
-    const MESSAGE_KEYS: [&str; 9] = [
-        "message",
-        "msg",
-        "log",
-        "logmessage",
-        "logline",
-        "logrecordoriginal",
-        "exceptionmessage",
-        "event",
-        "text",
-    ];
     key.len() <= KEY_BYTES_MAX
         && MESSAGE_KEYS.iter().any(|message| message.bytes().eq(plain_bytes(key)))
 }

@@ -251,18 +251,23 @@ static ROLES: LazyLock<HashMap<&'static str, KeyRole, ahash::RandomState>> = Laz
     beside.chain(listed).collect()
 });
 
-/// The lengths of the listed keys, by their first byte: most keys of a record are not listed, and
-/// need not be looked for.
-static LENGTHS: LazyLock<[u64; 256]> = LazyLock::new(|| {
-    let mut lengths = [0; 256];
-    ROLES.keys().for_each(|key| lengths[usize::from(key.as_bytes()[0])] |= 1 << key.len());
+/// The lengths of the listed keys, by their first and last byte: most keys of a record are not
+/// listed, and need not be looked for.
+static LENGTHS: LazyLock<[u64; 1_024]> = LazyLock::new(|| {
+    let mut lengths = [0; 1_024];
+    ROLES.keys().for_each(|key| lengths[ends_of(key)] |= 1 << key.len());
     lengths
 });
 
+/// The low five bits of a letter are the same in both cases.
+fn ends_of(key: &str) -> usize {
+    let low_bits = |byte: Option<u8>| usize::from(byte.unwrap_or(0) % 32);
+    32 * low_bits(key.bytes().next()) + low_bits(key.bytes().next_back())
+}
+
 /// For a key in any case, of at most [`KEY_BYTES_MAX`].
 fn may_be_listed(key: &str) -> bool {
-    let lengths = |first: &u8| LENGTHS[usize::from(first.to_ascii_lowercase())];
-    key.as_bytes().first().is_some_and(|first| lengths(first) >> key.len() & 1 == 1)
+    LENGTHS[ends_of(key)] >> key.len() & 1 == 1
 }
 
 fn listed(key: &str) -> Option<&'static KeyRole> {
@@ -275,12 +280,19 @@ const KEY_BYTES_MAX: usize = 48;
 
 /// What a key says, in any case.
 pub(super) fn role_of(key: &str) -> Option<KeyRole> {
-    // On the stack: this is asked for every field of every record.
-    let mut buffer = [0; KEY_BYTES_MAX];
-    let lower = buffer.get_mut(..key.len())?;
-    if !may_be_listed(key) && !key.starts_with('_') && key.bytes().all(|byte| byte != b'.') {
+    if key.len() > KEY_BYTES_MAX {
         return None;
     }
+    let may_be_wrapped = || {
+        let has_dot_at = |wrapper: &&str| key.as_bytes().get(wrapper.len()) == Some(&b'.');
+        key.starts_with('_') || WRAPPERS.iter().any(has_dot_at)
+    };
+    if !may_be_listed(key) && !may_be_wrapped() {
+        return None;
+    }
+    // On the stack: this is asked for every field of every record.
+    let mut buffer = [0; KEY_BYTES_MAX];
+    let lower = &mut buffer[..key.len()];
     lower.copy_from_slice(key.as_bytes());
     lower.make_ascii_lowercase();
     let lower = std::str::from_utf8(lower).ok()?;

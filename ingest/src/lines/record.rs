@@ -124,6 +124,19 @@ fn is_log_line(text: &str, texts: &TextReader<'_>) -> bool {
         || text.starts_with('<') && envelope::open(text, texts.times).is_some()
 }
 
+/// Whether a text has only lower-case words and short numbers. Every form of a time, a level or a
+/// field needs more, so such a text need not be read.
+fn is_plain_sentence(text: &str) -> bool {
+    const DIGITS_MAX: usize = 5;
+    let [b'A'..=b'Z' | b'a'..=b'z', b'a'..=b'z', rest @ ..] = text.as_bytes() else { return false };
+    let mut digits = 0;
+    !text.ends_with(' ')
+        && rest.iter().all(|byte| {
+            digits += usize::from(byte.is_ascii_digit());
+            digits <= DIGITS_MAX && matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b' ' | b',')
+        })
+}
+
 /// Reads a line that stands alone.
 pub(super) fn read_line<'t>(
     line: &'t str,
@@ -145,7 +158,7 @@ pub(super) fn of_fields<'t>(
     let is_line = |field: &Field<'_>| field.key == "line" && field.value.as_str().is_some();
     let is_carrier = fields.iter().any(|field| CARRIERS.contains(&&*field.key) || is_line(field));
     let mut entry = Entry::of_fields(fields, texts.times);
-    if !is_carrier && entry.level.is_some() {
+    if !is_carrier && entry.level.is_some() || entry.text().is_some_and(is_plain_sentence) {
         return Ok((entry, None));
     }
     let Some((kind, text)) = entry.body.take() else { return Ok((entry, None)) };
@@ -193,4 +206,31 @@ pub(super) fn of_fields<'t>(
         entry.time = time.or(entry.time);
     }
     Ok((entry, Some(text)))
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::UnixNanos;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::settings::IngestSettings;
+    use crate::timestamps::TimestampParser;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(5_000))]
+        #[test]
+        fn reading_a_plain_sentence_finds_nothing(
+            first in "[Ee]rror|[Ii]nfo|[Dd]ec|[Mm]on|thread|panic|[A-Za-z][a-z]{1,4}",
+            rest in "([ ,]{0,2}(error|warn|dec|at|pm|stdout|2026|[0-9]{1,5}|[a-z]{1,3})){0,7}",
+        ) {
+            let text = first + &rest;
+            let times = TimestampParser::at(UnixNanos(1_790_000_000_000_000_000));
+            let mut texts = TextReader { times: &times, last_form: 0 };
+            let mut budget = DecodeBudget::new(&IngestSettings::default(), text.len());
+            let read = read_line(&text, &mut texts, &mut budget).unwrap();
+            let found = (read.time, read.level, read.service, read.fields);
+            prop_assert!(!is_plain_sentence(&text) || found == Default::default(), "{:?}", found);
+        }
+    }
 }
