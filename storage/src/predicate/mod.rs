@@ -11,6 +11,7 @@ mod reader;
 mod required_columns;
 mod required_terms;
 mod select;
+mod value_set;
 mod value_test;
 mod wildcard;
 mod wire;

@@ -5,6 +5,7 @@ use super::evaluate::{
     AttributeReader, CachedIdTest, field_holds, holds, resource_test_holds, some_text,
 };
 use super::required_terms::RequiredTerms;
+use super::value_set::ValueSet;
 use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
@@ -181,12 +182,9 @@ impl Selection<'_, '_> {
             }
             _ => {}
         }
+        let wanted = ValueSet::of(tests);
         let passes = dictionary_of(field, view).map(|texts| {
-            let holds = |text| {
-                tests
-                    .iter()
-                    .any(|test| value_holds(test, ColumnValue::Text(ValueKind::String, text)))
-            };
+            let holds = |text| wanted.holds(ColumnValue::Text(ValueKind::String, text));
             (
                 texts,
                 texts.values().iter().map(|text| text.is_some_and(holds)).collect::<Vec<bool>>(),
@@ -212,7 +210,7 @@ impl Selection<'_, '_> {
             }
             let own = if matches!(field, Field::Resource(_)) { None } else { attributes.get(row) };
             match own {
-                Some(value) => tests.iter().any(|test| value_holds(test, value)),
+                Some(value) => wanted.holds(value),
                 None => {
                     !matches!(field, Field::Attribute(_)) && resource_holds(row).unwrap_or(false)
                 }

@@ -19,7 +19,7 @@ const LEFT_OF: u64 = 8;
 /// Fewer rows are not enough to judge the selectivity.
 const JUDGED_ROWS: u64 = 512;
 /// Up to this many candidates are read without looking up their numbers.
-const SCANNED_ROWS_MAX: u64 = if cfg!(test) { 0 } else { 2_048 };
+const SCANNED_ROWS_MAX: u64 = if cfg!(test) { 1 } else { 2_048 };
 
 /// Receives the matching rows of a view, and the numbers of all its rows.
 pub(super) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;

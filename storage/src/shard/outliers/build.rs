@@ -10,7 +10,7 @@ use crate::model::{RecordsView, attribute_key, column};
 use crate::shard::summary::TextCodes;
 
 /// Fewer rows are scanned faster than their tiers are read.
-const ROWS_MIN: usize = if cfg!(test) { 0 } else { 4_096 };
+const ROWS_MIN: usize = if cfg!(test) { 2 } else { 4_096 };
 /// At most one in this many values of a service is listed, or this many if that is more.
 const LISTED_SHARE: usize = 16;
 const LISTED_MIN: usize = 16;

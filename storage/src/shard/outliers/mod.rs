@@ -34,6 +34,8 @@ pub(super) use build::OutliersBuilder;
 
 /// The name of the tiers among the files of the index.
 pub(super) const OUTLIERS_FILE: &str = "outliers";
+/// Each alternative may read the same tiers again, so one scan is cheaper for more of them.
+const ALTERNATIVES_MAX: usize = 16;
 
 /// The contents of the file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -86,7 +88,9 @@ impl OutlierSearch<'_> {
     }
 
     fn find(&self, condition: &Predicate, services: &[bool]) -> Result<Found, ShardError> {
-        if let Predicate::Or(any) = condition {
+        if let Predicate::Or(any) = condition
+            && any.len() <= ALTERNATIVES_MAX
+        {
             let (mut rows, mut are_exact) = (Vec::new(), true);
             for inner in any {
                 let Some((more, is_exact)) = self.find(inner, services)? else { return Ok(None) };
