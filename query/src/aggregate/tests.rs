@@ -258,3 +258,25 @@ fn duration_columns_have_the_type_duration() {
         table.columns.iter().map(|column| (column.name.as_str(), column.kind.as_str())).collect();
     assert_eq!(kinds, [("p95(duration)", "duration"), ("max(code)", "double"), ("count", "int")]);
 }
+
+#[test]
+fn a_sum_beyond_64_bits_is_a_double_and_counts_by_time_have_each_time() {
+    let row = |second| Row {
+        span: false,
+        second,
+        service: "till",
+        severity: 9,
+        text: "x",
+        duration_ns: 1,
+        trace: 0,
+        request: None,
+        attributes: vec![("big", Value::Int(1 << 62))],
+    };
+    let answer = |query: &str| {
+        TestStore::of(&[1, 2, 3, 4].map(row)).run_in_every_state(|source| {
+            texts(&aggregation(query).answer(&source, &memory()).expect("an answer"))
+        })
+    };
+    assert_eq!(answer("| sum(big)"), [["1.844674e19"]]);
+    assert_eq!(answer("| count() by time").len(), 4);
+}
