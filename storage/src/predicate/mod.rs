@@ -1,6 +1,6 @@
 //! Defines the conditions on records: the tree that a query is parsed to. It is evaluated in the
-//! same way on records in memory and in shards. Indexes only narrow the candidates; the columns
-//! decide.
+//! same way on records in memory and in shards. Indexes narrow the candidates. The columns decide,
+//! unless the summary or the outliers of a shard have the exact result.
 
 mod body_search;
 mod evaluate;

@@ -550,6 +550,7 @@ impl Snapshot {
 
     /// The number of matching records, by time and by the values of a facet. It reads the columns
     /// of the predicate and of the facet, and the times of pages that overlap several buckets.
+    /// Of a shard whose summary has the result, it reads no column.
     pub fn histogram(
         &self,
         histogram: &Histogram,
