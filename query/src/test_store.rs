@@ -225,6 +225,7 @@ impl TestStore {
                 arrival: UnixNanos(1),
                 service: None,
                 timezone: None,
+                options: Vec::new(),
                 body,
             };
             let decoded = decoded(rows, signal);

@@ -250,6 +250,7 @@ async fn send(store: &Store, format: BodyFormat, body: Vec<u8>) {
         arrival: needle_storage::model::UnixNanos(1),
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: body.into(),
     };
     let mut decoded = decode().decode(&request).unwrap();

@@ -44,6 +44,7 @@ fn peak_of(format: BodyFormat, body: &Bytes) -> (usize, bool) {
         arrival: UnixNanos(1),
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: body.clone(),
     };
     ALLOCATOR.reset_peak_usage();

@@ -85,6 +85,7 @@ fn written() -> Vec<(PathBuf, Vec<u8>)> {
                     arrival: UnixNanos(1),
                     service: None,
                     timezone: None,
+                    options: Vec::new(),
                     body: Bytes::from(body),
                 };
                 let decoded = decode.decode(&request).unwrap();

@@ -369,6 +369,7 @@ async fn send(store: &Store, batch: &Batch, idempotency_key: Option<String>) -> 
         arrival,
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: batch.body().into(),
     };
     let decoded = decode().decode(&request).expect("the batch is sound");

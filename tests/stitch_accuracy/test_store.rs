@@ -45,6 +45,7 @@ impl Town {
             arrival: UnixNanos(1),
             service: body.service,
             timezone: None,
+            options: Vec::new(),
             body: body.bytes.into(),
         };
         let decoded = decoder(&IngestSettings::default()).decode(&request).unwrap();

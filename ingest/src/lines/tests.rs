@@ -20,6 +20,7 @@ fn request(body: &[u8]) -> RawRequest {
         arrival: ARRIVAL,
         service: Some("fallback".to_owned()),
         timezone: None,
+        options: Vec::new(),
         body: Bytes::copy_from_slice(body),
     }
 }

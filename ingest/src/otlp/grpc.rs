@@ -75,7 +75,15 @@ async fn accept(ingest: &Ingest, request: Request, signal: Signal) -> Result<Vec
         Signal::Logs => BodyFormat::OtlpLogsProtobuf,
         Signal::Spans => BodyFormat::OtlpTracesProtobuf,
     };
-    let request = RawRequest { tenant, format, arrival, service: None, timezone: None, body };
+    let request = RawRequest {
+        tenant,
+        format,
+        arrival,
+        service: None,
+        timezone: None,
+        options: Vec::new(),
+        body,
+    };
     let acknowledgement = ingest.accept(Transport::Grpc, request, key).await?;
     drop(in_flight);
     Ok(response::protobuf(signal, &acknowledgement))

@@ -247,7 +247,8 @@ async fn accept(
     let idempotency_key = idempotency_key(&headers)?;
     let given = |text: Option<String>| text.filter(|text| !text.is_empty());
     let (service, timezone) = (given(parameters.service), given(parameters.timezone));
-    let request = RawRequest { tenant, format, arrival, service, timezone, body };
+    let request =
+        RawRequest { tenant, format, arrival, service, timezone, options: Vec::new(), body };
     let acknowledgement = ingest.accept(transport, request, idempotency_key).await;
     drop(in_flight);
     acknowledgement

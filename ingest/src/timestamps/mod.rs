@@ -420,6 +420,7 @@ mod tests {
             arrival,
             service: None,
             timezone: timezone.map(str::to_owned),
+            options: Vec::new(),
             body: Bytes::new(),
         })
     }

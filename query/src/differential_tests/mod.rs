@@ -58,6 +58,7 @@ impl StoreUnderTest {
                 arrival: UnixNanos(1),
                 service: None,
                 timezone: None,
+                options: Vec::new(),
                 body,
             };
             self.runtime

@@ -111,6 +111,7 @@ impl Shop {
             arrival: UnixNanos(1),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body,
         };
         self.runtime

@@ -163,6 +163,7 @@ impl Sink for Preview<'_> {
             arrival: UnixNanos(u64::try_from(Timestamp::now().as_nanosecond())?),
             service: self.service.clone(),
             timezone: self.command.timezone.clone(),
+            options: Vec::new(),
             body: batch.body.into(),
         };
         let Some(file) = self.files.last_mut() else { return Ok(()) };

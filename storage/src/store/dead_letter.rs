@@ -64,6 +64,7 @@ mod tests {
             arrival: UnixNanos(n),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body: format!("body {n}").into(),
         };
         let kept: Vec<Option<PathBuf>> =

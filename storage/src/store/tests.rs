@@ -56,6 +56,7 @@ pub(crate) fn incoming(text: &str) -> WriteRequest {
         arrival: SystemClock::default().now(),
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: Bytes::copy_from_slice(text.as_bytes()),
     };
     let decoded = decode(&request).unwrap();

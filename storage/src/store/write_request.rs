@@ -102,6 +102,10 @@ pub(crate) fn digest_of(incoming: &WriteRequest) -> Option<RequestDigest> {
             part(&incoming.request.body);
             // Last, and only if there is one: earlier versions wrote digests without a time zone.
             incoming.request.timezone.iter().for_each(|zone| part(zone.as_bytes()));
+            for (name, value) in &incoming.request.options {
+                part(name.as_bytes());
+                part(value.as_bytes());
+            }
         }
         None => return None,
     }

@@ -3,7 +3,7 @@
 //! ```text
 //! offset  size  field (little-endian)
 //!      0     4  magic "NDLF"
-//!      4     1  version of the frame format, 2; 1 has no time zone
+//!      4     1  version of the frame format, 3; 2 has no options, 1 no time zone either
 //!      5     1  body format (`BodyFormat`)
 //!      6     2  zero
 //!      8     8  sequence
@@ -17,19 +17,22 @@
 //!     64     4  zero
 //!     68     4  CRC-32 of bytes 0 to 67
 //!     72        payload, zstd: u16 length and tenant, u16 length and service (0xffff: none),
-//!               u16 length and time zone (0xffff: none), body
+//!               u16 length and time zone (0xffff: none), u32 number of options, for each a u32
+//!               length and name and a u32 length and value, body
 //! ```
 
 use std::io::Read as _;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 
 use super::SeqNo;
 use super::request::{BodyFormat, RawRequest};
 use crate::model::{RecordId, Tenant, UnixNanos};
 
 const MAGIC: &[u8; 4] = b"NDLF";
-pub(crate) const VERSION: u8 = 2;
+pub(crate) const VERSION: u8 = 3;
+/// The version whose payload has no options. A request without options is written in it.
+const VERSION_WITHOUT_OPTIONS: u8 = 2;
 /// The version whose payload has no time zone.
 const VERSION_WITHOUT_ZONE: u8 = 1;
 pub(super) const HEADER_BYTES: usize = 72;
@@ -89,7 +92,7 @@ impl Frame {
         let payload = Bytes::from(encoder.finish()?);
         let too_large = |_| std::io::Error::other("request larger than a frame can hold (4 GiB)");
         Ok(Frame {
-            version: VERSION,
+            version: if request.options.is_empty() { VERSION_WITHOUT_OPTIONS } else { VERSION },
             sequence: SeqNo(0),
             record_first: RecordId(0),
             record_count,
@@ -123,12 +126,18 @@ impl Frame {
         let service = text(Some(ABSENT))?;
         let timezone =
             if self.version == VERSION_WITHOUT_ZONE { None } else { text(Some(ABSENT))? };
+        let options = if self.version > VERSION_WITHOUT_OPTIONS {
+            take_options(&mut rest).ok_or_else(damaged)?
+        } else {
+            Vec::new()
+        };
         Ok(RawRequest {
             tenant: Tenant::new(&tenant).map_err(std::io::Error::other)?,
             format: self.format,
             arrival: self.arrival,
             service,
             timezone,
+            options,
             body: rest,
         })
     }
@@ -269,7 +278,26 @@ fn envelope(request: &RawRequest) -> Vec<u8> {
         envelope.extend(text.map_or(ABSENT, |text| text.len() as u16).to_le_bytes());
         envelope.extend(text.unwrap_or_default().as_bytes());
     }
+    if !request.options.is_empty() {
+        envelope.extend((request.options.len() as u32).to_le_bytes());
+        for text in request.options.iter().flat_map(|(name, value)| [name, value]) {
+            envelope.extend((text.len() as u32).to_le_bytes());
+            envelope.extend(text.as_bytes());
+        }
+    }
     envelope
+}
+
+/// Takes the options from the start of `rest`; none if they are cut or not UTF-8.
+fn take_options(rest: &mut Bytes) -> Option<Vec<(String, String)>> {
+    let count = rest.try_get_u32_le().ok()?;
+    let mut text = || {
+        let length = rest.try_get_u32_le().ok()? as usize;
+        let text = std::str::from_utf8(rest.get(..length)?).ok()?.to_owned();
+        rest.advance(length);
+        Some(text)
+    };
+    (0..count).map(|_| Some((text()?, text()?))).collect()
 }
 
 /// A recently accepted request: another one with the same digest is a duplicate.
@@ -294,6 +322,7 @@ mod tests {
             arrival: UnixNanos(7),
             service,
             timezone,
+            options: Vec::new(),
             body,
         }
     }
@@ -339,9 +368,10 @@ mod tests {
             body: Vec<u8>,
             service: Option<String>,
             timezone: Option<String>,
+            options in prop::collection::vec(any::<(String, String)>(), 0..3),
             digest in prop::option::of(prop::array::uniform16(1u8..)),
         ) {
-            let frame = frame(&request(&body, service, timezone), digest);
+            let frame = frame(&RawRequest { options, ..request(&body, service, timezone) }, digest);
             let mut bytes = Vec::new();
             frame.write(&mut bytes);
             prop_assert_eq!(bytes.len(), frame.bytes());

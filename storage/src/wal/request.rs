@@ -62,8 +62,18 @@ pub struct RawRequest {
     /// The time zone of timestamps without one (`?timezone=`), as the client sent it; the decoder
     /// interprets it.
     pub timezone: Option<String>,
+    /// Further names and values that tell the decoder how to read the body, such as `format` and
+    /// `raw`. Storage keeps them and does not interpret them.
+    pub options: Vec<(String, String)>,
     /// The body.
     pub body: Bytes,
+}
+
+impl RawRequest {
+    /// The value of the first option with this name.
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.options.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
 }
 
 /// The records of one request.

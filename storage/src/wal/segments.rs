@@ -395,6 +395,7 @@ mod tests {
             arrival: UnixNanos(1),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body: Bytes::copy_from_slice(text.as_bytes()),
         };
         let mut frame = Frame::new(&request, 1, None).unwrap();

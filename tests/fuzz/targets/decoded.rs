@@ -111,6 +111,7 @@ fn plain(format: BodyFormat, input: &[u8]) {
             2 => Some("+05:30".to_owned()),
             _ => None,
         },
+        options: Vec::new(),
         body: Bytes::copy_from_slice(body),
     };
     let Ok(decoded) = decode_request(&request) else { return };

@@ -152,6 +152,7 @@ async fn fill(store: &Store) {
                 arrival: UnixNanos(1),
                 service: None,
                 timezone: None,
+                options: Vec::new(),
                 body: Bytes::from(body),
             };
             store.append(WriteRequest { request, decoded, idempotency_key: None }).await.unwrap();

@@ -51,6 +51,7 @@ fn decode(format: BodyFormat, body: &[u8]) -> Result<DecodedRequest, String> {
         arrival: ARRIVAL,
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: Bytes::copy_from_slice(body),
     })
 }

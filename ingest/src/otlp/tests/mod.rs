@@ -58,6 +58,7 @@ pub(super) fn decode_with(
         arrival: ARRIVAL,
         service: None,
         timezone: None,
+        options: Vec::new(),
         body,
     };
     Decoder::new(settings).decode(&request)

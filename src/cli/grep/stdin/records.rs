@@ -94,6 +94,7 @@ impl RecordReader {
             arrival: UnixNanos(u64::try_from(Timestamp::now().as_nanosecond())?),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body: body.into(),
         };
         let preview = match preview(&request) {

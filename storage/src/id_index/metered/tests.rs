@@ -151,6 +151,7 @@ impl TestStore {
             arrival: UnixNanos(1),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body,
         };
         let decoded = decode(&request).unwrap();

@@ -394,6 +394,7 @@ fn raw_request(body: &Bytes) -> RawRequest {
         arrival: UnixNanos(1),
         service: None,
         timezone: None,
+        options: Vec::new(),
         body: body.clone(),
     }
 }

@@ -128,6 +128,7 @@ impl TestStore {
             arrival: self.clock.now(),
             service: None,
             timezone: None,
+            options: Vec::new(),
             body: Bytes::copy_from_slice(lines.as_bytes()),
         };
         let decoded = decode(&request).unwrap();
