@@ -6,6 +6,7 @@ use std::rc::Rc;
 use needle_storage::DecodedRequest;
 
 use crate::ids::IdFinder;
+use crate::lines::LineFormatCache;
 use crate::parse_warnings::ParseWarnings;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;
@@ -15,6 +16,7 @@ use crate::validate::Rejections;
 pub(crate) struct Decoder {
     pub(crate) settings: IngestSettings,
     pub(crate) ids: IdFinder,
+    pub(crate) line_formats: LineFormatCache,
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
 }
@@ -22,7 +24,8 @@ pub(crate) struct Decoder {
 impl Decoder {
     pub(crate) fn new(settings: IngestSettings) -> Decoder {
         let ids = IdFinder::new(&settings.request_id_keys);
-        Decoder { settings, ids, keeps_lines: false }
+        let line_formats = LineFormatCache::new(&settings.line_formats);
+        Decoder { settings, ids, line_formats, keeps_lines: false }
     }
 }
 
@@ -54,6 +57,8 @@ pub(crate) enum DecodeError {
         "unknown time zone {0:?}: use a name like Europe/Berlin or UTC, or an offset like +01:00"
     )]
     Zone(String),
+    #[error("{0}: correct ingest.line_formats")]
+    LineFormat(String),
     #[error("a value is nested more than {0} deep: flatten it, or raise nesting_max")]
     Nesting(usize),
     #[error(
@@ -108,6 +113,12 @@ impl DecodeBudget {
             depth: 0,
             warnings: Rc::default(),
         }
+    }
+
+    /// Takes any number of records and elements. Replay must not refuse a request that was
+    /// accepted, even if an earlier version counted less in it.
+    pub(crate) fn lift_counts(&mut self) {
+        (self.rows_max, self.elements_max) = (usize::MAX, usize::MAX);
     }
 
     /// Adds records to the count.

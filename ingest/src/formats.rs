@@ -1,6 +1,6 @@
 //! Selects the decoder for the format of a body.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
@@ -10,7 +10,7 @@ use crate::{lines, otlp};
 
 /// Raise it when a release finds other records in a body than the release before it. Older nodes
 /// of a cluster then leave such bodies to newer ones.
-const READER_VERSION: u32 = 1;
+const READER_VERSION: u32 = 2;
 
 /// What decides which records are found in a body.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -54,6 +54,8 @@ impl RequestDecoder for Decoder {
             request_bytes_max: _,
             in_flight_bytes_max: _,
             tenant_bytes_per_second_max: _,
+            // Each request holds them.
+            line_formats: _,
             path_prefix: _,
             metrics: _,
         } = self.settings.clone();
@@ -107,6 +109,7 @@ impl Decoder {
             "a test body on which decoding \
              panics"
         );
+        self.line_formats.of(request)?;
         match request.format {
             BodyFormat::OtlpLogsProtobuf => otlp::logs::decode(self, request),
             BodyFormat::OtlpTracesProtobuf => otlp::spans::decode(self, request),
@@ -132,21 +135,26 @@ pub struct Preview {
     pub forms: Vec<((&'static str, &'static str), usize)>,
 }
 
-/// Decodes a body like a request that arrives, with the default settings.
-pub fn preview(request: &RawRequest) -> Result<Preview, String> {
-    static DECODER: LazyLock<Decoder> =
-        LazyLock::new(|| Decoder { keeps_lines: true, ..Decoder::new(IngestSettings::default()) });
-    let outcome = DECODER.decode(request).map_err(|error| error.to_string())?;
-    let rejected = outcome
-        .rejections
-        .first
-        .into_iter()
-        .map(|rejection| (rejection.place, rejection.reason))
-        .collect();
-    Ok(Preview {
-        decoded: outcome.decoded,
-        lines: outcome.lines,
-        rejected,
-        forms: outcome.warnings.line_forms.take(),
-    })
+/// Decodes bodies as a server with these settings does when they arrive.
+#[derive(Debug)]
+pub struct Previewer(Decoder);
+
+impl Previewer {
+    /// For settings that have passed their check.
+    pub fn new(settings: IngestSettings) -> Previewer {
+        Previewer(Decoder { keeps_lines: true, ..Decoder::new(settings) })
+    }
+
+    /// The records of a request, or why it would be refused.
+    pub fn preview(&self, mut request: RawRequest) -> Result<Preview, String> {
+        self.0.line_formats.add_to(&mut request);
+        let outcome = self.0.decode(&request).map_err(|error| error.to_string())?;
+        let rejected = outcome.rejections.first.into_iter();
+        Ok(Preview {
+            decoded: outcome.decoded,
+            lines: outcome.lines,
+            rejected: rejected.map(|rejection| (rejection.place, rejection.reason)).collect(),
+            forms: outcome.warnings.line_forms.take(),
+        })
+    }
 }

@@ -20,7 +20,7 @@ mod tenant_limits;
 mod timestamps;
 mod validate;
 
-pub use formats::{Preview, decoder, preview};
-pub use lines::{CutLine, LineCutter};
+pub use formats::{Preview, Previewer, decoder};
+pub use lines::{CutLine, LineCutter, LineFormat};
 pub use service::Ingest;
 pub use settings::IngestSettings;

@@ -301,9 +301,10 @@ impl Ingest {
     /// a dead letter and no other request is affected.
     async fn decode(
         &self,
-        request: RawRequest,
+        mut request: RawRequest,
         idempotency_key: Option<String>,
     ) -> Result<DecodedBatch, IngestError> {
+        self.inner.decoder.line_formats.add_to(&mut request);
         let (letter, inner) = (request.clone(), self.inner.clone());
         let decoded = self.spawn_cpu(request.body.len(), move || {
             let DecodeResult { decoded, rejections, received, warnings, .. } =

@@ -3,6 +3,8 @@
 use needle_storage::Retention;
 use serde::{Deserialize, Serialize};
 
+use crate::lines::{LineFormat, LineFormats};
+
 /// The settings of ingest. Sizes are in bytes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -25,6 +27,10 @@ pub struct IngestSettings {
     /// Attribute keys that hold a request id, in order of preference. Case is ignored, and `-`, `_`
     /// and `.` are equal. A list in the file replaces the default one.
     pub request_id_keys: Vec<String>,
+    /// How the lines of a service are read: `service`, and any of `pattern`, `time_format` and
+    /// `first_line`. The first format whose service matches is used. `needle send --dry-run --config
+    /// FILE` tries them. Example: `[{ service = "billing", first_line = '^\d{8};' }]`.
+    pub line_formats: Vec<LineFormat>,
     /// An additional prefix of OTLP paths, such as `/tenant/x`. Paths without it work too.
     pub path_prefix: String,
     /// What happens to OTLP metrics, which are never stored. `ignore` accepts and discards them.
@@ -49,6 +55,7 @@ impl Default for IngestSettings {
                 .iter()
                 .map(|key| (*key).to_owned())
                 .collect(),
+            line_formats: Vec::new(),
             path_prefix: String::new(),
             metrics: MetricsPolicy::default(),
             retention: Retention::default(),
@@ -106,6 +113,8 @@ impl IngestSettings {
                 self.nesting_max
             ));
         }
+        LineFormats::compile(&self.line_formats)
+            .map_err(|error| format!("line_formats: {error}"))?;
         let prefix = self.path_prefix.as_str();
         let plain = |c: char| c.is_ascii_alphanumeric() || "/-._~".contains(c);
         if !prefix.is_empty()

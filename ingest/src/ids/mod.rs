@@ -425,6 +425,12 @@ impl FoundIds {
         self.spans.extend(span.map(|id| (place, id)));
     }
 
+    /// The request and trace ids that a key or a pattern has named.
+    pub(crate) fn named(&self) -> impl Iterator<Item = String> {
+        let requests = self.requests.iter().map(|(.., id)| id.clone());
+        requests.chain(self.traces.iter().map(|(_, id)| id.to_string()))
+    }
+
     /// Settles the ids of a record that came with these of its own.
     pub(crate) fn resolve(
         mut self,

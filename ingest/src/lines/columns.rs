@@ -24,7 +24,7 @@ pub(super) enum Header<'t> {
 }
 
 /// `#Fields: date time c-ip`, `#fields<tab>ts<tab>uid`, and the other lines of such a header.
-pub(super) fn directive<'t>(line: &'t str, known: bool) -> Option<Header<'t>> {
+pub(super) fn directive(line: &str) -> Option<Header<'_>> {
     const REMARKS: [&str; 17] = [
         "version",
         "software",
@@ -48,12 +48,29 @@ pub(super) fn directive<'t>(line: &'t str, known: bool) -> Option<Header<'t>> {
     let name = text.split([':', ' ', '\t']).next().unwrap_or_default().to_ascii_lowercase();
     if name != "fields" {
         let value = text[name.len()..].trim_start_matches([':', ' ', '\t']);
-        return (known || REMARKS.contains(&name.as_str())).then_some(Header::Remark(name, value));
+        return REMARKS.contains(&name.as_str()).then_some(Header::Remark(name, value));
     }
     let names = text[name.len()..].trim_start_matches(':').trim();
     let separator = if names.contains('\t') { '\t' } else { ' ' };
     let names = names.split(separator).filter(|name| !name.is_empty()).map(Cow::Borrowed).collect();
     Some(Header::Columns(Columns { names, separator, is_directive: true }))
+}
+
+/// Whether the directives that a text begins with are a header: they name columns, and no line of
+/// another width follows them. Files of settings have lines like `#version 3`, too.
+pub(super) fn begins_with_header(text: &str) -> bool {
+    const DIRECTIVES_MAX: usize = 20;
+    let mut columns = None;
+    for line in text.lines().take(DIRECTIVES_MAX) {
+        match directive(line) {
+            Some(Header::Columns(named)) => columns = Some(named),
+            None if !line.starts_with('#') => {
+                return columns.is_some_and(|columns| columns.is_about_as_wide(line));
+            }
+            _ => {}
+        }
+    }
+    columns.is_some()
 }
 
 /// Within so many lines a header stands: above it there may be a title.
@@ -150,16 +167,44 @@ fn plain(name: &str) -> String {
 }
 
 impl<'t> Columns<'t> {
+    /// Whether directives named the columns.
+    pub(super) fn is_directive(&self) -> bool {
+        self.is_directive
+    }
+
+    fn cells<'l>(&self, line: &'l str) -> Vec<Cow<'l, str>> {
+        if self.separator == ' ' { words(line) } else { cells(line, self.separator) }
+    }
+
+    /// A time may be written in two words, and the last columns may be missing.
+    fn is_about_as_wide(&self, line: &str) -> bool {
+        line.trim().is_empty()
+            || self.cells(line).len().abs_diff(self.names.len()) <= self.names.len() / 3
+    }
+
     /// The fields of a row; `None` for a line that is none.
     pub(super) fn row(&self, line: &'t str) -> Option<Vec<Field<'t>>> {
-        let cells = if self.separator == ' ' { words(line) } else { cells(line, self.separator) };
-        if cells.len() != self.names.len() && !(self.is_directive && cells.len() > 1) {
+        let cells = self.cells(line);
+        let is_row = cells.len() == self.names.len()
+            || self.is_directive && cells.len() > 1 && !line.starts_with('#');
+        if !is_row {
             return None;
         }
+        // Spreadsheets separate cells by a semicolon where the comma is the decimal sign.
+        let has_decimal_commas =
+            self.separator == ';' || cells.iter().any(|it| is_decimal_comma(it));
         let mut fields = Vec::with_capacity(cells.len());
-        for (name, cell) in self.names.iter().zip(cells) {
+        for (at, cell) in cells.into_iter().enumerate() {
             let cell = trimmed(cell);
-            if name.is_empty() || matches!(&*cell, "" | "-" | "(empty)") {
+            if matches!(&*cell, "" | "-" | "(empty)") {
+                continue;
+            }
+            let Some(name) = self.names.get(at).filter(|name| !name.is_empty()) else {
+                fields.push(Field::typed(format!("column_{}", at + 1), cell));
+                continue;
+            };
+            if has_decimal_commas && has_thousands_dot(&cell) {
+                fields.push(Field::text(name.clone(), cell));
                 continue;
             }
             // IIS writes a plus for a blank.
@@ -179,6 +224,22 @@ impl<'t> Columns<'t> {
         }
         Some(fields)
     }
+}
+
+/// `12,5`
+fn is_decimal_comma(cell: &str) -> bool {
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    cell.split_once(',').is_some_and(|(whole, fraction)| {
+        fraction.len() != 3
+            && is_digits(fraction)
+            && whole.trim_start_matches('-').split('.').all(is_digits)
+    })
+}
+
+/// `1.200`, which is no fraction beside decimal commas. It stays text.
+fn has_thousands_dot(cell: &str) -> bool {
+    let (first, second) = cell.trim_start_matches('-').split_once('.').unwrap_or_default();
+    (1..=3).contains(&first.len()) && !first.starts_with('0') && second.len() == 3
 }
 
 /// People put a blank behind the separator.
@@ -233,8 +294,12 @@ fn cells(line: &str, separator: char) -> Vec<Cow<'_, str>> {
     let mut cells = Vec::new();
     let mut rest = line;
     loop {
-        let (cell, length) = match rest.strip_prefix('"') {
-            Some(inner) => quoted_cell(inner),
+        // Quotes that do not enclose the whole cell are a part of it.
+        let is_whole = |(_, length): &(Cow<'_, str>, usize)| {
+            rest[*length..].is_empty() || rest[*length..].starts_with(separator)
+        };
+        let (cell, length) = match rest.strip_prefix('"').map(quoted_cell).filter(is_whole) {
+            Some(quoted) => quoted,
             None => {
                 let end = rest.find(separator).unwrap_or(rest.len());
                 (Cow::Borrowed(&rest[..end]), end)

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 
 use super::charset::windows_1252;
 use super::columns::{self, Header};
-use super::join::{self, Tail};
-use super::journal;
+use super::starts::{DOCKER_START, RecordStarts};
+use super::{join, journal};
 use crate::timestamps::lacks_year;
 
 /// Finds the lines before which a file of log lines may be cut.
@@ -15,14 +15,11 @@ pub struct LineCutter {
     /// A letter beyond ASCII was met in UTF-8.
     has_utf8: bool,
     has_windows_1252: bool,
-    /// Whether records begin with a time.
-    is_timed: bool,
-    /// Whether those times have no year.
+    starts: RecordStarts,
+    /// Whether times without a year were met.
     lacks_year: bool,
     /// How many braces of an object over several lines are open.
     braces: usize,
-    /// The line before goes on in the next.
-    is_part: bool,
     /// Within an entry of journald, which ends with an empty line.
     is_in_entry: bool,
     /// The number of the line, counted from 1.
@@ -87,28 +84,17 @@ impl LineCutter {
     }
 
     fn begins_record(&mut self, text: &str) -> bool {
-        let (was_part, was_open) = (self.is_part, self.braces > 0);
-        self.is_part = text.contains(" stdout P ") || text.contains(" stderr P ");
-        let trimmed = text.trim_start();
+        let (was_open, trimmed) = (self.braces > 0, text.trim_start());
         if self.is_in_entry || journal::begins_entry(text) {
             let was_in_entry = std::mem::replace(&mut self.is_in_entry, !text.is_empty());
             return !was_in_entry;
         }
-        if was_open || trimmed.starts_with('{') {
+        if was_open || trimmed.starts_with('{') && !text.starts_with(DOCKER_START) {
             self.count_braces(trimmed);
-            return !was_open;
+            return !(was_open || self.starts.is_timed() && join::is_indented(text));
         }
-        let lacks_year = lacks_year(text).filter(|_| !text.starts_with([' ', '\t']));
-        let has_time = lacks_year.is_some();
-        self.lacks_year |= lacks_year.unwrap_or_default();
-        let begins = !was_part
-            && if self.is_timed {
-                has_time
-            } else {
-                has_time || !trimmed.is_empty() && !join::continues(Tail::default(), text)
-            };
-        self.is_timed |= has_time;
-        begins
+        self.lacks_year |= lacks_year(text).is_some_and(|lacks| lacks && !join::is_indented(text));
+        self.starts.next(text)
     }
 
     fn count_braces(&mut self, text: &str) {
@@ -131,13 +117,15 @@ impl LineCutter {
 
     fn note_header(&mut self, text: &str, following: &str) {
         self.number += 1;
-        let may_be_header = self.number <= columns::HEADER_LINES_MAX && !self.is_timed;
-        let is_header = match columns::directive(text, false) {
-            Some(Header::Columns(_)) => {
+        let may_be_header = self.number <= columns::HEADER_LINES_MAX && !self.starts.is_timed();
+        let is_header = match columns::directive(text) {
+            Some(Header::Columns(_))
+                if columns::begins_with_header(&format!("{text}\n{following}")) =>
+            {
                 self.header.clear();
                 true
             }
-            Some(Header::Remark(..)) => false,
+            Some(_) => false,
             None => {
                 may_be_header
                     && self.header.is_empty()

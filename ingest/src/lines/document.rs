@@ -3,60 +3,48 @@
 
 use needle_storage::model::{Attributes, Value};
 
-use super::fields::{Field, FieldValue};
-use super::keys::{Role, role_of};
+use super::entry;
+use super::fields::{Field, FieldValue, flatten};
+use super::keys::{Role, TimeKey, role_of, time_key};
 
-/// Keys of lists of records.
-const LISTS: [&str; 14] = [
-    "records",
-    "logevents",
-    "events",
-    "entries",
-    "logs",
-    "items",
-    "messages",
-    "value",
-    "hits.hits",
-    "results",
-    "data",
-    "lines",
-    "streams",
-    "data.result",
-];
+/// Keys that only lists of records have.
+const LISTS: [&str; 6] = ["records", "logevents", "logs", "hits.hits", "streams", "data.result"];
+/// Keys of lists of anything. Their members must show that they are records.
+const OTHER_LISTS: [&str; 8] =
+    ["events", "entries", "items", "messages", "value", "results", "data", "lines"];
 
-/// Where the list of a document is, if it has no more than so many records; a record that has a
-/// text or a time of its own is no document.
-pub(super) fn list_in(fields: &[Field<'_>], records_max: usize) -> Option<usize> {
+/// Where the list of a document is. An object with a time, a level or a text of its own is a
+/// record, whatever lists it has.
+pub(super) fn list_in(fields: &[Field<'_>]) -> Option<usize> {
     const FIELDS_MAX: usize = 12;
     if fields.len() > FIELDS_MAX {
         return None;
     }
-    let is_objects = |field: &Field<'_>| match &field.value {
-        FieldValue::Other(Value::Array(values)) => {
-            (1..=records_max).contains(&values.iter().map(line_count).sum::<usize>())
-                && values
-                    .iter()
-                    .all(|value| matches!(value, Value::Map(entries) if !entries.is_empty()))
-        }
-        _ => false,
+    let is_list = |field: &Field<'_>| {
+        let FieldValue::Other(Value::Array(values)) = &field.value else { return false };
+        let is_in = |lists: &[&str]| lists.iter().any(|key| key.eq_ignore_ascii_case(&field.key));
+        let is_sure = is_in(&LISTS);
+        let is_member = |value: &Value| match value {
+            Value::Map(entries) if is_sure => !entries.is_empty(),
+            Value::Map(entries) => is_record(entries),
+            _ => false,
+        };
+        (is_sure || is_in(&OTHER_LISTS)) && !values.is_empty() && values.iter().all(is_member)
     };
-    let at = fields.iter().position(|field| {
-        LISTS.iter().any(|list| list.eq_ignore_ascii_case(&field.key)) && is_objects(field)
-    })?;
-    let is_record = fields.iter().any(|field| {
-        role_of(&field.key).is_some_and(|role| matches!(role.role, Role::Text | Role::Time))
-    });
-    (!is_record).then_some(at)
+    let at = fields.iter().position(is_list)?;
+    let has_time = fields.iter().any(|field| time_key(&field.key) == Some(TimeKey::Event));
+    (!has_time && !entry::is_record(fields)).then_some(at)
 }
 
-/// How many records a member of a list is at most.
-fn line_count(value: &Value) -> usize {
-    let Value::Map(entries) = value else { return 1 };
-    let lines = entries.iter().find_map(|(key, value)| match value {
-        Value::Array(values) if key == "values" => Some(values.len()),
-        _ => None,
-    });
-    lines.unwrap_or(1).max(1)
+/// Whether a member of a list has a time, or a level and a text.
+fn is_record(entries: &Attributes) -> bool {
+    let mut fields = Vec::new();
+    entries.iter().for_each(|(key, value)| flatten(key.clone(), value.clone(), &mut fields));
+    let has =
+        |role| fields.iter().any(|field| role_of(&field.key).is_some_and(|it| it.role == role));
+    has(Role::Time)
+        || has(Role::Level) && has(Role::Text)
+        || fields.iter().any(|field| time_key(&field.key) == Some(TimeKey::Record))
 }
 
 /// The records of a list.

@@ -2,13 +2,13 @@
 //! read as if it came alone.
 //!
 //! Each function knows one kind. To add one, write it here and name it in [`ENVELOPES`]; the
-//! example beside it is a test.
+//! example beside it is a test. Some kinds look like the start of a sentence or the row of a table,
+//! so each envelope says how sure it is ([`Sign`]), and the other lines of the body decide.
 
 use std::borrow::Cow;
 
-use needle_storage::model::UnixNanos;
-
 use super::entry::Level;
+use super::evidence::Evidence;
 use super::fields::Field;
 use crate::severity::{Scale, severity_of_word};
 use crate::timestamps::TimestampParser;
@@ -21,7 +21,11 @@ pub(super) struct Envelope<'t> {
     /// What tells the lines of one process from those of others.
     pub(super) source: &'t str,
     pub(super) stream: &'t str,
-    pub(super) time: Option<UnixNanos>,
+    pub(super) sign: Sign,
+    pub(super) host: &'t str,
+    /// The line from its time on.
+    pub(super) time: Option<&'t str>,
+    pub(super) clock: Clock,
     pub(super) level: Option<Level<'t>>,
     pub(super) service: Option<Cow<'t, str>>,
     pub(super) fields: Vec<Field<'t>>,
@@ -34,11 +38,43 @@ pub(super) struct Envelope<'t> {
     pub(super) inner: usize,
 }
 
+/// How sure it is that a line has an envelope.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Sign {
+    /// Sentences and tables look so, too.
+    Possible,
+    /// Other lines rarely look so.
+    Likely,
+    /// Nothing else looks so.
+    #[default]
+    Certain,
+}
+
+/// How much the time of an envelope says.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Clock {
+    #[default]
+    Exact,
+    /// It may lack the zone and the year.
+    Local,
+    /// It has no date.
+    OfDay,
+}
+
+impl Clock {
+    pub(super) fn evidence(self) -> Evidence {
+        if self == Clock::OfDay { Evidence::Guess } else { Evidence::Envelope }
+    }
+}
+
+/// The name of the envelope in the files of Kubernetes' container runtimes.
+pub(super) const CRI: &str = "Kubernetes container file (CRI)";
+
 type Open = for<'t> fn(&'t str, &TimestampParser<'_>) -> Option<Envelope<'t>>;
 
 /// By name, with an example.
 pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
-    ("Kubernetes container file (CRI)", cri, "2026-12-18T01:12:03.123456789Z stdout F hello"),
+    (CRI, cri, "2026-12-18T01:12:03.123456789Z stdout F hello"),
     (
         "syslog (RFC 5424)",
         syslog_5424,
@@ -65,7 +101,7 @@ fn word(text: &str) -> Option<(&str, usize)> {
     Some((&text[..length], length + 1))
 }
 
-fn cri<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+fn cri<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let (stamp, stream_at) =
         word(line).filter(|(stamp, _)| stamp.len() >= 20 && stamp.as_bytes()[10] == b'T')?;
     let (stream, tag_at) =
@@ -78,10 +114,9 @@ fn cri<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
         _ => return None,
     };
     let inner = (stream_at + tag_at + tag.len() + 1).min(line.len());
-    let time = times.leading(stamp).map(|leading| leading.time);
     Some(Envelope {
         stream,
-        time,
+        time: Some(stamp),
         fields: vec![Field::text("log.iostream", stream)],
         is_part,
         inner,
@@ -96,11 +131,13 @@ fn priority(line: &str) -> Option<(i64, usize)> {
     let start = if counted > 0 { counted + 1 } else { 0 };
     let rest =
         if counted > 0 { line[counted..].strip_prefix(" <") } else { line.strip_prefix('<') };
-    let (digits, _) = rest?.split_once('>').filter(|(digits, _)| digits.len() <= 3)?;
-    Some((digits.parse().ok().filter(|number| *number < 192)?, start + digits.len() + 2))
+    let rest = rest?;
+    let digits = rest.bytes().take(3).take_while(u8::is_ascii_digit).count();
+    rest[digits..].strip_prefix('>').filter(|text| !text.trim().is_empty())?;
+    Some((rest[..digits].parse().ok().filter(|number| *number < 192)?, start + digits + 2))
 }
 
-fn syslog_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+fn syslog_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let mut at = priority.map_or(0, |(_, end)| end);
     let has_version = line[at..].starts_with("1 ");
@@ -130,11 +167,7 @@ fn syslog_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
         return None;
     }
     let data_end = end_of_data(data);
-    let time = if stamp == "-" {
-        None
-    } else {
-        times.leading(&line[header..]).map(|leading| leading.time)
-    };
+    let time = (stamp != "-").then(|| &line[header..]);
     let mut fields = Vec::new();
     let pairs = [("host.name", host), ("process.pid", process), ("syslog.msg_id", message_id)];
     fields.extend(
@@ -155,6 +188,7 @@ fn syslog_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
     let service = Some(name).filter(|name| *name != "-").map(Cow::Borrowed);
     Some(Envelope {
         source: &line[header + length..header + length + host.len() + name.len() + 1],
+        stream: process,
         time,
         level,
         service,
@@ -205,13 +239,16 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
     };
     let rest = after[end..].strip_prefix(' ')?;
     let is_old_form = matches!(after.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
+    let clock = if after.as_bytes().get(10) == Some(&b'T') { Clock::Exact } else { Clock::Local };
     let at = line.len() - rest.len();
     let (host, tag_at) = word(rest)?;
     let (host, tag_at) = if host.ends_with(':') { ("", 0) } else { (host, tag_at) };
     let Some((tag, process, tag_end)) = tag_of(&rest[tag_at..]) else {
         // Without the name of a program, the priority alone shows that this is syslog.
         return level.map(|level| Envelope {
-            time: times.leading(after).map(|leading| leading.time),
+            source: host,
+            time: Some(after),
+            clock,
             level: Some(level),
             fields: vec![Field::text("host.name", host)],
             of_records: true,
@@ -219,22 +256,17 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
             ..Envelope::default()
         });
     };
-    // "connection failed: ..." is a sentence, `web1 shop[12]: ...` is not.
-    let is_system =
-        matches!(tag, "kernel" | "systemd" | "sudo" | "CRON" | "cron" | "dhclient" | "su")
-            && !host.is_empty();
-    let is_syslog = priority.is_some()
-        || is_system
-        || process.is_some() && !host.is_empty()
-        || is_old_form && !after[..end].contains(',');
-    if !is_syslog
-        || severity_of_word(host).is_some()
+    if severity_of_word(host).is_some()
         || severity_of_word(tag).is_some()
         || host.contains(['[', '(', '|', '"', '{'])
     {
         return None;
     }
-    let time = times.leading(after).map(|leading| leading.time);
+    let is_old_form = is_old_form && !after[..end].contains(',');
+    let sign = match priority {
+        Some(_) => Sign::Certain,
+        None => syslog_sign(is_old_form, host, tag, process.is_some())?,
+    };
     let mut fields = Vec::new();
     fields.extend(
         Some(host).filter(|host| !host.is_empty()).map(|host| Field::text("host.name", host)),
@@ -244,7 +276,11 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
     let service = Some(Cow::Borrowed(tag.rsplit('/').next().unwrap_or(tag)));
     Some(Envelope {
         source: &line[at..at + tag_at + tag.len()],
-        time,
+        stream: process.unwrap_or_default(),
+        sign,
+        host,
+        time: Some(after),
+        clock,
         level,
         service,
         fields,
@@ -252,6 +288,30 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
         inner,
         ..Envelope::default()
     })
+}
+
+/// "Connection failed: ..." is a sentence, `web1 shop[12]: ...` is not.
+fn syslog_sign(is_old_form: bool, host: &str, tag: &str, has_process: bool) -> Option<Sign> {
+    let is_system =
+        matches!(tag, "kernel" | "systemd" | "sudo" | "CRON" | "cron" | "dhclient" | "su");
+    let is_program = has_process || is_system;
+    let is_word = host.starts_with(char::is_uppercase) && host.chars().all(char::is_alphabetic);
+    let is_verb = tag.ends_with("ed") || tag.ends_with("ing");
+    Some(match (is_old_form, host.is_empty()) {
+        (true, false) if is_program => Sign::Certain,
+        (true, false) if !is_word && (!is_verb || !host.chars().all(char::is_alphabetic)) => {
+            Sign::Likely
+        }
+        (true, true) | (false, false) if is_program => Sign::Likely,
+        (false, true) => return None,
+        _ => Sign::Possible,
+    })
+}
+
+/// Whether a text begins as the line of a logger does.
+fn is_log_line(text: &str, times: &TimestampParser<'_>) -> bool {
+    let head = || super::head::guess(text, times);
+    text.starts_with("{\"") || head().is_complete()
 }
 
 /// `shop[901]: `: the program, its process, and where the text begins.
@@ -280,7 +340,7 @@ fn tag_of(text: &str) -> Option<(&str, Option<&str>, usize)> {
     Some((tag, process, text.len() - message.strip_prefix(' ').unwrap_or(message).len()))
 }
 
-fn compose<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+fn compose<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     const NAME_BYTES_MAX: usize = 100;
     let name_end = line
         .bytes()
@@ -302,7 +362,14 @@ fn compose<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
         return None;
     }
     let inner = (line.len() - rest.len() + 1).min(line.len());
+    let sign = match (without_replica(name).len() < name.len(), is_log_line(&line[inner..], times))
+    {
+        (true, true) => Sign::Certain,
+        (false, false) => Sign::Possible,
+        _ => Sign::Likely,
+    };
     Some(Envelope {
+        sign,
         source: name,
         service: Some(Cow::Borrowed(without_replica(name))),
         fields: vec![Field::text("container.name", name)],
@@ -328,7 +395,8 @@ fn pm2<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let digits = line.bytes().take_while(u8::is_ascii_digit).count();
     let rest = line[digits..].strip_prefix('|').filter(|_| (1..=4).contains(&digits))?;
     let envelope = compose(rest, times)?;
-    Some(Envelope { inner: envelope.inner + digits + 1, ..envelope })
+    let sign = envelope.sign.max(Sign::Likely);
+    Some(Envelope { sign, inner: envelope.inner + digits + 1, ..envelope })
 }
 
 /// A clock, then as compose.
@@ -338,20 +406,27 @@ fn foreman<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t
         line.as_bytes().get(2) == Some(&b':') && times.end_of_time(line) == Some(CLOCK_BYTES);
     let rest = line.get(CLOCK_BYTES + 1..).filter(|_| is_clock)?;
     let envelope = compose(rest, times)?;
-    let time = times.leading(line).map(|leading| leading.time);
-    Some(Envelope { time, inner: envelope.inner + CLOCK_BYTES + 1, ..envelope })
+    Some(Envelope {
+        time: Some(line),
+        clock: Clock::OfDay,
+        inner: envelope.inner + CLOCK_BYTES + 1,
+        ..envelope
+    })
 }
 
 fn kubectl<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let (source, rest) = line.strip_prefix('[')?.split_once(']')?;
     // kubetail writes `[payments-7d9f8b6c4-x2x8q app]`.
-    let (pod, container) = match source.strip_prefix("pod/") {
-        Some(source) => source.split_once('/')?,
-        None => source.split_once(' ').filter(|(pod, container)| {
-            pod.len() >= workload_of(pod).len() + POD_HASH_BYTES_MIN && !container.contains(' ')
-        })?,
+    let ((pod, container), sign) = match source.strip_prefix("pod/") {
+        Some(source) => (source.split_once('/')?, Sign::Certain),
+        None => {
+            let is_pod =
+                |(pod, name): &(&str, &str)| is_pod_of_deployment(pod) && !name.contains(' ');
+            (source.split_once(' ').filter(is_pod)?, Sign::Likely)
+        }
     };
-    Some(of_pod(source, pod, container, line.len() - rest.strip_prefix(' ').unwrap_or(rest).len()))
+    let inner = line.len() - rest.strip_prefix(' ').unwrap_or(rest).len();
+    Some(Envelope { sign, ..of_pod(source, pod, container, inner) })
 }
 
 fn of_pod<'t>(source: &'t str, pod: &'t str, container: &'t str, inner: usize) -> Envelope<'t> {
@@ -366,8 +441,16 @@ fn of_pod<'t>(source: &'t str, pod: &'t str, container: &'t str, inner: usize) -
     }
 }
 
-/// What Kubernetes adds to the name of a deployment for each pod is as long; numbers are shorter.
-const POD_HASH_BYTES_MIN: usize = 10;
+/// Whether a name ends with the hash of a template and a random part. Both have no vowels and no 0,
+/// 1 or 3 (k8s.io/apimachinery, `pkg/util/rand`).
+fn is_pod_of_deployment(pod: &str) -> bool {
+    const ADDED_BYTES_MIN: usize = 10;
+    let added = &pod[workload_of(pod).len()..];
+    added.len() >= ADDED_BYTES_MIN
+        && added.matches('-').count() == 2
+        && added.bytes().any(|byte| byte.is_ascii_lowercase())
+        && added.bytes().all(|byte| b"-bcdfghjklmnpqrstvwxz2456789".contains(&byte))
+}
 
 /// The name of what a pod belongs to: `payments` of `payments-7d9f8b6c4-x2x8q` and of `payments-0`.
 pub(crate) fn workload_of(pod: &str) -> &str {
@@ -388,17 +471,16 @@ pub(crate) fn workload_of(pod: &str) -> &str {
     name
 }
 
-fn heroku<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+fn heroku<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let (_, at) =
         word(line).filter(|(stamp, _)| stamp.len() >= 20 && stamp.as_bytes()[10] == b'T')?;
     let (tag, process, end) = tag_of(&line[at..])
         .filter(|(tag, process, _)| matches!(*tag, "heroku" | "app") && process.is_some())?;
-    let time = times.leading(line).map(|leading| leading.time);
     let fields = process.map(|process| Field::text("heroku.dyno", process)).into_iter().collect();
     Some(Envelope {
         source: &line[at..at + tag.len()],
         stream: process?,
-        time,
+        time: Some(line),
         fields,
         of_records: true,
         inner: at + end,
@@ -417,13 +499,15 @@ fn stern<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>>
     let (container, inner) =
         word(&line[container_at..]).filter(|(container, _)| is_name(container))?;
     let inner = container_at + inner;
-    let rest = &line[inner..];
-    let is_line = rest.starts_with('{')
-        || times.end_of_time(rest).is_some()
-        || rest.split([' ', ':']).next().is_some_and(|word| severity_of_word(word).is_some());
-    let is_line = is_line || pod.len() >= workload_of(pod).len() + POD_HASH_BYTES_MIN;
-    (workload_of(pod).len() < pod.len() && is_line)
-        .then(|| of_pod(&line[..inner - 1], pod, container, inner))
+    if workload_of(pod).len() == pod.len() {
+        return None;
+    }
+    let sign = match (is_pod_of_deployment(pod), is_log_line(&line[inner..], times)) {
+        (true, true) => Sign::Certain,
+        (false, false) => Sign::Possible,
+        _ => Sign::Likely,
+    };
+    Some(Envelope { sign, ..of_pod(&line[..inner - 1], pod, container, inner) })
 }
 
 /// Runtimes write nanoseconds, or .NET's ticks, before every line, whatever the line holds.
@@ -432,8 +516,8 @@ fn timestamped<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
         stamp.len() >= 28 && stamp.as_bytes()[10] == b'T' && stamp.as_bytes()[19] == b'.'
     })?;
     let digits = stamp[20..].bytes().take_while(u8::is_ascii_digit).count();
-    let time = matches!(digits, 7 | 9).then(|| times.leading(stamp)).flatten()?;
-    Some(Envelope { time: Some(time.time), inner, ..Envelope::default() })
+    matches!(digits, 7 | 9).then(|| times.end_of_time(stamp)).flatten()?;
+    Some(Envelope { time: Some(stamp), inner, ..Envelope::default() })
 }
 
 #[cfg(test)]
@@ -467,11 +551,16 @@ mod tests {
             "the cart-1 is full",
             "<html>",
             "<165",
+            "<165>",
+            "<+5> degrees",
+            "Dec 01 10:00:00 Connection failed: timeout",
+            "backup-20261201.tar.gz not uploaded",
+            "orders  | 12",
             "12 <1",
             "Dec 17, 2026 10:58:01 PM org.Catalina start",
             "",
         ] {
-            assert!(open(line, &times).is_none(), "{line}");
+            assert!(open(line, &times).is_none_or(|it| it.sign == Sign::Possible), "{line}");
         }
     }
 

@@ -2,7 +2,9 @@
 
 use std::borrow::Cow;
 
+use super::entry::Level;
 use super::fields::Field;
+use crate::severity::Scale;
 
 /// What names a process or a place in a program is not longer.
 const PLACE_BYTES_MAX: usize = 100;
@@ -16,6 +18,16 @@ pub(super) fn is_logger(group: &str) -> bool {
                     .bytes()
                     .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'$'))
         })
+}
+
+/// `nova.compute [req-7f3a... - - -] `: oslo.log writes the brackets only before the first line of a
+/// stack trace, so that most lines of a file may lack them.
+pub(super) fn begins_with_logger_and_ids(text: &str) -> bool {
+    text.split_once(' ').is_some_and(|(name, rest)| {
+        rest.strip_prefix('[').is_some_and(|group| {
+            is_logger(name) && group.split_once(']').is_some_and(|(ids, _)| is_ids(ids))
+        })
+    })
 }
 
 /// `[trace_id=4bf9 span_id=00f0 resource.service.name=shop]`, as OpenTelemetry's Python package
@@ -93,6 +105,39 @@ pub(super) fn chromium_processes(text: &str) -> usize {
     let length = first + second + 2;
     let is_time = rest.get(length..).is_some_and(|time| time.as_bytes().get(4) == Some(&b'/'));
     if first > 0 && second > 0 && is_time { length + 1 } else { 0 }
+}
+
+/// The number in `%LINK-3-UPDOWN:`
+pub(super) fn cisco_level(text: &str) -> Option<Level<'static>> {
+    let code = text.trim_start_matches([' ', ':']).strip_prefix('%')?.split(':').next()?;
+    let mut parts = code.split('-').rev();
+    let number = parts.nth(1)?.parse().ok().filter(|number| (0..8).contains(number))?;
+    Scale::Syslog.severity(number).map(Level::of)
+}
+
+/// `cart.go:12`
+pub(super) fn place_of(name: &str) -> Option<(&str, &str)> {
+    let (file, line) = name.rsplit_once(':')?;
+    let has_ending = file
+        .rsplit_once('.')
+        .is_some_and(|(stem, ending)| !stem.is_empty() && (1..=5).contains(&ending.len()));
+    (has_ending && !line.is_empty() && line.bytes().all(|byte| byte.is_ascii_digit()))
+        .then_some((file, line))
+}
+
+/// Whether a group holds nothing but ids, which the text patterns find: `[trace-span]`,
+/// `[orders,trace,span]`.
+pub(super) fn is_ids(group: &str) -> bool {
+    let is_id = |part: &str| {
+        part.len() >= 16
+            && part
+                .strip_prefix("req-")
+                .unwrap_or(part)
+                .bytes()
+                .all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    };
+    group.split([',', ' ']).any(is_id)
+        || group.bytes().all(|byte| matches!(byte, b',' | b'-' | b' '))
 }
 
 #[cfg(test)]

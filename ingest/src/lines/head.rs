@@ -3,33 +3,43 @@
 //!
 //! The head is read word by word. A word that says nothing alone (a number, a name, brackets)
 //! belongs to the head only if a time or a level comes behind it, or the separator that ends a
-//! logger's name. What is left is the text.
+//! logger's name. What is left is the text. Where the source has a settled form, the head ends
+//! where that form ends.
 
 use std::borrow::Cow;
 
-use needle_storage::model::{Severity, UnixNanos};
+use needle_storage::model::Severity;
 
 use super::entry::Level;
 use super::fields::{Field, FieldValue};
-use super::groups;
-use crate::severity::{Scale, severity_of_letter, severity_of_word};
+use super::groups::{self, is_ids, place_of};
+use super::settled::{HeadForm, Shape, Token};
+use crate::severity::{severity_of_letter, severity_of_word};
 use crate::timestamps::TimestampParser;
 
 /// More words do not stand before a text.
 const WORDS_MAX: usize = 14;
 /// Longer brackets are part of the text.
 const GROUP_BYTES_MAX: usize = 160;
+/// OpenStack writes two request ids, a user, a project and their domains.
+const IDS_BYTES_MAX: usize = 400;
 
 /// What stands before the text of a line.
 #[derive(Debug, Default)]
 pub(super) struct Head<'t> {
-    pub(super) time: Option<UnixNanos>,
+    /// The line from its time on. Reading a time changes how later ones are read, so the caller
+    /// reads it, once.
+    pub(super) time: Option<&'t str>,
     pub(super) level: Option<Level<'t>>,
     pub(super) service: Option<&'t str>,
     pub(super) fields: Vec<Field<'t>>,
-    /// Where what is between time and text begins and ends: lines with the same come from one place
-    /// in a program.
-    pub(super) names: (usize, usize),
+    /// The kinds of its words, in order.
+    pub(super) shape: Shape,
+    /// Whether a sentence could have a time at this place: `certificate expires 2027-06-30 ...`.
+    pub(super) is_time_doubtful: bool,
+    /// Where the names end: lines that are equal up to here come from one place in a program, at
+    /// one time.
+    pub(super) names_end: usize,
     /// Where the text begins.
     pub(super) end: usize,
 }
@@ -46,10 +56,27 @@ enum Word<'t> {
     Place(&'t str, &'t str),
 }
 
+impl Word<'_> {
+    /// Its kind in a shape; none for ids, which only some lines of a source have.
+    fn token(&self) -> Option<Token> {
+        match self {
+            Word::Group(group) if is_ids(group) && !group.contains(',') => None,
+            Word::Group(_) => Some(Token::Group),
+            Word::Number(_) => Some(Token::Number),
+            Word::Name(_) => Some(Token::Name),
+            Word::Place(..) => Some(Token::Place),
+        }
+    }
+}
+
 struct Scanner<'t, 'r> {
     text: &'t str,
     at: usize,
-    times: &'r TimestampParser<'r>,
+    /// `None` if no time is looked for.
+    times: Option<&'r TimestampParser<'r>>,
+    form: &'r HeadForm,
+    /// Whether the time is a number since 1970 that does not begin the line.
+    is_time_a_number: bool,
     head: Head<'t>,
     /// Words that are part of the head if it goes on behind them.
     open: Vec<Word<'t>>,
@@ -58,10 +85,35 @@ struct Scanner<'t, 'r> {
 }
 
 /// Reads the head of a line. Without a time and a level there is none.
-pub(super) fn read<'t>(text: &'t str, times: &TimestampParser<'_>) -> Head<'t> {
-    let at = groups::chromium_processes(text);
-    let mut scanner =
-        Scanner { text, at, times, head: Head::default(), open: Vec::new(), behind_logger: None };
+pub(super) fn read<'t>(text: &'t str, form: &HeadForm, times: &TimestampParser<'_>) -> Head<'t> {
+    let head = scan(text, form, Some(times));
+    let is_time_settled = || form.has_time_as(&head.shape) && head.end < text.len();
+    if head.is_time_doubtful && !is_time_settled() { scan(text, form, None) } else { head }
+}
+
+/// What the line alone suggests, even with a doubtful time.
+pub(super) fn guess<'t>(text: &'t str, times: &TimestampParser<'_>) -> Head<'t> {
+    scan(text, &HeadForm::default(), Some(times))
+}
+
+impl Head<'_> {
+    /// Whether it has a time and a level. No sentence begins so.
+    pub(super) fn is_complete(&self) -> bool {
+        self.time.is_some() && self.level.is_some() && !self.is_time_doubtful
+    }
+}
+
+fn scan<'t>(text: &'t str, form: &HeadForm, times: Option<&TimestampParser<'_>>) -> Head<'t> {
+    let mut scanner = Scanner {
+        text,
+        at: groups::chromium_processes(text),
+        times,
+        form,
+        is_time_a_number: false,
+        head: Head::default(),
+        open: Vec::new(),
+        behind_logger: None,
+    };
     for _ in 0..WORDS_MAX {
         if !scanner.word() {
             break;
@@ -85,6 +137,9 @@ impl<'t> Scanner<'t, '_> {
         if self.at == self.text.len() {
             return false;
         }
+        if self.is_at_end_of_form() {
+            return self.ids();
+        }
         if self.time() || self.level() {
             return true;
         }
@@ -94,6 +149,23 @@ impl<'t> Scanner<'t, '_> {
             b'0'..=b'9' if !is_complete || self.byte(0) != 0 => self.number() || self.name(),
             _ => self.name(),
         }
+    }
+
+    fn is_at_end_of_form(&self) -> bool {
+        self.head.level.is_some()
+            && self.open.is_empty()
+            && self.form.ends_with(&self.head.shape)
+            && !groups::begins_with_logger_and_ids(self.rest())
+    }
+
+    /// Brackets with ids, which only the lines of requests have.
+    fn ids(&mut self) -> bool {
+        let rest = &self.rest()[..self.rest().floor_char_boundary(IDS_BYTES_MAX)];
+        let group = rest.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+        let Some((ids, _)) = group.filter(|(group, _)| is_ids(group)) else { return false };
+        self.at += ids.len() + 2;
+        self.head.end = self.at;
+        true
     }
 
     /// What stands between words; an opening bracket only where a time or a level follows it.
@@ -139,23 +211,43 @@ impl<'t> Scanner<'t, '_> {
     fn time(&mut self) -> bool {
         let opening = usize::from(matches!(self.byte(0), b'[' | b'(' | b'<' | b'"' | b'\''));
         if self.head.time.is_some()
-            || !(self.byte(opening).is_ascii_digit() || self.byte(opening).is_ascii_uppercase())
+            || self.head.level.is_some() && self.form.lacks_time_behind(&self.head.shape)
+            || self.byte(opening).is_ascii_lowercase() && self.at > 0
         {
             return false;
         }
-        let Some(leading) =
-            self.text.get(self.at + opening..).and_then(|text| self.times.leading(text))
-        else {
-            return false;
+        let Some(text) = self.text.get(self.at + opening..) else { return false };
+        let Some(end) = self.end_of_time(text) else { return false };
+        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        let is_number = digits == end && matches!(digits, 10 | 13 | 16 | 19);
+        let is_word = |word: &Word<'_>| match word {
+            Word::Name(name) => !name.contains('='),
+            word => matches!(word, Word::Number(_)),
         };
-        self.at += opening + leading.end;
-        self.head.time = Some(leading.time);
-        if let Some(severity) = leading.level.and_then(severity_of_letter) {
-            self.head.level = Some(Level::of(severity));
+        self.is_time_a_number = is_number && opening == 0 && self.at > 0;
+        self.head.is_time_doubtful = is_number && opening == 0 || self.open.iter().any(is_word);
+        self.at += opening + end;
+        self.head.time = Some(text);
+        // glog writes the level before the date: `E0517 ...`.
+        if let [letter @ b'A'..=b'Z', b'0'..=b'9', ..] = text.as_bytes()
+            && let Some(severity) = severity_of_letter(*letter)
+        {
+            self.take_level(Level::of(severity));
         }
-        self.head.names.0 = self.at;
         self.commit();
+        self.head.shape.push(Token::Time);
         true
+    }
+
+    fn end_of_time(&self, text: &str) -> Option<usize> {
+        self.times?.end_of_time(text)
+    }
+
+    /// The level ends at this place.
+    fn take_level(&mut self, level: Level<'t>) {
+        self.head.level = Some(level);
+        self.commit();
+        self.head.shape.push(Token::Level);
     }
 
     fn level(&mut self) -> bool {
@@ -180,9 +272,8 @@ impl<'t> Scanner<'t, '_> {
                 .and_then(|_| Level::of_word(word)),
         };
         let Some(level) = level else { return false };
-        self.head.level = Some(level);
         self.at = start + length;
-        self.commit();
+        self.take_level(level);
         true
     }
 
@@ -198,7 +289,9 @@ impl<'t> Scanner<'t, '_> {
                 && self.open.len() > 1
                 && self.text[..self.at].ends_with("  ")
                 && after[1..].starts_with(|c: char| c.is_ascii_uppercase())
-            || after.starts_with([' ', '|']) && matches!(self.open.last(), Some(Word::Number(_)))
+            || after.starts_with([' ', '|'])
+                && matches!(self.open.last(), Some(Word::Number(_)))
+                && !self.is_redis()
             // Older ones: `I NETWORK  [listener] ...`
             || self.head.time.is_some() && groups::is_component(after)
             // MongoDB: `I  NETWORK  [listener] ...`
@@ -274,10 +367,11 @@ impl<'t> Scanner<'t, '_> {
             _ => return false,
         };
         let start = self.at;
-        let head = &self.rest()[..self.rest().floor_char_boundary(GROUP_BYTES_MAX)];
+        let head = &self.rest()[..self.rest().floor_char_boundary(IDS_BYTES_MAX)];
         let Some(length) = head.find(close).filter(|length| *length > 1) else { return false };
         let content = &head[1..length];
-        if close == '}' && place_of(content).is_none() && !is_ids(content) {
+        let is_long = length >= GROUP_BYTES_MAX;
+        if (is_long || close == '}' && place_of(content).is_none()) && !is_ids(content) {
             return false;
         }
         // `INFO[0012]`: seconds since the start
@@ -299,9 +393,8 @@ impl<'t> Scanner<'t, '_> {
                 !before.is_empty() && !content.contains(' ')
             };
             if let Some(level) = Level::of_word(word).filter(|_| is_last) {
-                self.head.level = Some(level);
                 self.at += length + 1;
-                self.commit();
+                self.take_level(level);
                 return true;
             }
         }
@@ -319,9 +412,9 @@ impl<'t> Scanner<'t, '_> {
                 || close == ')' && self.behind_logger.is_some_and(|end| end + 1 == start));
         if self.head.level.is_some() && (is_column || is_ids(content) || is_logger) {
             // `[req-... - - -]` behind the logger: its ids are found in the line.
-            let names = self.head.names;
+            let names_end = self.head.names_end;
             self.commit();
-            self.head.names = names;
+            self.head.names_end = names_end;
             self.behind_logger = is_logger.then_some(self.at);
         }
         true
@@ -402,43 +495,32 @@ impl<'t> Scanner<'t, '_> {
         let is_logger = is_ended && (is_telling || is_column || self.open.len() > 1 || !has_colon)
             || after.starts_with(" [") && name.contains('.') && !has_colon
             // Tomcat: `SEVERE [main] org.apache.Catalina.start Server ...`
-            || after.starts_with(' ') && name.matches('.').count() > 1 && matches!(self.open.first(), Some(Word::Group(_)));
+            || after.starts_with(' ') && name.matches('.').count() > 1 && matches!(self.open.first(), Some(Word::Group(_)))
+            || is_ended && self.is_open_in_form();
         if is_logger {
             self.commit();
         }
         is_logger && (is_column || after.starts_with(" [") || is_place)
     }
 
+    /// Whether the settled form has the open words at this place.
+    fn is_open_in_form(&self) -> bool {
+        let mut shape = self.head.shape;
+        self.open.iter().filter_map(Word::token).for_each(|token| shape.push(token));
+        self.form.begins_with(&shape)
+    }
+
     /// The length of the name at this place, with the colons behind it.
     fn name_length(&self) -> usize {
         let rest = self.rest();
-        let is_part = |c: char| {
-            c.is_alphanumeric()
-                || matches!(
-                    c,
-                    '.' | '_'
-                        | '-'
-                        | '/'
-                        | '$'
-                        | '@'
-                        | ':'
-                        | '#'
-                        | '='
-                        | '+'
-                        | '~'
-                        | '&'
-                        | '*'
-                        | '%'
-                )
-        };
+        let is_part = |c: char| c.is_alphanumeric() || "._-/$@:#=+~&*%".contains(c);
         let length = rest.find(|c| !is_part(c)).unwrap_or(rest.len());
         // `MainThread::INFO::2011-12-05 07:04:56`
         let cut = rest[..length].match_indices("::").map(|(at, _)| at).find(|at| {
             let next = rest[at + 2..].split(':').next().unwrap_or_default();
             *at > 0
                 && (severity_of_word(next).is_some()
-                    || self.head.time.is_none()
-                        && self.times.end_of_time(&rest[at + 2..]).is_some())
+                    || self.head.time.is_none() && self.end_of_time(&rest[at + 2..]).is_some())
         });
         // `WARNING:shop.cart:cart slow`, Python's own form
         let is_python = self.head.level.is_some()
@@ -479,9 +561,8 @@ impl<'t> Scanner<'t, '_> {
         if !is_assigned {
             self.open.push(Word::Name(channel.trim_end_matches(':')));
         }
-        self.head.level = Some(level);
         self.at += name.len();
-        self.commit();
+        self.take_level(level);
         true
     }
 
@@ -494,6 +575,7 @@ impl<'t> Scanner<'t, '_> {
             .count();
         let mut groups_seen = 0;
         for word in words {
+            word.token().into_iter().for_each(|token| self.head.shape.push(token));
             match word {
                 Word::Group(group) if is_ids(group) => {
                     // `[orders,trace,span]` of Spring Cloud Sleuth
@@ -546,11 +628,11 @@ impl<'t> Scanner<'t, '_> {
             }
         }
         self.head.end = self.at;
-        self.head.names.1 = self.at;
+        self.head.names_end = self.at;
     }
 
     fn is_spring(&self) -> bool {
-        self.text[self.head.names.0.min(self.at)..self.at].contains(" --- ")
+        self.text[..self.at].contains(" --- ")
     }
 
     fn group_fields(&mut self, group: &'t str) {
@@ -583,13 +665,16 @@ impl<'t> Scanner<'t, '_> {
         self.head.fields.push(field);
     }
 
+    /// Redis begins a line with its process and its role.
+    fn is_redis(&self) -> bool {
+        let rest = self.text.trim_start_matches(|c: char| c.is_ascii_digit());
+        matches!(rest.as_bytes(), [b':', b'M' | b'S' | b'C' | b'X', b' ', ..])
+    }
+
     /// The sign that Redis writes behind its time: `77:M 18 Dec 2026 01:12:03.123 # ...`
     fn redis_level(&self, text: &str) -> Option<Level<'static>> {
-        let (number, rest) = self.text.split_once(':')?;
-        let is_redis = number.bytes().all(|byte| byte.is_ascii_digit())
-            && matches!(rest.as_bytes(), [b'M' | b'S' | b'C' | b'X', b' ', ..]);
         let severity = match text.trim_start().as_bytes() {
-            _ if !is_redis => return None,
+            _ if !self.is_redis() => return None,
             [b'.', b' ', ..] => Severity::DEBUG,
             [b'-', b' ', ..] => Severity::INFO,
             [b'*', b' ', ..] => Severity(10),
@@ -606,8 +691,9 @@ impl<'t> Scanner<'t, '_> {
         }
         let text = &self.text[self.head.end..];
         if self.head.level.is_none() {
-            self.head.level = self.redis_level(text).or_else(|| cisco_level(text));
+            self.head.level = self.redis_level(text).or_else(|| groups::cisco_level(text));
         }
+        self.head.is_time_doubtful &= self.head.level.is_none() || self.is_time_a_number;
         let text = text
             .strip_prefix('"')
             .unwrap_or(text)
@@ -620,9 +706,11 @@ impl<'t> Scanner<'t, '_> {
         let is_fatal = self.head.level.as_ref().is_some_and(|level| level.text == "Fatal");
         let text = text.strip_prefix("error:").filter(|_| is_fatal).unwrap_or(text);
         let mut text = text.trim_start();
+        let is_ended = self.form.ends_with(&self.head.shape);
         if let Some(begin) = groups::end_of_spring(text) {
             text = &text[begin..];
-        } else if let Some((fields, begin)) = groups::process(text) {
+        } else if let Some((fields, begin)) = groups::process(text).filter(|_| !is_ended) {
+            self.head.shape.push(Token::Process);
             for field in fields {
                 if let FieldValue::Text(Cow::Borrowed(name)) = field.value
                     && field.key == "service.name"
@@ -643,87 +731,17 @@ impl<'t> Scanner<'t, '_> {
     }
 }
 
-/// The number in `%LINK-3-UPDOWN:`
-fn cisco_level(text: &str) -> Option<Level<'static>> {
-    let code = text.trim_start_matches([' ', ':']).strip_prefix('%')?.split(':').next()?;
-    let mut parts = code.split('-').rev();
-    let number = parts.nth(1)?.parse().ok().filter(|number| (0..8).contains(number))?;
-    Scale::Syslog.severity(number).map(Level::of)
-}
-
-/// Whether what follows speaks about errors or levels: "error rate: 0", "debug mode: off", "info
-/// page loaded".
-fn is_about(following: &str) -> bool {
-    const NOUNS: [&str; 30] = [
-        "id",
-        "ids",
-        "endpoint",
-        "endpoints",
-        "context",
-        "header",
-        "headers",
-        "data",
-        "rate",
-        "count",
-        "counts",
-        "mode",
-        "level",
-        "levels",
-        "budget",
-        "page",
-        "code",
-        "codes",
-        "handler",
-        "handling",
-        "reporting",
-        "log",
-        "logs",
-        "logging",
-        "threshold",
-        "messages",
-        "output",
-        "is",
-        "was",
-        "=",
-    ];
-    let word = following.split([' ', ':', '=', ',']).next().unwrap_or_default();
-    NOUNS.contains(&word)
-}
-
 fn has_capital_within(name: &str) -> bool {
     name.bytes().any(|byte| byte.is_ascii_lowercase())
         && name.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
 }
 
-/// `cart.go:12`
-fn place_of(name: &str) -> Option<(&str, &str)> {
-    let (file, line) = name.rsplit_once(':')?;
-    let has_ending = file
-        .rsplit_once('.')
-        .is_some_and(|(stem, ending)| !stem.is_empty() && (1..=5).contains(&ending.len()));
-    (has_ending && !line.is_empty() && line.bytes().all(|byte| byte.is_ascii_digit()))
-        .then_some((file, line))
-}
-
-/// Whether a group holds nothing but ids, which the text patterns find: `[trace-span]`,
-/// `[orders,trace,span]`.
-pub(super) fn is_ids(group: &str) -> bool {
-    let is_id = |part: &str| {
-        part.len() >= 16
-            && part
-                .strip_prefix("req-")
-                .unwrap_or(part)
-                .bytes()
-                .all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
-    };
-    group.split([',', ' ']).any(is_id)
-        || group.bytes().all(|byte| matches!(byte, b',' | b'-' | b' '))
-}
-
-/// Whether two severities are those of one record that is written in several lines.
-pub(super) fn is_same_level(one: &Option<Level<'_>>, other: &Option<Level<'_>>) -> bool {
-    let of = |level: &Option<Level<'_>>| {
-        level.as_ref().map_or(Severity::UNSPECIFIED, |level| level.severity)
-    };
-    of(one) == of(other)
+/// Whether what follows speaks about errors or levels: "error rate: 0", "debug mode: off", "info
+/// page loaded".
+fn is_about(following: &str) -> bool {
+    const NOUNS: &str = "id ids endpoint endpoints context header headers data rate count counts \
+        mode level levels budget page code codes handler handling reporting log logs logging \
+        threshold messages output is was";
+    let word = following.split([' ', ':', '=', ',']).next().unwrap_or_default();
+    NOUNS.split(' ').any(|noun| noun == word)
 }

@@ -1,34 +1,86 @@
-//! Which lines belong to the record before them: stack traces, statements, dumps.
+//! Tells which lines belong to the record before them. A line is joined only on evidence:
+//!
+//! - It is indented, or it has the syntax of a stack trace ([`continues`]).
+//! - It repeats the head of the record before a line of a stack trace ([`RepeatedHead`]).
+//! - The records of its source begin with a time, and it has no mark of a record ([`is_own`]).
 
-use super::head::is_ids;
+use super::groups::is_ids;
+use super::head::Head;
+use crate::severity::severity_of_word;
 
 /// What a record shows of the lines that may follow it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Tail {
-    /// Its first line was indented itself.
-    pub(super) is_indented: bool,
+    /// Its first line was indented itself, and was no frame of a stack trace.
+    is_indented: bool,
     /// A stack trace has begun.
-    pub(super) is_trace: bool,
+    is_trace: bool,
     /// The next line says what this one announced.
     takes_next: bool,
+}
+
+impl Tail {
+    /// Of a record whose first line is this one.
+    pub(super) fn of(line: &str) -> Tail {
+        let is_indented = is_indented(line) && !is_padded(line) && !is_frame(line.trim_start());
+        Tail { is_indented, ..Tail::default() }.after(line)
+    }
+
+    /// The same with this line at its end.
+    pub(super) fn after(self, line: &str) -> Tail {
+        const BEGINS: [&str; 5] =
+            ["panic:", "During handling of", "The above exception", "#0 ", "Stack trace:"];
+        let begins = line.ends_with(TRACEBACK)
+            || is_goroutine(line)
+            || BEGINS.iter().any(|begin| line.starts_with(begin));
+        let goes_on = self.is_trace
+            && (is_indented(line)
+                || is_within_stack(line)
+                || is_of_trace(line) && !is_exception(line));
+        // Rust writes the reason of a panic on the line below it.
+        let takes_next = line.ends_with(':') && is_rust_panic(line);
+        Tail { is_trace: begins || goes_on, takes_next, ..self }
+    }
+
+    /// Whether a line that looks like a level and a message ends a stack trace: `Error: no card`.
+    pub(super) fn ends_with(self, line: &str) -> bool {
+        self.takes_next || self.is_trace && is_error(line)
+    }
+}
+
+const TRACEBACK: &str = "Traceback (most recent call last):";
+
+pub(super) fn is_indented(line: &str) -> bool {
+    line.starts_with([' ', '\t'])
 }
 
 /// Whether a line goes on with the record before it, whatever that is: it is indented, or it is of
 /// a stack trace.
 pub(super) fn continues(tail: Tail, line: &str) -> bool {
-    if tail.takes_next {
-        return true;
-    }
-    if line.starts_with([' ', '\t']) {
+    if is_indented(line) {
         // ` * Running on ...`: an item of a list, as Flask writes its lines.
-        return !tail.is_indented && !line.starts_with(" * ");
+        return tail.is_trace || !tail.is_indented && !line.starts_with(" * ");
     }
-    is_of_trace(line) || is_closing(line) || tail.is_trace && is_within_trace(line)
+    tail.takes_next
+        || is_of_trace(line)
+        || is_closing(line)
+        || tail.is_trace && (is_error(line) || is_within_stack(line))
 }
 
-/// Lines without a time that begin a record nevertheless: what Lambda writes about each request,
-/// and the end of a program, which has nothing to do with the line before it.
-pub(super) fn begins_record(line: &str) -> bool {
+/// Whether the blanks before a line fill the column of its level, as `%5p` and `%(levelname)8s` do.
+pub(super) fn is_padded(line: &str) -> bool {
+    const COLUMN_MAX: usize = 9;
+    let text = line.trim_start_matches(' ');
+    let letters = text.bytes().take_while(u8::is_ascii_uppercase).count();
+    line.len() - text.len() + letters <= COLUMN_MAX
+        && letters > 2
+        && !text[letters..].starts_with(|c: char| c.is_alphanumeric() || matches!(c, '_' | '('))
+        && severity_of_word(&text[..letters]).is_some()
+}
+
+/// Whether a line without a time has a mark of a record: a level, or what a runtime writes of
+/// itself. `first` is the first line of the record before it.
+pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
     const BEGINS: [&str; 6] = [
         "START RequestId: ",
         "END RequestId: ",
@@ -37,9 +89,29 @@ pub(super) fn begins_record(line: &str) -> bool {
         "panic: ",
         "fatal error: ",
     ];
-    line.starts_with(['S', 'E', 'R', 'I', 'p', 'f', 't'])
-        && (BEGINS.iter().any(|begin| line.starts_with(begin)) || is_rust_panic(line))
+    // Node.js begins a stack trace with `Error: `, and settings have keys like `log:`.
+    let is_level = |word: &str| {
+        !word.contains(char::is_lowercase)
+            || !["Error", "error", "log", "config", "default", "system", "Note", "audit", "debug"]
+                .contains(&word)
+            || !line.starts_with(word)
+    };
+    head.and_then(|head| head.level.as_ref()).is_some_and(|level| is_level(&level.text))
+        || BEGINS.iter().any(|begin| line.starts_with(begin))
+        || is_rust_panic(line)
         || begins_with_id(line)
+        || has_other_tag(first, line)
+}
+
+/// Whether a message is the first of the two lines that `java.util.logging` writes: a class and a
+/// method. The level and the message follow on the next line.
+pub(super) fn announces_level(message: &str, next: &str) -> bool {
+    let mut words = message.split(' ');
+    let is_name = |name: &str| is_path(name.trim_matches(['<', '>']));
+    let has_level = next.split_once(": ").is_some_and(|(word, _)| {
+        !word.contains(char::is_lowercase) && severity_of_word(word).is_some()
+    });
+    has_level && words.by_ref().take(2).all(is_name) && words.next().is_none()
 }
 
 /// `[7f3a9c1e-...] Processing by CartController#show`: Rails writes the time only into the first
@@ -51,19 +123,20 @@ fn begins_with_id(line: &str) -> bool {
 
 /// `thread 'main' panicked at src/main.rs:3:5:`
 pub(super) fn is_rust_panic(line: &str) -> bool {
-    line.starts_with("thread '") && line.contains("' panicked at ")
+    line.starts_with("thread '") && line.contains(" panicked at ")
 }
 
 /// `[api] text` behind `[web] text`: the lines of other processes.
-pub(super) fn has_other_tag(record: &str, line: &str) -> bool {
+fn has_other_tag(first: &str, line: &str) -> bool {
     fn tag(text: &str) -> Option<&str> {
-        let (tag, _) = text.strip_prefix('[')?.split_once("] ")?;
-        let is_name = tag.len() <= 32
-            && tag.starts_with(|c: char| c.is_ascii_lowercase())
+        const TAG_BYTES_MAX: usize = 34;
+        let text = text.strip_prefix('[')?;
+        let (tag, _) = text[..text.floor_char_boundary(TAG_BYTES_MAX)].split_once("] ")?;
+        let is_name = tag.starts_with(|c: char| c.is_ascii_lowercase())
             && tag.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
         is_name.then_some(tag)
     }
-    line.starts_with('[') && tag(record).is_some_and(|own| tag(line).is_some_and(|it| it != own))
+    tag(line).is_some_and(|it| tag(first).is_some_and(|own| it != own))
 }
 
 /// `}` and the like, alone on a line.
@@ -75,13 +148,11 @@ fn is_closing(line: &str) -> bool {
 }
 
 /// Lines that stand in stack traces only.
-pub(super) fn is_of_trace(line: &str) -> bool {
-    const BEGINS: [&str; 16] = [
-        "Traceback (most recent call last)",
+fn is_of_trace(line: &str) -> bool {
+    const BEGINS: [&str; 13] = [
+        TRACEBACK,
         "Caused by: ",
         "Suppressed: ",
-        "goroutine ",
-        "created by ",
         "[stacktrace]",
         "[previous exception]",
         "Stack trace:",
@@ -91,26 +162,40 @@ pub(super) fn is_of_trace(line: &str) -> bool {
         "During handling of the above exception",
         "The above exception was the direct cause",
         "[signal ",
-        "... ",
         "#0 ",
     ];
-    line.starts_with(['T', 'C', 'S', 'g', 'c', '[', 's', 'n', '-', 'D', '.', '#', 'j'])
-        && (BEGINS.iter().any(|begin| line.starts_with(begin)) || is_frame_number(line))
+    let is_omission =
+        || line.starts_with("... ") && (line.ends_with(" more") || line.ends_with(" omitted"));
+    line.starts_with(['T', 'C', 'S', '[', 's', 'n', '-', 'D', '#'])
+        && BEGINS.iter().any(|begin| line.starts_with(begin))
+        || is_omission()
+        || is_goroutine(line)
         || is_exception(line)
 }
 
-/// `#12 /srv/shop/Cart.php(40): ...`
-fn is_frame_number(line: &str) -> bool {
-    line.strip_prefix('#')
-        .and_then(|rest| rest.split_once(' '))
-        .is_some_and(|(number, _)| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()))
+/// `goroutine 7 [running]:`
+fn is_goroutine(line: &str) -> bool {
+    line.starts_with("goroutine ") && line.ends_with("]:")
 }
 
-/// `java.lang.IllegalStateException: no`, `shop.pay.Declined: 51` only within a trace.
+/// A frame of Java, .NET, Node.js or Python, without its indentation.
+fn is_frame(text: &str) -> bool {
+    let has_place = |rest: &str| {
+        let call = rest.split('(').next().unwrap_or_default();
+        rest.contains('(') && call.contains('.') && !call.contains(' ')
+            || rest.trim_end_matches(')').rsplit_once(':').is_some_and(|(file, line)| {
+                file.contains('/') && !line.is_empty() && line.bytes().all(|b| b.is_ascii_digit())
+            })
+    };
+    text.strip_prefix("at ").is_some_and(has_place)
+        || text.starts_with("File \"") && text.contains("\", line ")
+}
+
+/// `java.lang.IllegalStateException: no`
 fn is_exception(line: &str) -> bool {
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    name.contains('.')
-        && ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
+    ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
+        && name.contains('.')
         && is_path(name)
 }
 
@@ -118,63 +203,81 @@ fn is_path(name: &str) -> bool {
     name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$'))
 }
 
-/// Lines that are common elsewhere, too: the error at the end of Python's trace, the functions of
-/// Go's.
-fn is_within_trace(line: &str) -> bool {
+/// The error at the end of Python's trace: `shop.pay.Declined: 51`.
+fn is_error(line: &str) -> bool {
     let name = line.split(':').next().unwrap_or_default();
-    let is_error =
-        is_path(name) && (line.len() == name.len() || line[name.len()..].starts_with(": "));
+    is_path(name) && (line.len() == name.len() || line[name.len()..].starts_with(": "))
+}
+
+/// The frames of Go and PHP, which are not indented.
+fn is_within_stack(line: &str) -> bool {
     let is_call = line.trim_end().ends_with(')')
-        && !line.starts_with(char::is_whitespace)
-        && line.find('(').is_some_and(|at| !line[..at].contains(' '));
-    is_error || is_call || line.starts_with("exit status ") || line.starts_with("main.")
+        && line.find('(').is_some_and(|at| !line[..at].contains([' ', ':']));
+    let is_numbered =
+        line.strip_prefix('#').and_then(|rest| rest.split_once(' ')).is_some_and(|(number, _)| {
+            !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
+        });
+    is_call
+        || is_numbered
+        || ["exit status ", "main.", "created by "].iter().any(|it| line.starts_with(it))
 }
 
-impl Tail {
-    /// Of a record whose first line is this one.
-    pub(super) fn of(line: &str) -> Tail {
-        Tail { is_indented: line.starts_with([' ', '\t']), ..Tail::default() }.after(line)
+/// A stack trace that a logger writes line by line, each behind the head of the first. Equal heads
+/// alone join nothing: a busy program writes many records within one tick of its clock.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RepeatedHead {
+    /// Once the trace has begun: the blanks that stand before every message, as the padding of a
+    /// column. Only more of them are an indentation.
+    padding: Option<usize>,
+}
+
+impl RepeatedHead {
+    /// Of a record whose first line has this behind its head.
+    pub(super) fn of(message: &str) -> RepeatedHead {
+        let (padding, text) = split_message(message);
+        RepeatedHead { padding: (text == TRACEBACK).then_some(padding) }
     }
 
-    /// The same with this line at its end.
-    pub(super) fn after(self, line: &str) -> Tail {
-        let begins = [
-            "Traceback (most recent",
-            "goroutine ",
-            "panic:",
-            "During handling of",
-            "The above exception",
-        ];
-        let goes_on = self.is_trace
-            && (line.starts_with([' ', '\t']) || is_of_trace(line) || line.ends_with(')'));
-        // Rust writes the reason of a panic on the line below it.
-        let takes_next = line.contains(" panicked at ") && line.trim_end().ends_with(':');
-        Tail {
-            is_trace: begins.iter().any(|begin| line.contains(begin)) || goes_on,
-            takes_next,
-            ..self
+    /// Takes what stands behind the head of a line. Returns it as a line of the trace, if it is one.
+    pub(super) fn next<'m>(&mut self, tail: Tail, message: &'m str) -> Option<&'m str> {
+        let (blanks, text) = split_message(message);
+        let is_frame =
+            || is_frame(text) && message[..message.len() - text.len()].ends_with(['\t', ' ']);
+        let is_of_it = match self.padding {
+            None => text == TRACEBACK || blanks > 1 && is_frame(),
+            Some(padding) => {
+                blanks > padding
+                    || text.is_empty()
+                    || is_of_trace(text)
+                    || is_frame()
+                    || tail.is_trace && is_error(text)
+            }
+        };
+        if is_of_it && self.padding.is_none() {
+            self.padding = Some(if text == TRACEBACK { blanks } else { usize::MAX });
         }
+        let indentation =
+            blanks.saturating_sub(self.padding.filter(|it| *it <= blanks).unwrap_or(1));
+        is_of_it.then(|| &message[message.len() - text.len() - indentation..])
     }
 }
 
-/// Whether a text behind the same head as the record's goes on with it: loggers that write a trace
-/// line by line repeat the head.
-pub(super) fn repeats_head(tail: Tail, message: &str) -> bool {
-    const DETAILS: [&str; 6] =
-        ["DETAIL:", "HINT:", "STATEMENT:", "CONTEXT:", "QUERY:", "LOCATION:"];
-    // `[instance: ...] Traceback`
-    let bare = message
-        .trim_start()
-        .strip_prefix('[')
-        .and_then(|rest| rest.split_once(']'))
-        .map_or(message, |(_, rest)| rest);
-    let text = [" - ", " : ", ": ", " | ", "|", " "]
-        .iter()
-        .find_map(|separator| bare.strip_prefix(separator))
-        .unwrap_or(bare);
-    text.starts_with([' ', '\t'])
+/// Whether [`RepeatedHead`] might join a line that has this behind its head.
+pub(super) fn may_be_of_trace(tail: Tail, message: &str) -> bool {
+    let (blanks, text) = split_message(message);
+    text.is_empty()
+        || is_frame(text)
         || is_of_trace(text)
-        || DETAILS.iter().any(|detail| text.trim_start().starts_with(detail))
-        || text.is_empty()
-        || tail.is_trace && is_within_trace(text)
+        || is_error(text)
+        || blanks > 1 && tail.is_trace
+}
+
+/// The text behind the separator and the brackets that follow a head, and the blanks before it.
+fn split_message(message: &str) -> (usize, &str) {
+    // `[instance: ...] Traceback`
+    let group = message.trim_start().strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    let bare = group.map_or(message, |(_, rest)| rest);
+    let bare = bare.trim_start_matches(' ').strip_prefix(['-', ':', '|', ']']).unwrap_or(bare);
+    let text = bare.trim_start_matches([' ', '\t']);
+    (bare.len() - text.len(), text)
 }

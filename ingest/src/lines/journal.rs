@@ -15,6 +15,7 @@ pub(super) fn entry(text: &str) -> (Vec<Field<'_>>, usize) {
     let mut fields: Vec<Field<'_>> = Vec::new();
     let mut at = 0;
     while at < text.len() {
+        let start = at;
         let end = text[at..].find('\n').map_or(text.len(), |end| at + end);
         let line = text[at..end].trim_end_matches('\r');
         at = (end + 1).min(text.len());
@@ -27,6 +28,9 @@ pub(super) fn entry(text: &str) -> (Vec<Field<'_>>, usize) {
             let (value, length) = long_value(&text[at..]);
             fields.push(Field::text(line, value));
             at += length;
+        } else {
+            // The entry was cut: this line is no part of it.
+            return (fields, start);
         }
     }
     (fields, at)

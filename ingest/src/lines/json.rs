@@ -106,6 +106,7 @@ fn strict_object<'t>(text: &'t str, budget: &mut DecodeBudget) -> Result<Object<
     };
     // Text that only begins like an object is none; JSON with a value that cannot be kept is
     // refused by name.
+    let text = &text[..end_of_object(text).unwrap_or(0)];
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
     let is_json = values.next().is_some_and(|value| value.is_ok());
     Ok(if is_json { Object::Refused(reason, values.byte_offset()) } else { Object::None })
@@ -315,13 +316,17 @@ impl<'de> Visitor<'de> for JsonValueSeed<'_> {
 /// Where the object that `text` begins with ends, by its brackets: on its line, unless the line
 /// ends as indented JSON does.
 fn end_of_object(text: &str) -> Option<usize> {
-    let (mut depth, mut quote, mut escaped) = (0_usize, None, false);
+    /// Lines that each leave a bracket open are no object. This limit keeps the search short.
+    const DEPTH_OVER_LINES_MAX: usize = 64;
+    let (mut depth, mut quote, mut escaped, mut last) = (0_usize, None, false, None);
     for (at, byte) in text.bytes().enumerate() {
+        if !byte.is_ascii_whitespace() {
+            last = Some(byte);
+        }
         match byte {
             _ if escaped => escaped = false,
             b'\\' if quote.is_some() => escaped = true,
             b'\n' => {
-                let last = text[..at].trim_end().as_bytes().last();
                 let is_indented = matches!(
                     last,
                     Some(
@@ -329,7 +334,7 @@ fn end_of_object(text: &str) -> Option<usize> {
                             ..=b'9' | b'e' | b'l' | b'N' | b'y'
                     )
                 );
-                if quote.is_some() || !is_indented {
+                if quote.is_some() || !is_indented || depth > DEPTH_OVER_LINES_MAX {
                     return None;
                 }
             }

@@ -8,6 +8,8 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+use super::evidence::Evidence;
+
 /// What a key can say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Role {
@@ -25,6 +27,10 @@ pub(super) struct KeyRole {
     pub(super) order: u16,
     /// A key that has to stand beside it: alone it means something else.
     pub(super) beside: Option<&'static str>,
+    /// How sure it is that the key has this role.
+    pub(super) evidence: Evidence,
+    /// Whether it is a member of one of [`PAYLOADS`].
+    pub(super) is_in_payload: bool,
 }
 
 const TIME: &[&str] = &[
@@ -67,9 +73,8 @@ const TIME: &[&str] = &[
     "event.system.timecreated.@systemtime",
     "timecreated.@systemtime",
     "timecreated",
-    // Traefik, Envoy, Cloudflare, Kubernetes audit
+    // Traefik, Cloudflare, Kubernetes audit
     "startutc",
-    "start_time",
     "edgestarttimestamp",
     "requestreceivedtimestamp",
     "time_local",
@@ -77,7 +82,6 @@ const TIME: &[&str] = &[
     "observedtimestamp",
     "syslog_timestamp",
     "timestamp_ms",
-    "start",
     "dt",
     "t",
 ];
@@ -135,20 +139,23 @@ const LEVEL: &[&str] = &[
     "severity_label",
     "@l",
     "error_severity",
-    "syslog.severity.name",
-    "log.syslog.severity.name",
     "@level",
     "lev",
-    "priority",
-    "syslog_severity",
     "event.system.level",
     "levelno",
     "level_value",
     "severity_number",
     "severitynumber",
+];
+
+/// The priority of syslog, as collectors write it.
+const PRIORITY: &[&str] = &[
+    "syslog.severity.name",
+    "log.syslog.severity.name",
+    "priority",
+    "syslog_severity",
     "log.syslog.severity.code",
     "syslog_severity_code",
-    "status",
 ];
 
 const SERVICE: &[&str] = &[
@@ -160,20 +167,18 @@ const SERVICE: &[&str] = &[
     "svc",
     "service_name",
     "servicename",
-    "app_name",
-    "appname",
-    "application_name",
-    "applicationname",
     "dd.service",
     "servicecontext.service",
     "resource.service.name",
     "resource.attributes.service.name",
     "contextmap.service",
-    "context.service",
     "contextmap.service.name",
+];
+
+/// What runtimes and collectors call the writer of a line.
+const SERVICE_OF_ENVELOPE: &[&str] = &[
     "syslog_identifier",
     "programname",
-    "program",
     "syslog_program",
     "syslog.appname",
     "kubernetes.labels.app.kubernetes.io/name",
@@ -188,8 +193,6 @@ const SERVICE: &[&str] = &[
     "container.name",
     "container_name",
     "_systemd_unit",
-    "function_name",
-    "functionname",
     "faas.name",
     "approlename",
     "cloud_rolename",
@@ -197,15 +200,25 @@ const SERVICE: &[&str] = &[
     "resource.labels.service_name",
     "resource.labels.function_name",
     "loggroup",
-    "ident",
-    "application.name",
-    "app.name",
     "docker.container_name",
     // Loki
     "stream.service_name",
     "stream.app",
     "labels.service_name",
     "labels.app",
+];
+
+/// Keys that often name the writer, and sometimes its client or what it works on.
+const SERVICE_GUESSED: &[&str] = &[
+    "app_name",
+    "appname",
+    "application_name",
+    "applicationname",
+    "application.name",
+    "app.name",
+    "context.service",
+    "program",
+    "ident",
 ];
 
 /// Keys with a meaning only beside another.
@@ -221,6 +234,9 @@ const BESIDE: &[(Role, &str, &str)] = &[
     (Role::Service, "channel", "level_name"),
     (Role::Service, "host", "short_message"),
     (Role::Service, "source", "sourcetype"),
+    // AWS Lambda Powertools; elsewhere it is the function that logs.
+    (Role::Service, "function_name", "function_arn"),
+    (Role::Service, "functionname", "functionversion"),
 ];
 
 /// Objects that hold the fields of the record itself.
@@ -228,27 +244,41 @@ const WRAPPERS: &[&str] = &[
     "@fields",
     "fields",
     "record",
-    "event",
     "jsonpayload",
-    "payload",
     "protopayload",
     "attributes",
-    "data",
     "extra",
     "properties",
     "_source",
 ];
 
+/// Objects that hold the fields of the record only if it has no text beside them.
+const PAYLOADS: &[&str] = &["event", "payload", "data"];
+
 static ROLES: LazyLock<HashMap<&'static str, KeyRole, ahash::RandomState>> = LazyLock::new(|| {
-    let lists =
-        [(Role::Time, TIME), (Role::Text, TEXT), (Role::Level, LEVEL), (Role::Service, SERVICE)];
-    let listed = lists.into_iter().flat_map(|(role, keys)| {
-        keys.iter().zip(0..).map(move |(key, order)| (*key, KeyRole { role, order, beside: None }))
+    let lists = [
+        (Role::Time, Evidence::Stated, TIME),
+        (Role::Text, Evidence::Stated, TEXT),
+        (Role::Level, Evidence::Stated, LEVEL),
+        (Role::Level, Evidence::Envelope, PRIORITY),
+        // Datadog
+        (Role::Level, Evidence::Guess, &["status"]),
+        (Role::Service, Evidence::Stated, SERVICE),
+        (Role::Service, Evidence::Envelope, SERVICE_OF_ENVELOPE),
+        (Role::Service, Evidence::Guess, SERVICE_GUESSED),
+    ];
+    let listed = lists.into_iter().flat_map(|(role, evidence, keys)| {
+        keys.iter().map(move |key| (*key, role, evidence, None))
     });
-    let beside = BESIDE.iter().zip(500..).map(|((role, key, beside), order)| {
-        (*key, KeyRole { role: *role, order, beside: Some(beside) })
+    let beside = BESIDE.iter().map(|(role, key, beside)| {
+        let evidence = if *role == Role::Service { Evidence::Guess } else { Evidence::Stated };
+        (*key, *role, evidence, Some(*beside))
     });
-    beside.chain(listed).collect()
+    let mut roles = HashMap::default();
+    for ((key, role, evidence, beside), order) in listed.chain(beside).zip(0..) {
+        roles.entry(key).or_insert(KeyRole { role, order, beside, evidence, is_in_payload: false });
+    }
+    roles
 });
 
 /// The lengths of the listed keys, by their first and last byte: most keys of a record are not
@@ -285,7 +315,7 @@ pub(super) fn role_of(key: &str) -> Option<KeyRole> {
     }
     let may_be_wrapped = || {
         let has_dot_at = |wrapper: &&str| key.as_bytes().get(wrapper.len()) == Some(&b'.');
-        key.starts_with('_') || WRAPPERS.iter().any(has_dot_at)
+        key.starts_with('_') || WRAPPERS.iter().chain(PAYLOADS).any(has_dot_at)
     };
     if !may_be_listed(key) && !may_be_wrapped() {
         return None;
@@ -300,22 +330,63 @@ pub(super) fn role_of(key: &str) -> Option<KeyRole> {
     let found = listed(lower).or_else(|| listed(lower.strip_prefix('_')?)).copied();
     found.or_else(|| {
         let (wrapper, inner) = lower.split_once('.')?;
-        let role = WRAPPERS.contains(&wrapper).then(|| listed(inner)).flatten()?;
-        Some(KeyRole { order: role.order + WRAPPED, ..*role })
+        let is_in_payload = PAYLOADS.contains(&wrapper);
+        let role =
+            (is_in_payload || WRAPPERS.contains(&wrapper)).then(|| listed(inner)).flatten()?;
+        Some(KeyRole { order: role.order + WRAPPED, is_in_payload, ..*role })
     })
 }
 
-/// Whether a key that is not listed names the time of a record. (`expires_at` and `response_time`
-/// do not.)
-pub(super) fn may_be_time(key: &str) -> bool {
-    const ENDS: [&str; 6] = ["time", "timestamp", "date", "_at", "_ts", "utc"];
+/// Whose time a key names that is not listed, the surest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum TimeKey {
+    /// `logged_at`, `utcTime`
+    Record,
+    /// `created_at`, `start_time`
+    Event,
+    /// `order_date`
+    Other,
+}
+
+/// Whose time a key names. Members of other objects name none, and neither do `expires_at` and its
+/// like.
+pub(super) fn time_key(key: &str) -> Option<TimeKey> {
+    const ENDS: [&str; 7] = ["datetime", "timestamp", "time", "date", "_at", "_ts", "utc"];
+    const RECORD: [&str; 16] = [
+        "", "log", "logged", "event", "record", "recorded", "entry", "message", "written",
+        "emitted", "local", "utc", "iso", "unix", "epoch", "server",
+    ];
+    const EVENT: [&str; 9] = [
+        "created",
+        "creation",
+        "occurred",
+        "start",
+        "started",
+        "request",
+        "received",
+        "sent",
+        "edgestart",
+    ];
     const OTHERS: [&str; 11] = [
         "expir", "until", "valid", "deadline", "birth", "next", "due", "modif", "updated",
         "counts", "uptime",
     ];
     let lower = key.to_ascii_lowercase();
-    (ENDS.iter().any(|end| lower.ends_with(end)) || key.ends_with("At"))
-        && !OTHERS.iter().any(|other| lower.contains(other))
+    let own = match lower.split_once('.') {
+        Some((wrapper, own)) if WRAPPERS.contains(&wrapper) && !own.contains('.') => own,
+        Some(_) => return None,
+        None => &lower,
+    };
+    let stem = match ENDS.iter().find_map(|end| own.strip_suffix(end)) {
+        Some(stem) => stem,
+        None if key.ends_with("At") => own.strip_suffix("at")?,
+        None => return (own == "start").then_some(TimeKey::Other),
+    };
+    match stem.trim_matches(['_', '-', '@']) {
+        stem if RECORD.contains(&stem) => Some(TimeKey::Record),
+        stem if EVENT.contains(&stem) => Some(TimeKey::Event),
+        _ => (!OTHERS.iter().any(|other| own.contains(other))).then_some(TimeKey::Other),
+    }
 }
 
 #[cfg(test)]
@@ -335,11 +406,19 @@ mod tests {
         for key in ["", "messages", "user.level", &"x".repeat(100)] {
             assert!(role_of(key).is_none(), "{key}");
         }
-        assert!(
-            may_be_time("EdgeStartTimestamp")
-                && may_be_time("createdAt")
-                && !may_be_time("expires_at")
-                && !may_be_time("comments")
-        );
+    }
+
+    #[test]
+    fn a_key_that_is_not_listed_says_whose_time_it_is() {
+        for (key, whose) in [
+            ("loggedAt", Some(TimeKey::Record)),
+            ("createdAt", Some(TimeKey::Event)),
+            ("delivery_date", Some(TimeKey::Other)),
+            ("user.created_at", None),
+            ("expires_at", None),
+            ("comments", None),
+        ] {
+            assert_eq!(time_key(key), whose, "{key}");
+        }
     }
 }

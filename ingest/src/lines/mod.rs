@@ -1,19 +1,29 @@
-//! The reader of log lines: text, JSON and rows of columns, as `POST /api/v1/logs`, `needle send`
-//! and OTLP bodies bring them.
+//! Reads log lines: text, JSON and rows of columns, as `POST /api/v1/logs`, `needle send` and OTLP
+//! bodies bring them.
 //!
-//! A body is cut into lines, and each line is judged by itself. What containers and collectors put
-//! around it (its *envelope*) is taken off; what is inside is an object, or a text with a *head*
-//! (time, level, thread, logger) before its message. A line that belongs to the record before it,
-//! as those of stack traces do, is joined to it, if it comes from the same source.
+//! A *source* is one writer of lines, such as a stream of a container. An *envelope* is what a
+//! runtime, a collector or syslog puts around a line. A *head* is what a logger writes before a
+//! message: time, level, thread, logger. A body goes through these steps:
+//!
+//! 1. `splitter` cuts it into lines and objects, and takes their envelopes off (`opening`).
+//! 2. `settled` finds the form of each source from its lines.
+//! 3. `text` tells what each line is, and `join` whether it is a part of the record before it.
+//! 4. `evidence` decides between the times, levels and services that the parts of a line offer.
+//! 5. `records` appends the finished records to the columns (`rows`).
+//!
+//! No step drops a word: where the body of a record is less than its lines, the record keeps them.
 
 mod body;
+mod carrier;
 mod charset;
 mod columns;
 mod cutter;
 mod document;
 mod entry;
 mod envelope;
+mod evidence;
 mod fields;
+mod folding;
 mod forms;
 mod groups;
 mod head;
@@ -21,20 +31,30 @@ mod join;
 mod journal;
 mod json;
 mod keys;
+mod line_format;
+mod message;
+mod opening;
+mod options;
 mod pairs;
 mod reader;
-mod record;
+mod records;
 pub(crate) mod rows;
+mod settled;
+mod splitter;
+mod starts;
 mod text;
 
-pub(crate) use body::read_body;
 pub use cutter::{CutLine, LineCutter};
-pub(crate) use entry::{Entry, ORIGINAL};
-pub(crate) use envelope::workload_of;
-pub(crate) use fields::Field;
+pub use line_format::LineFormat;
+pub(crate) use line_format::{LineFormatCache, LineFormats};
+pub(crate) use options::options_of;
 pub(crate) use reader::decode;
 
 #[cfg(test)]
+mod evidence_tests;
+#[cfg(test)]
 mod logger_tests;
+#[cfg(test)]
+mod property_tests;
 #[cfg(test)]
 mod tests;

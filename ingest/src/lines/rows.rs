@@ -1,14 +1,20 @@
 //! Appends records of all decoders to the columns: finds their ids, validates them and adds a row.
 
+use std::collections::HashSet;
+
 use needle_storage::model::{
     LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId,
     UnixNanos, Value, ValueKind,
 };
 use needle_storage::{DecodedRequest, RawRequest};
 
+use super::body::{SentRecord, is_file_key};
+use super::entry::Entry;
+use super::envelope::workload_of;
+use super::fields::Field;
+use super::line_format::LineFormats;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, KnownKeys, RecordIds};
-use crate::lines::{Entry, Field, ORIGINAL, read_body, workload_of};
 use crate::timestamps::TimestampParser;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
@@ -97,6 +103,7 @@ pub(crate) struct LogAppender<'d> {
     known_keys: KnownKeys,
     rejections: Rejections,
     times: TimestampParser<'static>,
+    formats: LineFormats,
     /// The budget for parsing bodies.
     budget: DecodeBudget,
     /// Records that got the arrival time because they have no time.
@@ -141,6 +148,8 @@ impl<'d> LogAppender<'d> {
             known_keys: KnownKeys::default(),
             rejections: Rejections::default(),
             times: TimestampParser::at(request.arrival),
+            // `Decoder::read` has refused a request whose formats are not valid.
+            formats: decoder.line_formats.of(request).unwrap_or_default(),
             budget: DecodeBudget::new(&decoder.settings, request.body.len()),
             without_time: 0,
         }
@@ -173,65 +182,77 @@ impl<'d> LogAppender<'d> {
             && raw.severity_text.is_empty()
             && raw.event_name.is_empty();
         let entry = raw.body.filter(|_| is_unread).and_then(|(kind, text)| {
-            let seen = [raw.time, raw.observed_time, self.arrival.0]
-                .into_iter()
-                .find(|time| *time != 0)
-                .map(UnixNanos);
-            self.times.within(seen, || read_body(kind, text, &self.times, &mut self.budget))
+            let has_file = || self.builder.attributes().staged().any(|(key, ..)| is_file_key(key));
+            let sent = SentRecord::of(raw.time, raw.observed_time, has_file);
+            let format = self.formats.of(self.service.as_deref().or(self.default_service));
+            let times = &self.times;
+            times.within(Some(self.arrival), || {
+                sent.read(kind, text, format, times, &mut self.budget)
+            })
         });
         match entry {
             Some(entry) => self.append_entry(place, raw, &entry),
-            None => self.append_row(place, raw),
+            None => self.append_row(place, raw, None),
         }
     }
 
-    /// Appends a record with the fields that were parsed from its body. Fields that the client sent
-    /// win.
+    /// Appends a record with what was read from its body. The body stays as it was sent, and what
+    /// the client has stated wins.
     fn append_entry(&mut self, place: usize, raw: &RawLog<'_>, entry: &Entry<'_>) -> bool {
-        let sent: Vec<&Field<'_>> = entry
-            .fields
-            .iter()
-            .filter(|field| !self.builder.attributes().staged().any(|(key, ..)| key == field.key))
-            .collect();
-        sent.into_iter().for_each(|field| field.push(self.builder.attributes()));
-        let has_original = self.builder.attributes().staged().any(|(key, ..)| key == ORIGINAL);
-        let text = raw.body.map_or("", |(_, text)| text);
-        let is_changed = entry.body.as_ref().is_none_or(|(_, body)| body != text);
-        if is_changed && !has_original {
-            self.builder.attributes().push_str(ORIGINAL, text);
-        }
+        let attributes = self.builder.attributes();
+        let sent: HashSet<&str, ahash::RandomState> =
+            attributes.staged().map(|(key, ..)| key).collect();
+        let read: Vec<&Field<'_>> =
+            entry.fields.iter().filter(|field| !sent.contains(&*field.key)).collect();
+        read.into_iter().for_each(|field| field.push(attributes));
         if self.service.is_none() {
             self.builder.set_service(entry.service.as_deref().or(self.default_service));
         }
         let level = entry.level.as_ref();
+        let time = entry.time.map(|time| time.0).filter(|time| *time != raw.observed_time);
         let read = RawLog {
-            time: if raw.time == 0 { entry.time.map_or(0, |time| time.0) } else { raw.time },
+            time: time.unwrap_or(raw.time),
             severity_number: level.map_or(0, |level| level.severity.0.into()),
             severity_text: level.map_or("", |level| level.text()),
-            body: entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
-            has_original: is_changed && !has_original,
             ..*raw
         };
-        let is_appended = self.append_row(place, &read);
+        // The text patterns do not see the message of a map, nor one that is escaped or coloured.
+        let sent_text = raw.body.filter(|(kind, _)| *kind == ValueKind::String);
+        let is_hidden = sent_text.is_none_or(|(_, text)| text.contains(['\\', '\u{1b}']));
+        let is_appended = self.append_row(place, &read, entry.text().filter(|_| is_hidden));
         if self.service.is_none() {
             self.builder.set_service(self.default_service);
         }
         is_appended
     }
 
-    fn append_row(&mut self, place: usize, raw: &RawLog<'_>) -> bool {
-        let time = [raw.time, raw.observed_time, self.arrival.0]
-            .into_iter()
-            .find(|time| *time != 0)
-            .map_or(UnixNanos::MIN, UnixNanos);
-        let (service, arrival) = (self.builder.service(), self.arrival);
+    /// The time of a record: its own, else when it was observed, else when it arrived.
+    fn time_of(&self, raw: &RawLog<'_>) -> UnixNanos {
+        let times = [raw.time, raw.observed_time, self.arrival.0];
+        times.into_iter().find(|time| *time != 0).map_or(UnixNanos::MIN, UnixNanos)
+    }
+
+    /// Checks the size and the age of a record of the current service.
+    pub(crate) fn validate(&self, raw: &RawLog<'_>) -> Result<(), String> {
+        let (service, time, arrival) = (self.builder.service(), self.time_of(raw), self.arrival);
         let candidate =
             RecordToValidate { signal: Signal::Logs, service, bytes: raw.bytes, time, arrival };
-        if let Err(reason) = validate_record(&self.decoder.settings, &candidate) {
+        validate_record(&self.decoder.settings, &candidate)
+    }
+
+    /// Appends a row. `message` is a further text that may name ids.
+    pub(crate) fn append_row(
+        &mut self,
+        place: usize,
+        raw: &RawLog<'_>,
+        message: Option<&str>,
+    ) -> bool {
+        if let Err(reason) = self.validate(raw) {
             self.reject(place, reason);
             return false;
         }
-        let ids = self.find_ids(raw);
+        let time = self.time_of(raw);
+        let ids = self.find_ids(raw, message);
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
         self.builder.append(&LogRow {
             timestamp: time,
@@ -248,7 +269,7 @@ impl<'d> LogAppender<'d> {
         true
     }
 
-    fn find_ids(&mut self, raw: &RawLog<'_>) -> RecordIds {
+    fn find_ids(&mut self, raw: &RawLog<'_>, message: Option<&str>) -> RecordIds {
         let finder = &self.decoder.ids;
         let mut found = self.resource_ids.clone();
         finder.attributes(self.builder.attributes().staged(), &mut self.known_keys, &mut found);
@@ -257,6 +278,7 @@ impl<'d> LogAppender<'d> {
             Some((ValueKind::Map, json)) => finder.json_keys(json, &mut found),
             _ => {}
         }
+        finder.text(message.unwrap_or_default(), &mut found);
         found.resolve(raw.trace_id, raw.span_id)
     }
 

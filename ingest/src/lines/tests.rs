@@ -11,25 +11,25 @@ use crate::decode::{DecodeResult, Decoder};
 use crate::settings::IngestSettings;
 
 /// 2026-12-19T00:00:00Z
-const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
+pub(super) const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
 
-fn request(body: &[u8]) -> RawRequest {
+pub(super) fn request(body: &[u8]) -> RawRequest {
     RawRequest {
         tenant: Tenant::default(),
         format: BodyFormat::TextLogs,
         arrival: ARRIVAL,
-        service: Some("fallback".to_owned()),
+        service: None,
         timezone: None,
-        options: Vec::new(),
+        options: vec![("default_service".to_owned(), "fallback".to_owned())],
         body: Bytes::copy_from_slice(body),
     }
 }
 
-fn outcome(body: &[u8]) -> DecodeResult {
+pub(super) fn outcome(body: &[u8]) -> DecodeResult {
     Decoder::new(IngestSettings::default()).decode(&request(body)).unwrap()
 }
 
-fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
+pub(super) fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
     let view = RecordsView::new(Signal::Logs, &outcome.decoded.records);
     let log = |row| match view.record(row) {
         Record::Log(log) => log,
@@ -38,30 +38,30 @@ fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
     (0..view.len()).map(log).collect()
 }
 
-fn logs(body: &str) -> Vec<Log> {
+pub(super) fn logs(body: &str) -> Vec<Log> {
     logs_of(&outcome(body.as_bytes()))
 }
 
-fn one(body: &str) -> Log {
+pub(super) fn one(body: &str) -> Log {
     let mut logs = logs(body);
     assert_eq!(logs.len(), 1, "{body}: {logs:#?}");
     logs.remove(0)
 }
 
-fn text(log: &Log) -> &str {
+pub(super) fn text(log: &Log) -> &str {
     log.body.as_ref().and_then(Value::as_str).unwrap_or("")
 }
 
-fn texts(body: &str) -> Vec<String> {
+pub(super) fn texts(body: &str) -> Vec<String> {
     logs(body).iter().map(|log| text(log).to_owned()).collect()
 }
 
-fn attribute(log: &Log, key: &str) -> Option<String> {
+pub(super) fn attribute(log: &Log, key: &str) -> Option<String> {
     log.common.attributes.iter().find(|(name, _)| name == key).map(|(_, value)| value.text())
 }
 
 /// `time level service text`; what is not there is a dash.
-fn shown(log: &Log) -> String {
+pub(super) fn shown(log: &Log) -> String {
     let time = match log.common.original_time {
         Some(_) => "-".to_owned(),
         None => {
@@ -380,7 +380,7 @@ fn a_request_of_the_log_has_no_more_records_than_numbers() {
         (0..view.len()).map(|row| view.body(row).unwrap_or_default().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(texts(usize::MAX).len(), 5);
-    assert_eq!(texts(2), ["one", "two\n{\"msg\":\"three\"}\n{\"Records\":[{\"a\":1},{\"a\":2}]}"]);
+    assert_eq!(texts(2), ["one\ngateway-1 | two", "three\na=1\na=2"]);
 }
 
 /// A reader that computes positions can pass the end of a line, or land within a character.

@@ -3,6 +3,7 @@
 
 use axum::Router;
 use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, Request, State};
 use axum::response::Response;
 use axum::routing::{any, post};
@@ -18,6 +19,7 @@ use super::{discard_metrics, response, status};
 use crate::body::receive;
 use crate::compression::{Compression, EXPANSION};
 use crate::error::{ACCEPTED, IngestError};
+use crate::lines::options_of;
 use crate::service::{ExportResult, Ingest, Transport, now, signal_of, tenant_of};
 use crate::settings::MetricsPolicy;
 use crate::tenant_limits::ByteReservation;
@@ -170,6 +172,28 @@ async fn export(
 struct Parameters {
     service: Option<String>,
     timezone: Option<String>,
+    /// The others that the reader of lines knows.
+    #[serde(skip)]
+    options: Vec<(String, String)>,
+}
+
+impl Parameters {
+    fn of(request: &Request) -> Result<Parameters, IngestError> {
+        let invalid = |error: QueryRejection| IngestError::Parameter(error.to_string());
+        let Query(parameters) =
+            Query::<Parameters>::try_from_uri(request.uri()).map_err(invalid)?;
+        let Query(pairs) = Query::try_from_uri(request.uri()).map_err(invalid)?;
+        Ok(Parameters { options: options_of(pairs).map_err(IngestError::Parameter)?, ..parameters })
+    }
+}
+
+/// The `charset` of the content type, for a body that is not UTF-8. Several HTTP clients name
+/// ISO-8859-1 by default, whatever they send.
+fn charset_of(headers: &HeaderMap, body: &[u8]) -> Option<String> {
+    let content_type = headers.get(CONTENT_TYPE)?.to_str().ok()?.to_ascii_lowercase();
+    let (_, rest) = content_type.split_once("charset=")?;
+    let label = rest.split(';').next()?.trim_matches(['"', ' ']);
+    (!label.contains("utf") && std::str::from_utf8(body).is_err()).then(|| label.to_owned())
 }
 
 async fn json_logs(State(ingest): State<Ingest>, request: Request) -> Response {
@@ -195,10 +219,8 @@ async fn json_logs(State(ingest): State<Ingest>, request: Request) -> Response {
             wanted: "application/json, application/x-ndjson or text/plain",
         }),
     };
-    let parameters = Query::<Parameters>::try_from_uri(request.uri())
-        .map_err(|error| IngestError::Parameter(error.to_string()));
-    let result = match (format, parameters) {
-        (Ok(format), Ok(Query(parameters))) => {
+    let result = match (format, Parameters::of(&request)) {
+        (Ok(format), Ok(parameters)) => {
             accept(&ingest, request, Transport::Api, format, parameters).await
         }
         (Err(error), _) | (_, Err(error)) => Err(error),
@@ -247,8 +269,10 @@ async fn accept(
     let idempotency_key = idempotency_key(&headers)?;
     let given = |text: Option<String>| text.filter(|text| !text.is_empty());
     let (service, timezone) = (given(parameters.service), given(parameters.timezone));
-    let request =
-        RawRequest { tenant, format, arrival, service, timezone, options: Vec::new(), body };
+    let mut options = parameters.options;
+    let charset = (transport == Transport::Api).then(|| charset_of(&headers, &body)).flatten();
+    options.extend(charset.map(|label| ("encoding".to_owned(), label)));
+    let request = RawRequest { tenant, format, arrival, service, timezone, options, body };
     let acknowledgement = ingest.accept(transport, request, idempotency_key).await;
     drop(in_flight);
     acknowledgement

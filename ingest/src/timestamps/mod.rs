@@ -118,6 +118,11 @@ impl<'t> TimestampParser<'t> {
         }
     }
 
+    /// When the request arrived.
+    pub(crate) fn arrival(&self) -> UnixNanos {
+        self.arrival
+    }
+
     /// Reads times within an envelope that has this one: what they do not say is taken from it.
     pub(crate) fn within<T>(&self, envelope: Option<UnixNanos>, read: impl FnOnce() -> T) -> T {
         let outer = self.envelope.replace(envelope.or(self.envelope.get()));

@@ -1,7 +1,11 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
+use needle_storage::model::Severity;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Field, IdKind};
+
+use super::token::{Operator, SearchText};
+use super::values::Operand;
 
 /// What `name:` refers to.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,7 +67,7 @@ const SAME_ATTRIBUTE: [&[&str]; 34] = [
 ];
 
 /// Names under which JSON logs may contain a field that every log has. Ingest moves the value to
-/// that field, so no attribute with this name remains.
+/// that field, and records of released versions have no attribute with this name.
 const JSON_LOG_NAMES: [(&[&str], Field); 4] = [
     (&["ts", "date", "datetime", "asctime", "@t"], Field::Time),
     (&["log", "fields.message", "event", "@m"], Field::Body),
@@ -71,8 +75,8 @@ const JSON_LOG_NAMES: [(&[&str], Field); 4] = [
     (&["svc", "app", "application", "logger_service"], Field::Service),
 ];
 
-/// Names that never mean an attribute. Ingest always moves their values to a field, and queries for
-/// them match nearly every record.
+/// Names that mean an attribute only if the value is none of their field. Ingest moves all other
+/// values to that field, and queries for them match nearly every record.
 const NEVER_ATTRIBUTES: [&str; 5] = ["timestamp", "level", "message", "service", "service.name"];
 
 /// What `status_code` means.
@@ -237,6 +241,29 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
     let lower = name.to_ascii_lowercase();
     (is_attribute && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
+}
+
+/// The attribute that keeps a level or a time which ingest could not store as it was written:
+/// `level:30`, `timestamp:"18/Dec/2026:01:12:03 +0000"`.
+pub(super) fn attribute_as_written(name: &str, operand: &Operand) -> Option<Field> {
+    const TIME_BYTES_MIN: usize = 12;
+    let text = match &operand.text {
+        _ if !matches!(operand.operator, Operator::Equal | Operator::NotEqual) => return None,
+        SearchText::Bare { text, stars } if stars.is_empty() => text,
+        SearchText::Quoted(text) => text,
+        _ => return None,
+    };
+    let is_kept = match target(name) {
+        Target::Fields(fields) if fields == [Field::Severity] => {
+            Severity::from_name(text).is_none()
+        }
+        Target::Fields(fields) if fields == [Field::Time] => {
+            let is_rfc_3339 = text.as_bytes().get(10) == Some(&b'T') && text.ends_with('Z');
+            text.len() >= TIME_BYTES_MIN && text.contains(':') && !is_rfc_3339
+        }
+        _ => false,
+    };
+    is_kept.then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 
 /// The field to which ingest moves a value with this name in a JSON log.

@@ -364,7 +364,12 @@ fn is_one_value(predicate: &Predicate) -> bool {
 /// same name, and of the field to which ingest moved the value of a JSON log.
 fn meaning(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
     let target = fields::target(name);
+    let as_written = fields::attribute_as_written(name, operand);
     let field = match &target {
+        // A time in the notation of a logger is found by its text alone.
+        Target::Fields(fields) if as_written.is_some() && fields == &[Field::Time] => {
+            on_fields(fields, operand).ok()
+        }
         Target::Fields(fields) => Some(on_fields(fields, operand)?),
         Target::Id(kind) => id(*kind, name, operand)?,
         Target::Kind => kind(operand)?,
@@ -374,6 +379,7 @@ fn meaning(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
     };
     let attribute =
         fields::own_attribute(name).filter(|_| may_be_attribute(&target, name, operand));
+    let attribute = attribute.or(as_written);
     let json_log_field = fields::json_log_field(name);
     if attribute.is_none() && json_log_field.is_none() {
         return Ok(field.unwrap_or(Predicate::Or(Vec::new())));
@@ -443,7 +449,13 @@ fn is_whole_id(text: &str) -> bool {
 /// A test of a field of logs that were sent as JSON. These have no resource.
 fn in_json_log(name: &str, field: &Field, operand: &Operand) -> Result<Predicate, LanguageError> {
     let is_json = Predicate::Not(Box::new(Predicate::HasResource));
-    let mut all = vec![Predicate::Signal(Signal::Logs), is_json, field_predicate(field, operand)?];
+    let mut all = vec![Predicate::Signal(Signal::Logs), field_predicate(field, operand)?];
+    // The lines of a pod's file have a resource, too. One exact time finds no other records.
+    let is_moment =
+        *field == Field::Time && operand.operator == Operator::Equal && !operand.is_any();
+    if !is_moment {
+        all.insert(1, is_json);
+    }
     // Nearly every log has a message, and few contain it as `event`. So this compares the whole
     // message instead of its words.
     if name == "event" && !operand.is_any() && !matches!(operand.text, SearchText::Regex { .. }) {

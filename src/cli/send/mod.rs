@@ -73,6 +73,9 @@ pub(crate) struct SendCommand {
     /// Show what the files hold and how it would be stored; send nothing
     #[arg(long)]
     dry_run: bool,
+    /// With --dry-run: read as a server with this settings file does, to try ingest.line_formats
+    #[arg(long, value_name = "FILE", requires = "dry_run")]
+    config: Option<PathBuf>,
     /// Keep sending what is appended to the files, also through rotation; a restart continues.
     #[arg(short, long, conflicts_with = "dry_run")]
     follow: bool,
@@ -247,7 +250,7 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
 }
 
 fn dry_run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
-    let mut preview = Preview::new(command);
+    let mut preview = Preview::new(command)?;
     let mut all_read = true;
     for input in input::find(&command.files)? {
         preview.begin(&input);

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use anyhow::anyhow;
 use jiff::Timestamp;
-use needle_ingest::preview;
+use needle_ingest::{IngestSettings, Previewer};
 use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos, Value};
 use needle_storage::{BodyFormat, RawRequest};
 
 use super::super::output::{commas, shown};
 use super::input::Input;
 use super::{Batch, SendCommand, Signal, Sink, Target};
+use crate::settings::{ServeFlags, Settings};
 use crate::terminal::{Output, visible, width};
 
 /// Records of each file that are shown.
@@ -21,6 +22,7 @@ const SERVICES_MAX: usize = 3;
 /// Decodes batches as the server would.
 pub(super) struct Preview<'a> {
     command: &'a SendCommand,
+    previewer: Previewer,
     service: Option<String>,
     files: Vec<FileReport>,
 }
@@ -39,8 +41,19 @@ struct FileReport {
 }
 
 impl<'a> Preview<'a> {
-    pub(super) fn new(command: &'a SendCommand) -> Preview<'a> {
-        Preview { command, service: None, files: Vec::new() }
+    pub(super) fn new(command: &'a SendCommand) -> anyhow::Result<Preview<'a>> {
+        let config =
+            command.config.clone().or_else(|| std::env::var_os("NEEDLE_CONFIG").map(Into::into));
+        let settings = match config {
+            Some(file) => Settings::load(Some(&file), &ServeFlags::default())?.ingest,
+            None => IngestSettings::default(),
+        };
+        Ok(Preview {
+            command,
+            previewer: Previewer::new(settings),
+            service: None,
+            files: Vec::new(),
+        })
     }
 
     /// What follows comes from `input`.
@@ -167,7 +180,8 @@ impl Sink for Preview<'_> {
             body: batch.body.into(),
         };
         let Some(file) = self.files.last_mut() else { return Ok(()) };
-        let preview = preview(&request).map_err(|reason| anyhow!("{}: {reason}", file.name))?;
+        let preview =
+            self.previewer.preview(request).map_err(|reason| anyhow!("{}: {reason}", file.name))?;
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
         (0..view.len()).for_each(|row| file.note(view.record(row)));
         if batch.target != Target::Lines {

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use anyhow::{anyhow, bail};
 use jiff::{Timestamp, Zoned};
-use needle_ingest::preview;
+use needle_ingest::{IngestSettings, Previewer};
 use needle_query::{QueryError, predicate_of};
 use needle_storage::model::{
     LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, ValueKind,
@@ -34,6 +34,7 @@ pub(super) struct PipedRecord {
 pub(super) struct RecordReader {
     predicate: Predicate,
     range: TimeRange,
+    previewer: Previewer,
     prints_lines: bool,
     needs_ids: bool,
 }
@@ -56,6 +57,7 @@ impl RecordReader {
         Ok(RecordReader {
             predicate,
             range: command.time.range(&now)?,
+            previewer: Previewer::new(IngestSettings::default()),
             prints_lines,
             needs_ids: command.ids || command.request,
         })
@@ -97,7 +99,7 @@ impl RecordReader {
             options: Vec::new(),
             body: body.into(),
         };
-        let preview = match preview(&request) {
+        let preview = match self.previewer.preview(request) {
             Ok(preview) => preview,
             Err(reason) => bail!("stdin: from line {first_line} on: {reason}"),
         };

@@ -10,8 +10,16 @@ use crate::error::ErrorBody;
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes the parameters; ingest reads it")]
 pub(crate) struct ImportParameters {
-    /// The service of records that do not contain one.
+    /// The service of records that do not state one and have no envelope that names one.
     service: Option<String>,
+    /// The service of records for which nothing else names one, not even the name of a logger.
+    default_service: Option<String>,
+    /// `raw` stores each line as it was sent, and only finds its ids. By default the server tells
+    /// the format from the lines.
+    format: Option<String>,
+    /// The character set of the body, by its label in the WHATWG Encoding Standard: `gbk`. By
+    /// default the server tells it from the bytes.
+    encoding: Option<String>,
     /// The time zone of timestamps without one: `Europe/Berlin`, `+01:00`; UTC by default. When
     /// clocks change, times that occur twice or not at all are read with the offset before the
     /// change.
@@ -45,6 +53,9 @@ pub(crate) struct RejectedLine {
 /// These keys are recognized (the first one in this order is used): time `timestamp time ts
 /// @timestamp date`, text `message msg body log`, level `level severity lvl log.level`, service
 /// `service service.name app application logger_service`. All other keys become attributes.
+///
+/// Parameters `attr.KEY=VALUE` and `resource.KEY=VALUE` give each record an attribute, or an
+/// attribute of its resource.
 #[utoipa::path(
     post,
     path = "/api/v1/logs",

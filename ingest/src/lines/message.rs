@@ -1,0 +1,190 @@
+//! Reads what follows the head of a line: a text, and the fields that may stand behind it.
+//!
+//! Fields behind a text are what the text is about. They become attributes, and name no time and
+//! no service. Fields without a text before them are the record itself.
+
+use std::borrow::Cow;
+
+use super::entry::{Entry, Weight, stated_level, stated_service};
+use super::evidence::Evidence;
+use super::fields::{Field, FieldValue};
+use super::head::Head;
+use super::json::{Object, object};
+use super::pairs;
+use super::settled::{SourceForm, Token};
+use crate::decode::{DecodeBudget, DecodeError};
+use crate::timestamps::TimestampParser;
+
+/// The fields that a message ends with.
+#[derive(Debug)]
+pub(super) struct MessageTail<'t> {
+    /// The text before them.
+    before: &'t str,
+    pub(super) fields: Vec<Field<'t>>,
+    is_object: bool,
+    /// Whether the text before them is no sentence: nothing, or the tag of a collector.
+    is_whole: bool,
+}
+
+/// The object or the pairs that a message ends with.
+pub(super) fn tail<'t>(
+    message: &'t str,
+    budget: &mut DecodeBudget,
+) -> Result<Option<MessageTail<'t>>, DecodeError> {
+    if let Some(tail) = trailing_object(message, budget)? {
+        return Ok(Some(tail));
+    }
+    let pairs = pairs::trailing(message).filter(|_| !message.contains('\n'));
+    Ok(pairs.filter(|(begin, fields)| *begin > 0 || fields.len() > 1).map(|(begin, fields)| {
+        let before = message[..begin].trim_end();
+        MessageTail { before, fields, is_object: false, is_whole: before.is_empty() }
+    }))
+}
+
+fn trailing_object<'t>(
+    message: &'t str,
+    budget: &mut DecodeBudget,
+) -> Result<Option<MessageTail<'t>>, DecodeError> {
+    let trimmed = message.trim_end();
+    // Monolog writes two: the context, and `[]` for nothing more.
+    let trimmed = trimmed.strip_suffix("[]").map_or(trimmed, str::trim_end);
+    let Some(begin) = trimmed.ends_with('}').then(|| trimmed.find("{\"")).flatten() else {
+        return Ok(None);
+    };
+    let before = &message[..begin];
+    if !before.is_empty() && !before.ends_with([' ', '\t', ':', ']']) {
+        return Ok(None);
+    }
+    Ok(match object(&trimmed[begin..], budget)? {
+        Object::Read(fields, end) if trimmed[begin + end..].trim().is_empty() => {
+            let is_whole = is_tag(before);
+            Some(MessageTail { before: before.trim_end(), fields, is_object: true, is_whole })
+        }
+        _ => None,
+    })
+}
+
+/// Rails writes tags in brackets, Fluentd its tag between tabs, and syslog `@cee:`.
+fn is_tag(before: &str) -> bool {
+    let tag = before.trim_end();
+    tag.is_empty()
+        || tag == "@cee:"
+        || tag.split(' ').all(|tag| tag.starts_with('[') && tag.ends_with(']'))
+        || before.ends_with('\t') && tag.contains('.') && !tag.contains(' ')
+}
+
+impl<'t> Entry<'t> {
+    /// Takes a line that has this head.
+    pub(super) fn take_message(
+        &mut self,
+        text: &'t str,
+        head: Head<'t>,
+        form: &SourceForm,
+        times: &TimestampParser<'_>,
+        budget: &mut DecodeBudget,
+    ) -> Result<(), DecodeError> {
+        let (has_level, is_name_last) =
+            (head.level.is_some(), head.shape.tokens().last() == Some(&Token::Name));
+        let end = self.take_head(head, form, times);
+        let message = &text[end..];
+        let tail = if end > 0 { tail(message, budget)? } else { trailing_object(message, budget)? };
+        // A message of one word looks like the name of a logger.
+        let name = (is_name_last && end > 0).then_some(self.fields.len().saturating_sub(1));
+        let has_text = match tail {
+            Some(tail) => self.take_tail(message, tail, has_level, form, times),
+            None => {
+                self.set_text(unquoted(message));
+                !message.is_empty()
+            }
+        };
+        if let Some(at) = name.filter(|at| !has_text && *at < self.fields.len())
+            && let Field { key, value: FieldValue::Text(name) } = &self.fields[at]
+            && key == "logger"
+        {
+            self.set_text(name.clone());
+            self.fields.remove(at);
+        }
+        Ok(())
+    }
+
+    /// Offers what a head says, and returns where the message begins.
+    fn take_head(
+        &mut self,
+        head: Head<'t>,
+        form: &SourceForm,
+        times: &TimestampParser<'_>,
+    ) -> usize {
+        let is_complete = head.is_complete();
+        let evidence = |is_sure: bool, kind: Token| {
+            if is_sure || form.head.has_as(kind, &head.shape) {
+                Evidence::Form
+            } else {
+                Evidence::Guess
+            }
+        };
+        let time = head.time.and_then(|text| times.leading(text)).map(|leading| leading.time);
+        let has_time =
+            time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
+        let Some(level) = head.level else {
+            // A time that is not the record's is the first word of its message.
+            if has_time {
+                self.add_fields(head.fields);
+            }
+            return if has_time { head.end } else { 0 };
+        };
+        let evidence = evidence(head.shape.tokens().len() > 1, Token::Level);
+        let severity = level.severity;
+        let has_level = self.offer_level(level, evidence)
+            || self.level.as_ref().is_some_and(|known| known.severity == severity);
+        if !has_level && !has_time && evidence == Evidence::Guess {
+            return 0;
+        }
+        if let Some(service) = head.service {
+            self.offer_service(Cow::Borrowed(service), evidence);
+        }
+        self.add_fields(head.fields);
+        head.end
+    }
+
+    /// Takes a message that ends with fields, and returns whether it has a text.
+    fn take_tail(
+        &mut self,
+        message: &'t str,
+        tail: MessageTail<'t>,
+        has_level: bool,
+        form: &SourceForm,
+        times: &TimestampParser<'_>,
+    ) -> bool {
+        let MessageTail { before, fields, is_object, is_whole } = tail;
+        let service = stated_service(&fields).filter(|name| form.service.as_deref() == Some(name));
+        if let Some(service) = service {
+            self.offer_service(Cow::Owned(service.to_owned()), Evidence::Form);
+        }
+        if is_whole && (before.is_empty() || !has_level) {
+            let gaps = Weight { time: Evidence::Guess, level: Evidence::Default, service: None };
+            self.take_fields(fields, if has_level { gaps } else { Weight::WITHIN }, times);
+            let has_text = self.body.is_some();
+            if !has_text {
+                self.set_text(message);
+            }
+            return has_text;
+        }
+        if let Some(level) = stated_level(&fields).filter(|_| !is_object && !has_level) {
+            self.offer_level(level, Evidence::Guess);
+        }
+        // "joined cluster: node=web1" says something only with its fields.
+        let is_open = before.ends_with([':', '=', '(']);
+        self.set_text(if is_open { message } else { unquoted(before) });
+        self.add_fields(fields);
+        true
+    }
+}
+
+/// klog puts its message in quotes.
+fn unquoted(message: &str) -> &str {
+    message
+        .strip_prefix('"')
+        .and_then(|inner| inner.strip_suffix('"'))
+        .filter(|inner| !inner.contains('"'))
+        .unwrap_or(message)
+}

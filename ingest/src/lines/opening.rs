@@ -1,0 +1,175 @@
+//! Settles which envelopes the lines of a body have, and takes them off.
+
+use super::entry::Entry;
+use super::envelope::{self, CRI, Clock, Envelope, Sign};
+use super::evidence::Evidence;
+use super::head;
+use crate::timestamps::TimestampParser;
+
+/// As many envelopes are taken off one by one.
+const ENVELOPES_MAX: usize = 3;
+/// So many lines of a body tell which envelopes it has.
+const SAMPLE_LINES_MAX: usize = 256;
+
+/// Makes the keys of sources.
+pub(super) const SOURCE_HASHER: ahash::RandomState = ahash::RandomState::with_seeds(1, 2, 3, 4);
+/// The key of the source of lines without an envelope.
+pub(super) const BARE_SOURCE: u64 = 0;
+
+/// All envelopes of a line, as one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Opened {
+    /// The kind of the outermost; empty without one.
+    pub(super) name: &'static str,
+    /// The hash of all that tells the lines of one process from those of others.
+    pub(super) source: u64,
+    /// The line goes on in the next of the same source.
+    pub(super) is_part: bool,
+    /// Every record has an envelope of its own.
+    pub(super) of_records: bool,
+    /// Where the line within begins.
+    pub(super) inner: usize,
+}
+
+/// Takes the envelopes off a line, and offers what they say to the entry. `accepts` decides on the
+/// outermost; one within another must be certain. What a container runtime has wrapped stays whole,
+/// because it may be only a part of a line.
+pub(super) fn open<'t>(
+    line: &'t str,
+    accepts: impl Fn(&Envelope<'t>) -> bool,
+    entry: &mut Entry<'t>,
+    times: &TimestampParser<'_>,
+) -> Opened {
+    let mut all = Opened::default();
+    for _ in 0..ENVELOPES_MAX {
+        let is_accepted =
+            |next: &Envelope<'t>| accepts(next) && (all.inner == 0 || next.sign == Sign::Certain);
+        let Some(next) = envelope::open(&line[all.inner..], times).filter(is_accepted) else {
+            break;
+        };
+        let is_named = !next.source.is_empty() || !next.stream.is_empty();
+        all = Opened {
+            name: if all.name.is_empty() { next.name } else { all.name },
+            source: match is_named {
+                true => SOURCE_HASHER.hash_one((all.source, next.source, next.stream)),
+                false => all.source,
+            },
+            is_part: next.is_part,
+            of_records: next.of_records,
+            inner: all.inner + next.inner,
+        };
+        let is_runtime = next.name == CRI;
+        offer(next, entry, times);
+        if is_runtime {
+            break;
+        }
+    }
+    all
+}
+
+fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampParser<'_>) {
+    let Envelope { time, clock, level, service, fields, .. } = envelope;
+    let time = time.and_then(|text| times.within(entry.time, || times.leading(text)));
+    if time.is_some_and(|leading| entry.offer_time(leading.time, clock.evidence())) {
+        entry.grounds.is_time_partial = clock == Clock::Local;
+    }
+    if let Some(level) = level {
+        let evidence = Evidence::of_priority(level.severity);
+        entry.offer_level(level, evidence);
+    }
+    if let Some(service) = service {
+        entry.offer_service(service, Evidence::Envelope);
+    }
+    entry.add_fields(fields);
+}
+
+/// What the first lines of a body show of its envelopes.
+#[derive(Debug, Default)]
+pub(super) struct EnvelopeVotes<'t> {
+    /// Lines that begin with the time of a logger, and have no envelope.
+    bare: usize,
+    kinds: Vec<KindVotes>,
+    /// The hosts of the lines that are syslog.
+    hosts: Vec<&'t str>,
+}
+
+#[derive(Debug, Default)]
+struct KindVotes {
+    name: &'static str,
+    /// Whether a line has this kind at least likely.
+    is_seen: bool,
+    /// Those of them that have a time, within or without.
+    timed: usize,
+}
+
+impl<'t> EnvelopeVotes<'t> {
+    pub(super) fn of(text: &'t str, times: &TimestampParser<'_>) -> EnvelopeVotes<'t> {
+        let mut votes = EnvelopeVotes::default();
+        let (mut hosts, mut doubtful_hosts) = (Vec::new(), Vec::new());
+        let is_timed = |text| {
+            let head = head::guess(text, times);
+            head.time.is_some() && !head.is_time_doubtful
+        };
+        for line in text.lines().take(SAMPLE_LINES_MAX).filter(|it| !it.starts_with([' ', '\t'])) {
+            match envelope::open(line, times) {
+                Some(envelope) if envelope.sign > Sign::Possible => {
+                    let kind = votes.kind(envelope.name);
+                    kind.is_seen = true;
+                    kind.timed +=
+                        usize::from(envelope.time.is_some() || is_timed(&line[envelope.inner..]));
+                    hosts.push((envelope.host, envelope.sign, envelope.name));
+                }
+                Some(envelope) if !envelope.host.is_empty() => {
+                    doubtful_hosts.push((envelope.host, envelope.time));
+                }
+                _ => votes.bare += usize::from(is_timed(line)),
+            }
+        }
+        let is_known = |host: &str| hosts.iter().any(|(known, ..)| *known == host);
+        let others: Vec<_> = doubtful_hosts.iter().filter(|(host, _)| !is_known(host)).collect();
+        // The one word behind the time of syslog in every line is a host.
+        let has_month =
+            |time: Option<&str>| time.is_some_and(|it| it.starts_with(char::is_alphabetic));
+        match others[..] {
+            [(host, time), _, ..]
+                if votes.bare == 0 && has_month(*time) && others.iter().all(|it| it.0 == *host) =>
+            {
+                votes.hosts.push(host);
+            }
+            _ => votes.bare += others.len(),
+        }
+        hosts.retain(|(_, sign, name)| *sign == Sign::Certain || !votes.is_outvoted(name));
+        votes.hosts.extend(hosts.into_iter().map(|(host, ..)| host));
+        votes.hosts.retain(|host| !host.is_empty());
+        votes.hosts.sort_unstable();
+        votes.hosts.dedup();
+        votes
+    }
+
+    fn kind(&mut self, name: &'static str) -> &mut KindVotes {
+        let at = self.kinds.iter().position(|kind| kind.name == name).unwrap_or_else(|| {
+            self.kinds.push(KindVotes { name, ..KindVotes::default() });
+            self.kinds.len() - 1
+        });
+        &mut self.kinds[at]
+    }
+
+    /// Whether the body has records of a logger without an envelope.
+    pub(super) fn has_bare_records(&self) -> bool {
+        self.bare > 0
+    }
+
+    /// Whether such records outnumber those of this kind. Then its lines are text within records.
+    fn is_outvoted(&self, name: &str) -> bool {
+        let kind = self.kinds.iter().find(|kind| kind.name == name);
+        self.bare > 0 && kind.is_none_or(|kind| kind.timed <= self.bare)
+    }
+
+    /// Whether a line of this body has an envelope that is not certain.
+    pub(super) fn accepts(&self, envelope: &Envelope<'_>) -> bool {
+        let is_seen = || self.kinds.iter().any(|kind| kind.name == envelope.name && kind.is_seen);
+        self.hosts.binary_search(&envelope.host).is_ok()
+            || !self.is_outvoted(envelope.name)
+                && (envelope.sign > Sign::Possible || envelope.host.is_empty() && is_seen())
+    }
+}

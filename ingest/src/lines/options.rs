@@ -1,0 +1,73 @@
+//! Defines what the sender of log lines can say about them, beside `service` and `timezone`.
+
+use needle_storage::RawRequest;
+use needle_storage::model::Value;
+
+use super::fields::Field;
+
+/// The formats that mean: tell it from the lines.
+const DETECTED_FORMATS: [&str; 7] = ["", "auto", "json", "ndjson", "text", "csv", "logfmt"];
+
+/// The query parameters of `POST /api/v1/logs` that become options of the request.
+pub(crate) fn options_of(
+    parameters: Vec<(String, String)>,
+) -> Result<Vec<(String, String)>, String> {
+    let mut options = Vec::new();
+    for (name, value) in parameters {
+        let is_field = |prefix: &str| name.strip_prefix(prefix).is_some_and(|key| !key.is_empty());
+        let is_option = match name.as_str() {
+            "format" if value == "raw" => true,
+            "format" if DETECTED_FORMATS.contains(&value.as_str()) => false,
+            "format" => {
+                let shown: String = value.chars().take(100).collect();
+                return Err(format!("format {shown:?} is not supported: use auto or raw"));
+            }
+            "encoding" | "default_service" => !value.is_empty(),
+            _ => is_field("attr.") || is_field("resource."),
+        };
+        if is_option {
+            options.push((name, value));
+        }
+    }
+    Ok(options)
+}
+
+/// The options of a request.
+#[derive(Debug)]
+pub(super) struct Options<'r> {
+    /// Whether each line is stored as it was sent.
+    pub(super) is_raw: bool,
+    /// The service that the sender states.
+    pub(super) service: Option<&'r str>,
+    /// The service of records for which nothing else names one.
+    pub(super) default_service: Option<&'r str>,
+    /// Attributes of every record.
+    pub(super) attributes: Vec<Field<'r>>,
+    /// The resource of every record, as JSON.
+    pub(super) resource: Option<String>,
+}
+
+impl<'r> Options<'r> {
+    pub(super) fn of(request: &'r RawRequest) -> Options<'r> {
+        let with_prefix = |prefix: &'static str| {
+            let options = request.options.iter();
+            options
+                .filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
+        };
+        let members: std::collections::BTreeMap<&str, &str> = with_prefix("resource.").collect();
+        let resource = (!members.is_empty()).then(|| {
+            let member =
+                |(key, value): (&str, &str)| (key.to_owned(), Value::String(value.to_owned()));
+            let mut json = String::new();
+            Value::Map(members.into_iter().map(member).collect()).write_json(&mut json);
+            json
+        });
+        Options {
+            is_raw: request.option("format") == Some("raw"),
+            service: request.service.as_deref().or(request.option("resource.service.name")),
+            default_service: request.option("default_service"),
+            attributes: with_prefix("attr.").map(|(key, value)| Field::text(key, value)).collect(),
+            resource,
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Finds the lines that surely begin a record, for a client that cuts a file into requests.
+//!
+//! The server decides what a record is. The client only avoids cutting where the server might join
+//! lines. Where it is in doubt, it does not cut.
+
+use std::borrow::Cow;
+
+use needle_storage::model::UnixNanos;
+
+use super::envelope::{self, CRI, Sign};
+use super::head;
+use super::join::{self, Tail};
+use super::reader::PLAIN_LINES_MAX;
+use crate::timestamps::TimestampParser;
+
+/// How each line of Docker's `json-file` begins.
+pub(super) const DOCKER_START: &str = "{\"log\":\"";
+
+/// The kinds of the first characters of a line.
+type Outline = [u8; 6];
+
+/// What the lines so far show of where records begin.
+#[derive(Debug, Default)]
+pub(super) struct RecordStarts {
+    /// Whether records begin with a time.
+    is_timed: bool,
+    /// Whether the last line of stdout, and of stderr, goes on in the next.
+    is_part: [bool; 2],
+    tail: Tail,
+    /// The head of the last record with a time, and whether it has a level.
+    head: (String, bool),
+    /// The outline of the first line. A logger whose time needle cannot read still begins each
+    /// record alike.
+    outline: Option<Outline>,
+    /// The lines since the last start.
+    lines: usize,
+}
+
+impl RecordStarts {
+    pub(super) fn is_timed(&self) -> bool {
+        self.is_timed
+    }
+
+    /// Takes the next line, and returns whether a record begins with it.
+    pub(super) fn next(&mut self, line: &str) -> bool {
+        let times = TimestampParser::at(UnixNanos(0));
+        let was_part = self.is_part.contains(&true);
+        let (text, of_records) = self.unwrap(line, &times);
+        let begins = !was_part && !text.trim().is_empty() && self.begins(&text, of_records, &times);
+        self.tail = if begins { Tail::of(&text) } else { self.tail.after(&text) };
+        self.lines = if begins { 0 } else { self.lines + 1 };
+        if self.lines > PLAIN_LINES_MAX {
+            self.is_part = [false; 2];
+        }
+        begins
+    }
+
+    /// The text within the envelopes of a line, and whether each record has an envelope.
+    fn unwrap<'l>(&mut self, line: &'l str, times: &TimestampParser<'_>) -> (Cow<'l, str>, bool) {
+        if let Some(rest) = line.strip_prefix(DOCKER_START) {
+            let (log, rest) = rest.rsplit_once("\",\"stream\":\"").unwrap_or((rest, ""));
+            let whole = log.strip_suffix("\\n");
+            // Some tools take the breaks away from all lines; Docker cuts at 16 KiB.
+            self.is_part[usize::from(rest.starts_with("stderr"))] =
+                whole.is_none() && log.len() > 4_096;
+            return (Cow::Owned(whole.unwrap_or(log).replace("\\t", "\t")), false);
+        }
+        let (mut text, mut of_records) = (line, false);
+        let is_sure = |envelope: &envelope::Envelope<'_>| envelope.sign > Sign::Possible;
+        for _ in 0..2 {
+            let Some(envelope) = envelope::open(text, times).filter(is_sure) else { break };
+            (text, of_records) = (&text[envelope.inner..], envelope.of_records);
+            if envelope.name == CRI {
+                self.is_part[usize::from(envelope.stream == "stderr")] = envelope.is_part;
+                break;
+            }
+        }
+        (Cow::Borrowed(text), of_records)
+    }
+
+    fn begins(&mut self, text: &str, of_records: bool, times: &TimestampParser<'_>) -> bool {
+        if join::is_indented(text) && !join::is_padded(text) {
+            return false;
+        }
+        let (head, is_long) = (head::guess(text, times), self.lines >= PLAIN_LINES_MAX);
+        if head.time.is_some() && !head.is_time_doubtful {
+            // A stack trace may be written line by line, each behind the head of the first.
+            let is_repeated = head.level.is_some() && self.head.0 == text[..head.names_end];
+            self.head.0.replace_range(.., &text[..head.names_end]);
+            (self.is_timed, self.head.1) = (true, head.level.is_some());
+            return !is_repeated
+                || is_long
+                || !join::may_be_of_trace(self.tail, &text[head.names_end..]);
+        }
+        if join::continues(self.tail, text) {
+            return false;
+        }
+        let has_pairs = text.split(' ').next().is_some_and(|word| word.contains('='));
+        if is_long {
+            *self = RecordStarts { is_part: self.is_part, ..RecordStarts::default() };
+        }
+        if of_records || is_long || text.starts_with('{') || has_pairs && text.contains("level=") {
+            return true;
+        }
+        if self.is_timed {
+            // `java.util.logging` writes its level on the second line.
+            return (self.head.1 || self.lines > 0) && join::is_own(text, Some(&head), "");
+        }
+        let outline = outline_of(text);
+        let first = self.outline.get_or_insert(outline);
+        let is_telling = first.iter().filter(|kind| **kind == b'0').count() > 1;
+        outline == *first || !is_telling || head.level.is_some() || has_pairs
+    }
+}
+
+fn outline_of(text: &str) -> Outline {
+    let mut outline = Outline::default();
+    for (kind, byte) in outline.iter_mut().zip(text.bytes()) {
+        *kind = match byte {
+            b'0'..=b'9' => b'0',
+            b' ' => b' ',
+            _ if byte.is_ascii_punctuation() => byte,
+            _ => b'a',
+        };
+    }
+    outline
+}
