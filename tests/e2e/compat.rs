@@ -126,6 +126,36 @@ fn bodies_that_an_earlier_reader_accepted_are_read_again_under_their_numbers() {
     assert_eq!(report["findings"], json!([]), "{report}");
 }
 
+/// `log2-merged` has three requests of 300 lines each, of which the reader of 2e06faa made 3, 1 and
+/// 300 records. `log3` has the same requests with options, in frames of version 3.
+#[test]
+fn lines_that_an_earlier_reader_merged_are_replayed_whole_and_once() {
+    for (name, count) in [("log2-merged", 304), ("log3", 901)] {
+        let folder = tempfile::tempdir().unwrap();
+        copy(name, folder.path());
+        let mut server = Server::start_on(folder);
+        server.send_lines(&[json!({"service": "later", "msg": "new"})]);
+        server.kill();
+        server.start_again();
+        let records = server.search("*");
+        let numbers: std::collections::BTreeSet<&str> =
+            records.iter().map(|record| record["record_id"].as_str().unwrap()).collect();
+        assert_eq!((numbers.len(), records.len()), (count + 1, count + 1), "{name}");
+        let bodies: String = records.iter().map(|record| record["body"].to_string()).collect();
+        for (kind, number) in ["padded", "pairs", "json"]
+            .into_iter()
+            .flat_map(|kind| (0..300).map(move |n| (kind, n)))
+        {
+            assert_eq!(
+                bodies.matches(&format!("{kind}{number}z")).count(),
+                1,
+                "{name}: {kind} {number}"
+            );
+        }
+        assert_eq!(server.search("pairs299z").len(), 1, "{name}");
+    }
+}
+
 /// A copy of the folder of a version, and its records, oldest first.
 fn copy_of(version: &str) -> (TempDir, Vec<Value>) {
     let source = repository().join("tests/compat").join(version);

@@ -34,6 +34,7 @@ mod ingest;
 mod interop;
 mod journey;
 mod json_logs;
+mod line_reading;
 mod log_forms;
 mod log_lines;
 mod lost_spans;

@@ -56,16 +56,16 @@ pub(super) fn directive(line: &str) -> Option<Header<'_>> {
     Some(Header::Columns(Columns { names, separator, is_directive: true }))
 }
 
-/// Whether the directives that a text begins with are a header: they name columns, and no line of
-/// another width follows them. Files of settings have lines like `#version 3`, too.
+/// Whether the directives that a text begins with are a header: they name columns that fit the
+/// line behind them. Files of settings have lines like `#version 3`, too.
 pub(super) fn begins_with_header(text: &str) -> bool {
-    const DIRECTIVES_MAX: usize = 20;
+    const DIRECTIVES_MAX: usize = 40;
     let mut columns = None;
-    for line in text.lines().take(DIRECTIVES_MAX) {
+    for line in text.lines().take(DIRECTIVES_MAX).filter(|line| !line.trim().is_empty()) {
         match directive(line) {
             Some(Header::Columns(named)) => columns = Some(named),
             None if !line.starts_with('#') => {
-                return columns.is_some_and(|columns| columns.is_about_as_wide(line));
+                return columns.is_some_and(|columns| columns.fit(line));
             }
             _ => {}
         }
@@ -176,10 +176,12 @@ impl<'t> Columns<'t> {
         if self.separator == ' ' { words(line) } else { cells(line, self.separator) }
     }
 
-    /// A time may be written in two words, and the last columns may be missing.
-    fn is_about_as_wide(&self, line: &str) -> bool {
-        line.trim().is_empty()
-            || self.cells(line).len().abs_diff(self.names.len()) <= self.names.len() / 3
+    /// Whether these are the columns of a log, and a line has most of them.
+    fn fit(&self, line: &str) -> bool {
+        let is_known = |name: &Cow<'_, str>| {
+            role_of(name).is_some() || conventional(name).is_some() || name.contains('-')
+        };
+        self.names.iter().any(is_known) && 3 * self.cells(line).len() >= 2 * self.names.len()
     }
 
     /// The fields of a row; `None` for a line that is none.

@@ -101,9 +101,16 @@ fn word(text: &str) -> Option<(&str, usize)> {
     Some((&text[..length], length + 1))
 }
 
+/// The same for a first word that is a time by RFC 3339.
+fn stamp(line: &str) -> Option<(&str, usize)> {
+    let is_part = |byte: u8| byte.is_ascii_digit() || b"TZ:.+-".contains(&byte);
+    (line.as_bytes().get(10) == Some(&b'T'))
+        .then(|| word(line))?
+        .filter(|(stamp, _)| stamp.len() >= 20 && stamp.bytes().all(is_part))
+}
+
 fn cri<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    let (stamp, stream_at) =
-        word(line).filter(|(stamp, _)| stamp.len() >= 20 && stamp.as_bytes()[10] == b'T')?;
+    let (stamp, stream_at) = stamp(line)?;
     let (stream, tag_at) =
         word(&line[stream_at..]).filter(|(stream, _)| matches!(*stream, "stdout" | "stderr"))?;
     let rest = &line[stream_at + tag_at..];
@@ -147,7 +154,7 @@ fn syslog_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t
     {
         return None;
     }
-    let (stamp, length) = word(&line[at..])?;
+    let (stamp, length) = if has_version { word(&line[at..])? } else { stamp(&line[at..])? };
     let header = at;
     at += length;
     let mut words = [""; 4];
@@ -472,8 +479,7 @@ pub(crate) fn workload_of(pod: &str) -> &str {
 }
 
 fn heroku<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    let (_, at) =
-        word(line).filter(|(stamp, _)| stamp.len() >= 20 && stamp.as_bytes()[10] == b'T')?;
+    let (_, at) = stamp(line)?;
     let (tag, process, end) = tag_of(&line[at..])
         .filter(|(tag, process, _)| matches!(*tag, "heroku" | "app") && process.is_some())?;
     let fields = process.map(|process| Field::text("heroku.dyno", process)).into_iter().collect();
@@ -512,9 +518,8 @@ fn stern<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>>
 
 /// Runtimes write nanoseconds, or .NET's ticks, before every line, whatever the line holds.
 fn timestamped<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    let (stamp, inner) = word(line).filter(|(stamp, _)| {
-        stamp.len() >= 28 && stamp.as_bytes()[10] == b'T' && stamp.as_bytes()[19] == b'.'
-    })?;
+    let (stamp, inner) =
+        stamp(line).filter(|(stamp, _)| stamp.len() >= 28 && stamp.as_bytes()[19] == b'.')?;
     let digits = stamp[20..].bytes().take_while(u8::is_ascii_digit).count();
     matches!(digits, 7 | 9).then(|| times.end_of_time(stamp)).flatten()?;
     Some(Envelope { time: Some(stamp), inner, ..Envelope::default() })

@@ -123,7 +123,7 @@ fn agrees_but_for_zone(envelope: UnixNanos, line: UnixNanos) -> bool {
     let delay = i128::from(envelope.0) - i128::from(line.0);
     // Leap days move a date by less than a day, and a zone by less than another.
     let is_same_date = (delay + 2 * DAY_NS).rem_euclid(YEAR_NS) <= 4 * DAY_NS;
-    is_same_date && (delay + LEAD_MAX_NS).rem_euclid(QUARTER_NS) <= 2 * LEAD_MAX_NS
+    is_same_date && (delay + LEAD_MAX_NS).rem_euclid(QUARTER_NS) <= LEAD_MAX_NS + DELAY_MAX_NS
 }
 
 #[cfg(test)]

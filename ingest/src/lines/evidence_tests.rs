@@ -223,6 +223,16 @@ fn lines_with_a_mark_of_their_own_are_not_joined() {
 }
 
 #[test]
+fn the_parts_of_a_message_of_postgres_are_one_record() {
+    let line =
+        |pid: u8, text: &str| format!("2026-12-01 10:00:00.123 UTC [{pid}] shop@db {text}\n");
+    let body =
+        [(7, "LOG:  slow"), (7, "LOCATION:  exec"), (7, "STATEMENT:  select"), (8, "HINT:  no")];
+    let found = texts(&body.map(|(pid, text)| line(pid, text)).concat());
+    assert_eq!((found[0].as_str(), found.len()), ("slow\nLOCATION:  exec\nSTATEMENT:  select", 2));
+}
+
+#[test]
 fn one_line_with_a_time_does_not_take_the_output_that_follows() {
     let body = format!("2026-12-01 10:00:00 INFO listening\n{}", "working\n".repeat(500));
     assert_eq!(logs(&body).len(), 501);
@@ -338,7 +348,7 @@ fn a_line_format_reads_the_lines_of_its_service() {
         ]
     );
     assert_eq!(attribute(&found[1], "user").as_deref(), Some("8"));
-    assert_eq!(read(settings, of_service("other", body)).len(), 3);
+    assert_eq!(read(settings, of_service("other", body)).len(), 4);
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Tells which lines belong to the record before them. A line is joined only on evidence:
 //!
 //! - It is indented, or it has the syntax of a stack trace ([`continues`]).
-//! - It repeats the head of the record before a line of a stack trace ([`RepeatedHead`]).
+//! - It repeats the head of the record before a line of a stack trace ([`RepeatedHead`]), or
+//!   before a part of a message of PostgreSQL ([`detail_of`]).
 //! - The records of its source begin with a time, and it has no mark of a record ([`is_own`]).
 
 use super::groups::is_ids;
@@ -42,9 +43,9 @@ impl Tail {
         Tail { is_trace: begins || goes_on, takes_next, ..self }
     }
 
-    /// Whether a line that looks like a level and a message ends a stack trace: `Error: no card`.
-    pub(super) fn ends_with(self, line: &str) -> bool {
-        self.takes_next || self.is_trace && is_error(line)
+    /// Whether a line that looks like a level and a message is of a stack trace: `Error: no card`.
+    pub(super) fn takes(self, line: &str) -> bool {
+        self.takes_next || is_of_trace(line) || self.is_trace && is_error(line)
     }
 }
 
@@ -81,14 +82,8 @@ pub(super) fn is_padded(line: &str) -> bool {
 /// Whether a line without a time has a mark of a record: a level, or what a runtime writes of
 /// itself. `first` is the first line of the record before it.
 pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
-    const BEGINS: [&str; 6] = [
-        "START RequestId: ",
-        "END RequestId: ",
-        "REPORT RequestId: ",
-        "INIT_START ",
-        "panic: ",
-        "fatal error: ",
-    ];
+    const LAMBDA: [&str; 4] =
+        ["START RequestId: ", "END RequestId: ", "REPORT RequestId: ", "INIT_START "];
     // Node.js begins a stack trace with `Error: `, and settings have keys like `log:`.
     let is_level = |word: &str| {
         !word.contains(char::is_lowercase)
@@ -97,8 +92,8 @@ pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
             || !line.starts_with(word)
     };
     head.and_then(|head| head.level.as_ref()).is_some_and(|level| is_level(&level.text))
-        || BEGINS.iter().any(|begin| line.starts_with(begin))
-        || is_rust_panic(line)
+        || LAMBDA.iter().any(|begin| line.starts_with(begin))
+        || ends_program(line)
         || begins_with_id(line)
         || has_other_tag(first, line)
 }
@@ -119,6 +114,11 @@ pub(super) fn announces_level(message: &str, next: &str) -> bool {
 fn begins_with_id(line: &str) -> bool {
     let group = line.strip_prefix('[').and_then(|rest| rest.split_once("] "));
     group.is_some_and(|(id, _)| !id.contains(' ') && is_ids(id))
+}
+
+/// The last words of a program in Go or Rust.
+pub(super) fn ends_program(line: &str) -> bool {
+    line.starts_with("panic: ") || line.starts_with("fatal error: ") || is_rust_panic(line)
 }
 
 /// `thread 'main' panicked at src/main.rs:3:5:`
@@ -260,6 +260,23 @@ impl RepeatedHead {
             blanks.saturating_sub(self.padding.filter(|it| *it <= blanks).unwrap_or(1));
         is_of_it.then(|| &message[message.len() - text.len() - indentation..])
     }
+}
+
+/// The further parts of a message of PostgreSQL, each behind the prefix of the first line
+/// (`send_message_to_server_log` in its elog.c). Returns the part, if `line` has one.
+pub(super) fn detail_of<'l>(first: &str, line: &'l str) -> Option<&'l str> {
+    const PARTS: [&str; 7] =
+        ["DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "BACKTRACE", "STATEMENT"];
+    const PREFIX_BYTES_MAX: usize = 256;
+    let same = first.bytes().zip(line.bytes()).take(PREFIX_BYTES_MAX).take_while(|(a, b)| a == b);
+    // `LOG` and `LOCATION` begin alike.
+    let prefix = line.get(..same.count())?.trim_end_matches(|c: char| c.is_ascii_uppercase());
+    let part = &line[prefix.len()..];
+    let is_named =
+        |name: &&str| part.strip_prefix(name).is_some_and(|rest| rest.starts_with(":  "));
+    let level =
+        || first[prefix.len()..].split_once(":  ").and_then(|(word, _)| severity_of_word(word));
+    (PARTS.iter().any(is_named) && level().is_some()).then_some(part)
 }
 
 /// Whether [`RepeatedHead`] might join a line that has this behind its head.

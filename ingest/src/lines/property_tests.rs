@@ -6,9 +6,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::LineCutter;
-use super::tests::{logs, request, shown, text};
-use crate::decode::Decoder;
-use crate::settings::IngestSettings;
+use super::tests::{DECODER, logs, request, shown, text};
 
 /// 2026-12-01T10:00:00Z
 const TIME: UnixNanos = UnixNanos(1_796_119_200_000_000_000);
@@ -146,7 +144,7 @@ fn any_body() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_500))]
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
     fn n_lines_of_a_logger_are_n_records_whatever_their_messages_say(
@@ -189,8 +187,7 @@ proptest! {
     ) {
         let (body, words) = with_unique_words(&body);
         let arrived = logs(&body);
-        let decoder = Decoder::new(IngestSettings::default());
-        let decoded = decoder.decode_numbered(&request(body.as_bytes()), ids).unwrap();
+        let decoded = DECODER.decode_numbered(&request(body.as_bytes()), ids).unwrap();
         let view = RecordsView::new(Signal::Logs, &decoded.records);
         let log = |row| if let Record::Log(log) = view.record(row) { Some(log) } else { None };
         let replayed: Vec<Log> = (0..view.len()).filter_map(log).collect();

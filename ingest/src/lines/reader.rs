@@ -259,8 +259,10 @@ impl<'t> LineReader<'t> {
         let format = self.format_of(named.or(entry.service.as_deref()));
         if self.is_dumped(line, &fields, format) {
             let start = self.text[..line.start].trim_end_matches([' ', '\t']).len();
-            let text = &self.text[start..line.end];
-            return self.join(0, Line { start, ..line }, None, text, text);
+            let end =
+                self.text.len() - self.text[line.end..].trim_start_matches([',', ']', ';']).len();
+            let text = &self.text[start..end];
+            return self.join(0, Line { start, end, ..line }, None, text, text);
         }
         self.count("", form)?;
         let original = self.texts(0, format).read_object(fields, &mut entry)?;
@@ -339,11 +341,12 @@ impl<'t> LineReader<'t> {
             Decision::Begin(parsed) => parsed,
         };
         self.count(line.opened.name, parsed.name())?;
-        let mut open = OpenEnd { tail: Tail::of(text), time: entry.time, ..OpenEnd::default() };
+        let (tail, inner) = (Tail::of(text), line.opened.inner);
+        let mut open = OpenEnd { tail, inner, time: entry.time, ..OpenEnd::default() };
         let mut takes_plain = matches!(parsed, Parsed::Configured(_));
         if let Parsed::Message(head) = &parsed {
             if head.is_complete() {
-                open.head = Some((line.opened.inner, line.opened.inner + head.names_end));
+                open.head_bytes = Some(head.names_end);
                 open.repeated = RepeatedHead::of(&text[head.names_end..]);
             }
             let Source { form, misses, .. } = &mut self.sources[source];
@@ -356,7 +359,7 @@ impl<'t> LineReader<'t> {
         open.plain_lines_left = if takes_plain { PLAIN_LINES_MAX } else { 0 };
         self.texts(source, format).take(text, parsed, entry)?;
         let Source { form, record, .. } = &self.sources[source];
-        if entry.time.is_none() && form.is_timed {
+        if entry.time.is_none() && (form.is_timed || join::ends_program(text)) {
             // Among records with times, it was written when the one before it was.
             entry.time = self.records.open(*record).and_then(|record| record.entry.time);
         }
@@ -386,7 +389,11 @@ impl<'t> LineReader<'t> {
         if first_line.is_some() || !is_within(&open, TRACE_GAP_MAX_NS) {
             return self.texts(source, format).parse(text).map(Decision::Begin);
         }
-        let head = open.head.and_then(|(start, end)| record.sent(body).get(start..end));
+        let first = record.sent(body).get(open.inner..).unwrap_or_default();
+        if let Some(part) = join::detail_of(first, text) {
+            return Ok(Decision::Join(part));
+        }
+        let head = open.head_bytes.and_then(|bytes| first.get(..bytes));
         let message = head.and_then(|head| text.strip_prefix(head));
         if let Some(part) = message.and_then(|message| open.repeated.next(open.tail, message)) {
             self.records.open(number).into_iter().for_each(|record| record.open = Some(open));
@@ -407,7 +414,7 @@ impl<'t> LineReader<'t> {
             _ if parsed.is_record() || self.is_id_header(text) => false,
             // A level behind blanks begins a record, unless the records of the source have times.
             true if join::is_indented(text) => is_timed,
-            true if open.tail.ends_with(text) || self.takes_level(number, text) => true,
+            true if open.tail.takes(text) || self.takes_level(number, text) => true,
             false if continues() => true,
             _ => {
                 is_timed
@@ -484,7 +491,7 @@ impl<'t> LineReader<'t> {
         }
         let mut entry = record.entry.without_fields();
         entry.set_text(text.to_owned());
-        let open = open.map(|open| OpenEnd { head: None, ..open });
+        let open = open.map(|open| OpenEnd { inner: 0, head_bytes: None, ..open });
         let (original, bytes) = (Some(Cow::Owned(sent.to_owned())), sent.len());
         self.count("", "text")?;
         self.begin(source, Record { original, bytes, open, ..Record::new(entry, line) });

@@ -37,8 +37,10 @@ pub(super) struct Record<'t> {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct OpenEnd {
     pub(super) tail: Tail,
-    /// Where the head stands in its first line, if it has a time and a level.
-    pub(super) head: Option<(usize, usize)>,
+    /// Where the text begins within the envelopes of its first line.
+    pub(super) inner: usize,
+    /// The length of its head, if that has a time and a level.
+    pub(super) head_bytes: Option<usize>,
     pub(super) repeated: RepeatedHead,
     /// The time of the envelope of its last line.
     pub(super) time: Option<UnixNanos>,

@@ -62,6 +62,8 @@ pub(super) struct HeadForm {
     shape: Shape,
     /// How many lines have voted for it.
     votes: usize,
+    /// Whether most heads end where it ends.
+    is_closed: bool,
 }
 
 impl HeadForm {
@@ -74,7 +76,8 @@ impl HeadForm {
             let votes = |token| heads.iter().filter(|head| next(head) == Some(token)).count();
             let mut candidates = heads.iter().filter_map(next).map(|token| (token, votes(token)));
             let Some((token, votes)) = candidates.find(|(_, votes)| 2 * votes > heads.len()) else {
-                return form;
+                let equal = heads.iter().filter(|head| head.tokens() == start).count();
+                return HeadForm { is_closed: equal >= 3 && 5 * equal >= 3 * heads.len(), ..form };
             };
             form.shape.push(token);
             form.votes = votes;
@@ -84,7 +87,7 @@ impl HeadForm {
     /// Whether the message begins behind these words. A few lines do not show that: one of them may
     /// be the only one with a logger.
     pub(super) fn ends_with(&self, shape: &Shape) -> bool {
-        self.votes >= 4 && self.shape.tokens() == shape.tokens()
+        self.is_closed && self.shape.tokens() == shape.tokens()
     }
 
     /// Whether the form has these words at its start.

@@ -16,6 +16,9 @@ use crate::timestamps::TimestampParser;
 /// How each line of Docker's `json-file` begins.
 pub(super) const DOCKER_START: &str = "{\"log\":\"";
 
+/// So much of a line holds its head.
+const FIRST_BYTES_MAX: usize = 300;
+
 /// The kinds of the first characters of a line.
 type Outline = [u8; 6];
 
@@ -27,6 +30,8 @@ pub(super) struct RecordStarts {
     /// Whether the last line of stdout, and of stderr, goes on in the next.
     is_part: [bool; 2],
     tail: Tail,
+    /// The start of the last line that began a record with a time.
+    first: String,
     /// The head of the last record with a time, and whether it has a level.
     head: (String, bool),
     /// The outline of the first line. A logger whose time needle cannot read still begins each
@@ -84,6 +89,10 @@ impl RecordStarts {
         }
         let (head, is_long) = (head::guess(text, times), self.lines >= PLAIN_LINES_MAX);
         if head.time.is_some() && !head.is_time_doubtful {
+            if join::detail_of(&self.first, text).is_some() {
+                return false;
+            }
+            self.first.replace_range(.., &text[..text.floor_char_boundary(FIRST_BYTES_MAX)]);
             // A stack trace may be written line by line, each behind the head of the first.
             let is_repeated = head.level.is_some() && self.head.0 == text[..head.names_end];
             self.head.0.replace_range(.., &text[..head.names_end]);

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use needle_storage::model::{Log, Record, RecordsView, Signal, Tenant, UnixNanos, Value};
@@ -12,6 +13,9 @@ use crate::settings::IngestSettings;
 
 /// 2026-12-19T00:00:00Z
 pub(super) const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
+
+pub(super) static DECODER: LazyLock<Decoder> =
+    LazyLock::new(|| Decoder::new(IngestSettings::default()));
 
 pub(super) fn request(body: &[u8]) -> RawRequest {
     RawRequest {
@@ -26,7 +30,7 @@ pub(super) fn request(body: &[u8]) -> RawRequest {
 }
 
 pub(super) fn outcome(body: &[u8]) -> DecodeResult {
-    Decoder::new(IngestSettings::default()).decode(&request(body)).unwrap()
+    DECODER.decode(&request(body)).unwrap()
 }
 
 pub(super) fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
@@ -217,7 +221,7 @@ fn a_stack_trace_whose_every_line_has_a_time_is_one_record() {
     ];
     let text: String = lines.iter().map(|line| format!("{head}{line}\n")).collect();
     let logs = logs(&format!("{text}2026-03-04 05:06:07.200 77 INFO shop.stock returned 500\n"));
-    assert_eq!(logs.len(), 2, "{logs:#?}");
+    assert_eq!(logs.len(), 2, "{:#?}", logs.iter().map(text_of).collect::<Vec<_>>());
     assert!(text_of(&logs[0]).contains("KeyError: 'a'"));
 }
 
@@ -479,7 +483,7 @@ const LOG_FILES: [(&str, &str, usize, usize, usize); 59] = [
     ("logfile_haproxy.0", "syslog (RFC 3164), journalctl: HAProxy", 17, 17, 0),
     ("logfile_invalid_json2.json", "JSON", 3, 2, 2),
     ("logfile_invalid_utf8.0", "text with time and level", 1, 1, 1),
-    ("logfile_java.1", "text with time and level", 17, 17, 17),
+    ("logfile_java.1", "text with time and level", 20, 20, 20),
     ("logfile_json.json", "JSON", 14, 13, 13),
     ("logfile_json3.json", "JSON", 3, 3, 0),
     ("logfile_json_subsec.json", "JSON", 2, 2, 0),
@@ -493,7 +497,7 @@ const LOG_FILES: [(&str, &str, usize, usize, usize); 59] = [
     ("logfile_openam.0", "text with time", 2, 2, 0),
     ("logfile_partitions.0", "syslog (RFC 3164), journalctl: text", 82, 82, 0),
     ("logfile_plain.0", "text", 3, 0, 0),
-    ("logfile_postgres.1", "text with time and level", 7, 7, 5),
+    ("logfile_postgres.1", "text with time and level", 5, 5, 5),
     ("logfile_pretty.0", "syslog (RFC 3164), journalctl: text", 6, 6, 1),
     ("logfile_regexp_access_log.0", "access log (combined, with the host)", 2, 2, 0),
     ("logfile_rollover.1", "syslog (RFC 3164), journalctl: text", 5, 5, 0),

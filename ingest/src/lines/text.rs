@@ -132,7 +132,13 @@ impl TextReader<'_> {
             }
             Parsed::Configured(inner) => entry.absorb(inner, Evidence::Stated),
             Parsed::Object(fields) => self.take_fields(fields, entry),
-            Parsed::Access(inner, _) => entry.absorb(inner, Evidence::Form),
+            Parsed::Access(inner, _) => {
+                // Its time may be the start of a request that took long.
+                if let Some(time) = inner.time {
+                    entry.offer_time(time, Evidence::Stated);
+                }
+                entry.absorb(inner, Evidence::Form);
+            }
             Parsed::Pairs(fields) => {
                 self.take_fields(fields, entry);
                 if entry.body.is_none() {
