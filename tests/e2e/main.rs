@@ -57,5 +57,6 @@ mod terminal;
 mod traces;
 mod typed_queries;
 mod ui;
+mod words;
 
 use needle_test_support::{harness, tools};

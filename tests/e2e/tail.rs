@@ -98,6 +98,16 @@ fn a_record_is_sent_as_soon_as_it_is_acknowledged() {
 }
 
 #[test]
+fn tails_find_words_in_text_without_blanks() {
+    let server = Server::start();
+    let tails = ["取消", "88231", "单"].map(|query| Tail::open(&server, &[("q", query)]));
+    server.send_lines(&[line("用户882310登录"), line("订单88231已取消")]);
+    for mut tail in tails {
+        assert_eq!(tail.next_record().0, "订单88231已取消");
+    }
+}
+
+#[test]
 fn a_tail_resumes_after_a_lost_connection() {
     let server = Server::start();
     let mut tail = Tail::open(&server, &[("q", "service:pier")]);

@@ -1,6 +1,6 @@
 //! Parses values: numbers, durations, times, levels, wildcards and regular expressions.
 
-use needle_storage::model::{Severity, UnixNanos, words_lowercase};
+use needle_storage::model::{Severity, UnixNanos, ends_with_word, words_lowercase};
 use needle_storage::predicate::{
     self, Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, duration_ns,
 };
@@ -434,7 +434,7 @@ pub(super) fn bare_predicate(
             None => words,
         }));
     }
-    if stars == [text.len() - 1] && text[..text.len() - 1].ends_with(char::is_alphanumeric) {
+    if stars == [text.len() - 1] && ends_with_word(&text[..text.len() - 1]) {
         let mut words = lowercase_words(&text[..text.len() - 1]);
         let prefix = words.pop().expect("it ends with a letter or digit");
         let prefix = Predicate::Text(TextTest::Prefix(prefix));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use twox_hash::XxHash3_64;
 
-use crate::model::{RecordsView, words_lowercase};
+use crate::model::{RecordsView, for_each_term};
 use crate::predicate::for_each_text;
 
 const BLOCK_ROWS: usize = if cfg!(test) { 2 } else { 64 };
@@ -25,12 +25,12 @@ impl WordFilter {
                 let (slot, bits) = place(word);
                 blocks[row / BLOCK_ROWS][slot] |= bits;
             };
-            for_each_text(view, row, |text| words_lowercase(text, &mut add));
+            for_each_text(view, row, |text| for_each_term(text, &mut add));
         }
         WordFilter { blocks, rows: view.len() }
     }
 
-    /// The rows that may have all of these lower-case words, ascending.
+    /// The rows that may have all of these terms, ascending.
     pub(super) fn rows_with(&self, words: &[&str]) -> Vec<u32> {
         let places: Vec<(usize, u64)> = words.iter().map(|word| place(word)).collect();
         let has_all = |block: &usize| {

@@ -8,6 +8,7 @@ mod ids;
 mod record;
 mod record_fields;
 mod schema;
+mod scripts;
 mod severity;
 mod time;
 mod tokenizer;
@@ -29,8 +30,10 @@ pub use record::{
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub use severity::Severity;
 pub use time::UnixNanos;
-pub(crate) use tokenizer::has_ascii_word;
-pub use tokenizer::{words, words_lowercase};
+pub(crate) use tokenizer::{
+    SplitText, for_each_term, has_ascii_word, is_plain_text, runs_lowercase, terms_of_word,
+};
+pub use tokenizer::{ends_with_word, words, words_lowercase};
 pub(crate) use value::write_json_map;
 pub use value::{Attributes, ColumnValue, Value, ValueKind};
 pub(crate) use view::AttributeValues;

@@ -1,19 +1,166 @@
 //! Splits text into words. The index, records in memory and queries all use the same rules.
+//!
+//! A *run* is a sequence of letters and digits, as written. The *words* of a text are its runs
+//! after it is composed (NFC, Unicode Standard Annex 15), with the marks of unspaced scripts. A
+//! text is *plain* if it is composed and has no character of an unspaced script; then its words are
+//! its runs. A text is searched by both, so `cafe` followed by a combining accent is found by
+//! `café` and by `cafe`.
+//!
+//! A match begins and ends at the edge of a word or beside a character of an unspaced script. No
+//! dictionary is needed for that: `订单88231已取消` is found by `88231`, `取消` and `单88231`.
+//!
+//! *Terms* are what indexes store. The terms of a word are each two neighbouring characters of
+//! unspaced scripts, and what stands between such characters: `订单`, `88231`, `已取`, `取消`. A
+//! text that matches a word has all its terms.
 
-/// The words of a text: runs of letters and digits (any alphabet), as written.
+use unicode_normalization::{UnicodeNormalization as _, is_nfc};
+
+use super::scripts::{is_in_word, is_invisible, is_unspaced};
+
+/// Calls `visit` with each word of `text` in lower case.
+pub fn words_lowercase(text: &str, visit: impl FnMut(&str)) {
+    if is_plain_text(text) {
+        runs_lowercase(text, visit);
+    } else {
+        joined_words(text).split_terminator(' ').for_each(visit);
+    }
+}
+
+/// Calls `visit` with each term of a text, maybe several times. Its runs are terms too: regular
+/// expressions are narrowed by them, and older nodes of a cluster look up nothing else.
+pub(crate) fn for_each_term(text: &str, mut visit: impl FnMut(&str)) {
+    if text.is_ascii() {
+        return ascii_runs_lowercase(text, visit);
+    }
+    runs_lowercase(text, &mut visit);
+    if !is_plain_text(text) {
+        let split = SplitText::of(text);
+        let words = split.forms().flat_map(|form| form.split_terminator(' '));
+        words.flat_map(terms_of_word).for_each(visit);
+    }
+}
+
+/// The terms of a word. A single character of an unspaced script has none.
+pub(crate) fn terms_of_word(word: &str) -> impl Iterator<Item = &str> {
+    let mut rest = word;
+    std::iter::from_fn(move || {
+        loop {
+            let (whole, mut characters) = (rest, rest.chars());
+            if !is_unspaced(characters.next()?) {
+                let term;
+                (term, rest) = whole.split_at(whole.find(is_unspaced).unwrap_or(whole.len()));
+                return Some(term);
+            }
+            rest = characters.as_str();
+            if characters.next().is_some_and(is_unspaced) {
+                return Some(&whole[..whole.len() - characters.as_str().len()]);
+            }
+        }
+    })
+}
+
+/// Whether a text is plain: only its whole runs match.
+pub(crate) fn is_plain_text(text: &str) -> bool {
+    text.is_ascii() || (!text.contains(is_unspaced) && is_nfc(text))
+}
+
+/// Whether the last character of a text belongs to a word.
+pub fn ends_with_word(text: &str) -> bool {
+    text.nfc().last().is_some_and(is_in_word)
+}
+
+/// A text that is prepared for searches. Each form has a blank after each word.
+pub(crate) struct SplitText {
+    runs: String,
+    /// None if they are the same as the runs.
+    words: Option<String>,
+}
+
+impl SplitText {
+    pub(crate) fn of(text: &str) -> SplitText {
+        let mut runs = String::with_capacity(text.len() + 1);
+        runs_lowercase(text, |run| runs.extend([run, " "]));
+        let words = (!is_plain_text(text)).then(|| joined_words(text));
+        SplitText { words: words.filter(|words| *words != runs), runs }
+    }
+
+    /// Whether it has these lower-case words in sequence.
+    pub(crate) fn has_phrase(&self, words: &[impl AsRef<str>]) -> bool {
+        let Some(first) = words.first() else { return true };
+        self.forms().any(|form| {
+            starts(form, first.as_ref()).any(|start| {
+                let end = words.iter().try_fold(start, |at, word| {
+                    let rest = &form[at..];
+                    let rest =
+                        rest.strip_prefix(' ').unwrap_or(rest).strip_prefix(word.as_ref())?;
+                    Some(form.len() - rest.len()).filter(|end| is_edge(form, *end))
+                });
+                end.is_some()
+            })
+        })
+    }
+
+    /// Whether it has a word with this lower-case prefix.
+    pub(crate) fn has_prefix(&self, prefix: &str) -> bool {
+        self.forms().any(|form| starts(form, prefix).next().is_some())
+    }
+
+    fn forms(&self) -> impl Iterator<Item = &str> {
+        self.words.iter().chain([&self.runs]).map(String::as_str)
+    }
+}
+
+/// The edges of a form at which `wanted` begins. Its occurrences may overlap.
+fn starts(form: &str, wanted: &str) -> impl Iterator<Item = usize> {
+    let mut from = 0;
+    std::iter::from_fn(move || {
+        let start = from + memchr::memmem::find(&form.as_bytes()[from..], wanted.as_bytes())?;
+        let mut later = (start + 1..=form.len()).filter(|at| form.is_char_boundary(*at));
+        from = later.find(|at| is_edge(form, *at))?;
+        Some(start)
+    })
+    .filter(|start| is_edge(form, *start))
+}
+
+/// Whether a match may begin or end at this place of a form.
+fn is_edge(form: &str, at: usize) -> bool {
+    let separates = |c: Option<char>| c.is_none_or(|c| c == ' ' || is_unspaced(c));
+    separates(form[..at].chars().next_back()) || separates(form[at..].chars().next())
+}
+
+/// The words of a text in lower case, with a blank after each.
+fn joined_words(text: &str) -> String {
+    let mut joined = String::with_capacity(text.len() + 1);
+    let mut add = |c: char| match joined.chars().next_back() {
+        _ if is_in_word(c) => joined.extend(c.to_lowercase()),
+        None | Some(' ') => {}
+        Some(last) if is_invisible(c) && is_unspaced(last) => {}
+        Some(_) => joined.push(' '),
+    };
+    if is_nfc(text) {
+        text.chars().for_each(&mut add);
+    } else {
+        text.nfc().for_each(&mut add);
+    }
+    add(' ');
+    joined
+}
+
+/// The runs of a text, as written.
 pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
 /// Whether an ASCII text has this lower-case word, or a word with this prefix, with the same result
-/// as [`words_lowercase`]; none if the text or the word is not ASCII.
+/// as [`SplitText`]; none if the text is not ASCII.
 pub(crate) fn has_ascii_word(text: &str, wanted: &str, is_whole: bool) -> Option<bool> {
     let (text, wanted) = (text.as_bytes(), wanted.as_bytes());
     let first = *wanted.first()?;
-    if !text.is_ascii()
-        || !wanted.iter().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
-    {
+    if !text.is_ascii() {
         return None;
+    }
+    if !wanted.iter().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit()) {
+        return Some(false);
     }
     let ends_word = |byte: Option<&u8>| byte.is_none_or(|byte| !byte.is_ascii_alphanumeric());
     let mut places = memchr::memchr2_iter(first, first.to_ascii_uppercase(), text);
@@ -26,18 +173,22 @@ pub(crate) fn has_ascii_word(text: &str, wanted: &str, is_whole: bool) -> Option
     }))
 }
 
-/// Calls `visit` with each word of `text` in lower case, without allocating per word.
-pub fn words_lowercase(text: &str, mut visit: impl FnMut(&str)) {
-    let mut lower = String::new();
-    if !text.is_ascii() {
-        for word in words(text) {
-            lower.clear();
-            lower.extend(word.chars().flat_map(char::to_lowercase));
-            visit(&lower);
-        }
-        return;
+/// Calls `visit` with each run of `text` in lower case, without allocating per run.
+pub(crate) fn runs_lowercase(text: &str, mut visit: impl FnMut(&str)) {
+    if text.is_ascii() {
+        return ascii_runs_lowercase(text, visit);
     }
-    // Most text is ASCII, whose bytes a table tells apart.
+    let mut lower = String::new();
+    for run in words(text) {
+        lower.clear();
+        lower.extend(run.chars().flat_map(char::to_lowercase));
+        visit(&lower);
+    }
+}
+
+/// Most text is ASCII, whose bytes a table tells apart.
+fn ascii_runs_lowercase(text: &str, mut visit: impl FnMut(&str)) {
+    let mut lower = String::new();
     let (bytes, mut end) = (text.as_bytes(), 0);
     while end < bytes.len() {
         let (start, mut classes) = (end, 0);
@@ -69,35 +220,4 @@ const CLASSES: [u8; 256] = {
 };
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn a_word_of_ascii_is_found_as_by_cutting(
-            text in "[abAB1 ./-]{0,12}|[abéİ ]{0,6}",
-            wanted in "[ab1]{1,3}|[aé]{1,2}|A",
-        ) {
-            for is_whole in [true, false] {
-                let mut cut = false;
-                words_lowercase(&text, |word| {
-                    cut |= if is_whole { word == wanted } else { word.starts_with(&wanted) }
-                });
-                if let Some(found) = has_ascii_word(&text, &wanted, is_whole) {
-                    prop_assert_eq!(found, cut, "{:?} in {:?}", wanted, text);
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn most_texts_are_not_cut() {
-        assert_eq!(has_ascii_word("GET /Cart 200", "cart", true), Some(true));
-        assert_eq!(has_ascii_word("GET /Carts 200", "cart", true), Some(false));
-        assert_eq!(has_ascii_word("GET /Carts 200", "cart", false), Some(true));
-        assert_eq!(has_ascii_word("", "cart", false), Some(false));
-        assert_eq!(has_ascii_word("caf\u{e9}", "caf", true), None);
-    }
-}
+mod tests;

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{
     CanonicalId, ColumnValue, IdHash, IdTerm, RecordField, RecordsView, Severity, Signal, SpanId,
-    SpanKind, StatusCode, UnixNanos, Within, attribute_column, column,
+    SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, terms_of_word,
 };
 
 pub(crate) use evaluate::{for_each_text, resource_test_holds};
@@ -195,11 +195,13 @@ impl Predicate {
         matches!(self, Predicate::Or(none) if none.is_empty())
     }
 
-    /// Words that every matching record has in its texts.
+    /// Terms that every matching record has in its texts.
     pub(crate) fn required_words(&self) -> Vec<&str> {
         match self {
-            Predicate::Text(TextTest::Word(word)) => vec![word],
-            Predicate::Text(TextTest::Phrase(words)) => words.iter().map(String::as_str).collect(),
+            Predicate::Text(TextTest::Word(word)) => terms_of_word(word).collect(),
+            Predicate::Text(TextTest::Phrase(words)) => {
+                words.iter().flat_map(|word| terms_of_word(word)).collect()
+            }
             Predicate::And(all) => all.iter().flat_map(Predicate::required_words).collect(),
             _ => Vec::new(),
         }
@@ -243,7 +245,8 @@ impl Predicate {
     }
 }
 
-/// A test on text. Words are runs of letters and digits, compared in lower case.
+/// A test on text, with words as [`crate::model::words_lowercase`] returns them. In a script
+/// without blanks, they also match within a longer word.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum TextTest {
     /// A word, in lower case.

@@ -1,12 +1,12 @@
-//! Finds the candidates of many conditions in one pass, for tails. A *term* is a word or an id. The
-//! texts and ids of a row are read once, however many conditions there are.
+//! Finds the candidates of many conditions in one pass, for tails. A *term* is a term of a word, or
+//! an id. The texts and ids of a row are read once, however many conditions there are.
 
 use std::collections::HashMap;
 
 use super::evaluate::for_each_text;
 use super::{Comparison, Field, FieldTest, Predicate, TextTest};
 use crate::model::id_terms::for_each_id_hash;
-use crate::model::{IdHash, RecordsView, words_lowercase};
+use crate::model::{IdHash, RecordsView, for_each_term, terms_of_word, words_lowercase};
 
 /// For each term, the conditions that may match a row with it.
 #[derive(Debug, Default)]
@@ -53,7 +53,7 @@ impl RequiredTerms {
             };
             if !self.words.is_empty() {
                 for_each_text(view, row, |text| {
-                    words_lowercase(text, |word| take(self.words.get(word)));
+                    for_each_term(text, |word| take(self.words.get(word)));
                 });
             }
             if !self.ids.is_empty() {
@@ -90,5 +90,7 @@ fn terms_of(predicate: &Predicate) -> Option<Vec<Term>> {
         }
         _ => None,
     };
-    Some(vec![Term::Word(word?)])
+    let word = word?;
+    let term = terms_of_word(&word).next()?;
+    Some(vec![Term::Word(term.to_owned())])
 }

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::model::{ColumnValue, Value, ValueKind, has_ascii_word, words_lowercase};
+use crate::model::{ColumnValue, SplitText, Value, ValueKind, has_ascii_word};
 use crate::predicate::literal::order_of_integers;
 use crate::predicate::{Comparison, FieldTest, Literal, TextTest};
 
@@ -17,23 +17,17 @@ pub(super) fn text_matches(test: &TextTest, text: &str) -> bool {
         }
         TextTest::Regex(regex) => Some(regex.is_match(text)),
     };
-    if let Some(known) = known {
-        return known;
-    }
-    let mut found = false;
+    known.unwrap_or_else(|| split_text_matches(test, &SplitText::of(text)))
+}
+
+/// Whether a text has the words of a test; false for a regular expression.
+fn split_text_matches(test: &TextTest, text: &SplitText) -> bool {
     match test {
-        TextTest::Word(wanted) => words_lowercase(text, |word| found |= word == wanted),
-        TextTest::Prefix(wanted) => {
-            words_lowercase(text, |word| found |= word.starts_with(wanted.as_str()));
-        }
-        TextTest::Regex(_) => {}
-        TextTest::Phrase(wanted) => {
-            let mut words = Vec::new();
-            words_lowercase(text, |word| words.push(word.to_owned()));
-            found = wanted.is_empty() || words.windows(wanted.len()).any(|window| window == wanted);
-        }
+        TextTest::Word(word) => text.has_phrase(&[word]),
+        TextTest::Prefix(prefix) => text.has_prefix(prefix),
+        TextTest::Phrase(words) => text.has_phrase(words),
+        TextTest::Regex(_) => false,
     }
-    found
 }
 
 /// Whether a key has only letters and dots, which JSON does not escape.

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Bound;
 
 use super::{Comparison, Field, FieldTest, Predicate, TextTest};
-use crate::model::words_lowercase;
+use crate::model::{SplitText, is_plain_text, runs_lowercase, words_lowercase};
 
 /// The texts that are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,8 +71,14 @@ impl<'p> WordSet<'p> {
 
     /// Whether a text has one of them.
     pub(super) fn are_in(&self, text: &str) -> bool {
+        if !is_plain_text(text) {
+            let text = SplitText::of(text);
+            return self.words.iter().any(|word| text.has_phrase(&[word]))
+                || self.prefixes.iter().any(|prefix| text.has_prefix(prefix))
+                || self.phrases.values().flatten().any(|phrase| text.has_phrase(phrase));
+        }
         let (mut found, mut cut) = (false, Vec::new());
-        words_lowercase(text, |word| {
+        runs_lowercase(text, |word| {
             found = found || self.words.contains(word) || begins(&self.prefixes, word, false);
             if !found && !self.phrases.is_empty() {
                 cut.push(word.to_owned());

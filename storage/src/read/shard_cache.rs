@@ -3,6 +3,7 @@
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use lru::LruCache;
 use object_store::ObjectStore;
@@ -22,6 +23,7 @@ pub(crate) struct ShardCache {
     summaries: DerivedCache<ShardSummary>,
     /// The maximum size in bytes of the records in one page of a response.
     pub(crate) page_bytes_max: usize,
+    saw_lacking_terms: AtomicBool,
 }
 
 impl ShardCache {
@@ -39,7 +41,13 @@ impl ShardCache {
                 ShardSummary::memory_bytes,
             ),
             page_bytes_max: settings.page_bytes_max,
+            saw_lacking_terms: AtomicBool::new(false),
         }
+    }
+
+    /// Whether it has opened a shard whose index lacks terms.
+    pub(crate) fn saw_lacking_terms(&self) -> bool {
+        self.saw_lacking_terms.load(Ordering::Relaxed)
     }
 
     /// Closes a shard.
@@ -73,6 +81,7 @@ impl ShardCache {
             meta.clone(),
             self.read.clone(),
         )?);
+        self.saw_lacking_terms.fetch_or(reader.lacks_terms(), Ordering::Relaxed);
         self.open.lock().put(meta.path.clone(), reader.clone());
         Ok(reader)
     }

@@ -32,6 +32,10 @@ pub(super) struct IndexCoverage {
     /// parts.
     #[serde(default)]
     pub(super) within: bool,
+    /// Whether the index has all terms of texts that are not plain. Otherwise it has only their
+    /// runs.
+    #[serde(default)]
+    pub(super) all_terms: bool,
     /// Every resource in the shard, as typed JSON; none if there are too many to list.
     #[serde(serialize_with = "packed", deserialize_with = "unpacked")]
     pub(super) resources: Option<Vec<String>>,
@@ -105,6 +109,7 @@ impl IndexCoverageBuilder {
         IndexCoverage {
             doubles,
             within: true,
+            all_terms: true,
             resources: all.then(|| self.resources.into_iter().collect()),
         }
     }
@@ -182,7 +187,11 @@ mod tests {
             .map(|pod| format!(r#"{{"service.name":"shop","k8s.pod.name":"shop-{pod}"}}"#))
             .collect();
         let doubles = BTreeSet::from(["took_ms".to_owned()]);
-        let cover = IndexCoverage { doubles, within: false, resources: Some(resources.clone()) };
+        let cover = IndexCoverage {
+            doubles,
+            resources: Some(resources.clone()),
+            ..IndexCoverage::default()
+        };
         let json = serde_json::to_string(&cover).unwrap();
         assert!(json.len() < resources.concat().len() / 4, "{} bytes", json.len());
         assert_eq!(serde_json::from_str::<IndexCoverage>(&json).unwrap(), cover);

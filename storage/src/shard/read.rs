@@ -15,7 +15,7 @@ use parquet::arrow::{FieldLevels, ProjectionMask, parquet_to_arrow_field_levels}
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
-use super::index::{Candidates, ShardIndex};
+use super::index::{Candidates, ShardIndex, Words};
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
 use super::page_reader::{self, GroupRows, SelectedPages};
@@ -33,8 +33,9 @@ use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
 use crate::model::id_terms::IdMatcher;
 use crate::model::{
     IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key, column,
+    is_plain_text,
 };
-use crate::predicate::{Predicate, RequiredColumns};
+use crate::predicate::{Predicate, RequiredColumns, TextTest, for_each_text};
 
 /// The number of rows in a batch.
 const BATCH_ROWS: usize = 8_192;
@@ -53,6 +54,10 @@ const KEPT_RECORDS_MAX: u64 = 256;
 /// Pages with more rows than this are not cached, because they would evict pages that are read
 /// repeatedly.
 const KEPT_ROWS_MAX: u64 = 32_768;
+
+/// If at most one in this many rows is a candidate without the words of a search, they are read
+/// instead of all texts of a shard whose index lacks terms.
+const UNSEARCHED_OF: u64 = 8;
 
 /// An open shard.
 pub(crate) struct ShardReader {
@@ -75,6 +80,8 @@ pub(crate) struct ShardReader {
     noted_fields: OnceLock<Option<FieldCounts>>,
     /// The same with the fields of scopes, events and links, which older footers do not count.
     fields: OnceLock<Option<FieldCounts>>,
+    /// Whether all its texts are plain, once they were read for that.
+    is_plain: OnceLock<bool>,
 }
 
 /// The index of a shard.
@@ -155,6 +162,7 @@ impl ShardReader {
             general_keys,
             noted_fields: OnceLock::new(),
             fields: OnceLock::new(),
+            is_plain: OnceLock::new(),
         })
     }
 
@@ -206,9 +214,51 @@ impl ShardReader {
     /// Rows that may match a predicate. A damaged index does not narrow them.
     pub(crate) fn narrow(&self, predicate: &Predicate) -> Candidates {
         let Index::Open(index) = &self.index else { return Candidates::All };
-        index.narrow(&self.known(predicate)).unwrap_or_else(|error| {
-            self.warn_of_index(&error);
-            Candidates::All
+        let predicate = self.known(predicate);
+        let narrow = |words| {
+            index.narrow(&predicate, words).unwrap_or_else(|error| {
+                self.warn_of_index(&error);
+                Candidates::All
+            })
+        };
+        if index.has_all_terms() || self.is_plain.get() == Some(&true) {
+            return narrow(Words::Used);
+        }
+        // An index with only runs misses words in texts that are not plain. It does not show
+        // whether there are any: a run such as `30秒` has only a fingerprint, and a long run is
+        // truncated. So the texts are read once, if the words would save much.
+        let without_words = narrow(Words::Ignored);
+        let few = self.meta.rows / UNSEARCHED_OF;
+        let is_few = matches!(&without_words, Candidates::Rows(rows) if rows.len() <= few);
+        if is_few || self.is_plain.get() == Some(&false) {
+            return without_words;
+        }
+        let with_words = narrow(Words::Used);
+        if with_words != without_words && self.has_only_plain_texts() {
+            with_words
+        } else {
+            without_words
+        }
+    }
+
+    /// Whether its index has only the runs of texts, so that a rewrite makes searches faster.
+    pub(crate) fn lacks_terms(&self) -> bool {
+        matches!(&self.index, Index::Open(index) if !index.has_all_terms())
+    }
+
+    /// False also if the texts cannot be read; the scan then reports why.
+    fn has_only_plain_texts(&self) -> bool {
+        *self.is_plain.get_or_init(|| {
+            let columns = RequiredColumns::of(&Predicate::Text(TextTest::Word(String::new())));
+            let mut is_plain = true;
+            let read =
+                self.read_once(&self.all(), Projection::Columns(&columns), &mut |view, _| {
+                    for row in 0..view.len() {
+                        for_each_text(view, row, |text| is_plain = is_plain && is_plain_text(text));
+                    }
+                    Ok(is_plain)
+                });
+            read.is_ok() && is_plain
         })
     }
 
@@ -221,7 +271,13 @@ impl ShardReader {
     /// Its summary, if it has one.
     pub(crate) fn summary(&self) -> Result<Option<ShardSummary>, ShardError> {
         let Index::Open(index) = &self.index else { return Ok(None) };
-        index.summary_file()?.map(|bytes| ShardSummary::parse(&self.meta, &bytes)).transpose()
+        let Some(bytes) = index.summary_file()? else { return Ok(None) };
+        let mut summary = ShardSummary::parse(&self.meta, &bytes)?;
+        if !index.has_all_terms() {
+            // Its counts lack the rows in which a word is a part of a run.
+            summary.words.clear();
+        }
+        Ok(Some(summary))
     }
 
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the

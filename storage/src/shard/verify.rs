@@ -23,7 +23,7 @@ use super::write::ShardDescription;
 use super::{BLOCKS_KEY, FORMAT, SHARD_KEY, ShardError, footer};
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{
-    ColumnValue, IdHash, RecordId, RecordsView, TraceId, UnixNanos, Value, Within, words_lowercase,
+    ColumnValue, IdHash, RecordId, RecordsView, TraceId, UnixNanos, Value, Within, for_each_term,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest, for_each_text};
 
@@ -207,7 +207,7 @@ impl ShardScan<'_> {
     fn values(&mut self, view: &RecordsView<'_>, local: usize, row: u32) -> Result<(), ShardError> {
         let mut lookups: Vec<(String, Predicate)> = Vec::new();
         for_each_text(view, local, |text| {
-            words_lowercase(text, |word| {
+            for_each_term(text, |word| {
                 lookups.push((
                     format!("word\0{word}"),
                     Predicate::Text(TextTest::Word(word.to_owned())),

@@ -29,12 +29,15 @@ const TEXTS: [&str; 8] = [
     "Payment OK",
     "GET /cart/42",
     "",
-    "ÜBER straße naïve",
+    "U\u{308}BER straße 连接超时card51了 naïve",
     "connection refused: 10.0.0.1",
     "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa long",
     "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab other",
 ];
-const WORDS: [&str; 9] = [
+const WORDS: [&str; 12] = [
+    "超时",
+    "了",
+    "时card51",
     "payment",
     "card",
     "51",
@@ -49,7 +52,7 @@ const REGEXES: [&str; 8] = [
     "(?i)pay.*card",
     "declined for",
     "refused: [0-9]+",
-    "(?i)über",
+    "(?i)ber straße",
     "naïve$",
     "^GET /ca",
     "a{40}b other",

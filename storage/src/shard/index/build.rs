@@ -17,7 +17,8 @@ use tantivy::{IndexSettings, TantivyDocument};
 use super::{META_FILE, schema, tokenizers};
 use crate::model::id_terms::for_each_linked_trace;
 use crate::model::{
-    AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within, words_lowercase,
+    AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within, for_each_term,
+    is_plain_text,
 };
 use crate::predicate::for_each_text;
 use crate::shard::ShardError;
@@ -110,10 +111,14 @@ impl IndexBuilder {
             self.add_ids(view, local, row);
             let (words, pages) = (&mut self.words, &mut self.pages);
             for_each_text(view, local, |text| {
-                words_lowercase(text, |word| {
-                    let word = truncated(word);
+                for_each_term(text, |whole| {
+                    let word = truncated(whole);
                     if is_number(word) {
                         pages.add(Fingerprint::of_value(super::number_words(), word), row);
+                        // A regular expression may look for the text after a long digest.
+                        if word.len() < whole.len() && !is_number(whole) {
+                            words.add(word, row);
+                        }
                     } else {
                         words.add(word, row);
                     }
@@ -187,7 +192,9 @@ impl IndexBuilder {
         let (_, fields) = schema();
         let directory = RamDirectory::create();
         let cover = self.cover.finish();
-        let words = self.words.frequent().filter(|(word, _)| !may_be_cut(word));
+        // The rows of other terms are not exactly those that match them.
+        let is_exact = |word: &str| !may_be_cut(word) && is_plain_text(word);
+        let words = self.words.frequent().filter(|(word, _)| is_exact(word));
         let summary =
             self.summary.finish(words.map(|(word, rows)| (word.to_owned(), rows)).collect());
         // A segment without documents, whose terms and postings are then replaced. It has no stored

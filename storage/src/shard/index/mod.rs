@@ -23,7 +23,9 @@ use super::outliers::{OUTLIERS_FILE, OutlierRows, OutlierSearch, OutliersLayout}
 use super::row_ranges::RowRanges;
 use super::summary::SUMMARY_FILE;
 use super::word_terms::{is_number, may_be_cut, may_be_in_number, truncated};
-use crate::model::{IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, words_lowercase};
+use crate::model::{
+    IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
+};
 use crate::predicate::{
     Comparison, Field, FieldTest, Literal, Predicate, TextTest, json_holds, resource_test_holds,
 };
@@ -91,6 +93,13 @@ impl Candidates {
     fn none() -> Candidates {
         Candidates::Rows(RowRanges::default())
     }
+}
+
+/// Whether the words in an index narrow a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Words {
+    Used,
+    Ignored,
 }
 
 /// An open index.
@@ -172,6 +181,11 @@ impl ShardIndex {
         self.cover.within
     }
 
+    /// Whether it has all terms of texts that are not plain.
+    pub(super) fn has_all_terms(&self) -> bool {
+        self.cover.all_terms
+    }
+
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
         let read = |range: Range<u64>| -> io::Result<bytes::Bytes> {
             self.directory.read(PAGES_FILE, range)
@@ -195,12 +209,16 @@ impl ShardIndex {
     }
 
     /// Rows that may match the predicate.
-    pub(super) fn narrow(&self, predicate: &Predicate) -> Result<Candidates, ShardError> {
+    pub(super) fn narrow(
+        &self,
+        predicate: &Predicate,
+        words: Words,
+    ) -> Result<Candidates, ShardError> {
         match predicate {
             Predicate::And(all) => {
                 let mut narrowed = Candidates::All;
                 for inner in all {
-                    narrowed = narrowed.and(self.narrow(inner)?);
+                    narrowed = narrowed.and(self.narrow(inner, words)?);
                     if narrowed == Candidates::none() {
                         break;
                     }
@@ -210,15 +228,15 @@ impl ShardIndex {
             Predicate::Or(any) => {
                 let mut narrowed = Candidates::none();
                 for inner in any {
-                    narrowed = narrowed.or(self.narrow(inner)?);
+                    narrowed = narrowed.or(self.narrow(inner, words)?);
                     if narrowed == Candidates::All {
                         break;
                     }
                 }
                 Ok(narrowed)
             }
-            Predicate::Text(test) => self.narrow_text(test),
-            Predicate::Field { field, test } => self.narrow_field(field, test),
+            Predicate::Text(test) => self.narrow_text(test, words),
+            Predicate::Field { field, test } => self.narrow_field(field, test, words),
             Predicate::Id(test) => self.rows_with(&test.terms()),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::All
@@ -231,14 +249,19 @@ impl ShardIndex {
         }
     }
 
-    fn narrow_text(&self, test: &TextTest) -> Result<Candidates, ShardError> {
+    fn narrow_text(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {
         match test {
-            _ if self.lacks_words => Ok(Candidates::All),
-            TextTest::Word(word) => self.word(word),
-            TextTest::Prefix(prefix) => self.words_with_prefix(prefix),
-            TextTest::Phrase(words) => words
-                .iter()
-                .try_fold(Candidates::All, |narrowed, word| Ok(narrowed.and(self.word(word)?))),
+            _ if self.lacks_words || words == Words::Ignored => Ok(Candidates::All),
+            TextTest::Word(word) => self.all_of(terms_of_word(word)),
+            TextTest::Prefix(prefix) => {
+                let mut terms: Vec<&str> = terms_of_word(prefix).collect();
+                // The last term may go on in the text.
+                let last = terms.pop().map(|last| self.words_with_prefix(last)).transpose()?;
+                Ok(self.all_of(terms.into_iter())?.and(last.unwrap_or(Candidates::All)))
+            }
+            TextTest::Phrase(phrase) => {
+                self.all_of(phrase.iter().flat_map(|word| terms_of_word(word)))
+            }
             TextTest::Regex(regex) => regex::required(regex.as_str()).iter().try_fold(
                 Candidates::All,
                 |narrowed, required| {
@@ -251,12 +274,17 @@ impl ShardIndex {
         }
     }
 
-    fn narrow_field(&self, field: &Field, test: &FieldTest) -> Result<Candidates, ShardError> {
+    fn narrow_field(
+        &self,
+        field: &Field,
+        test: &FieldTest,
+        words: Words,
+    ) -> Result<Candidates, ShardError> {
         if let Field::Anywhere(keys) = field {
-            let own = self.narrow_field(&Field::Any(keys.clone()), test)?;
+            let own = self.narrow_field(&Field::Any(keys.clone()), test, words)?;
             // All parts of a record share their entries.
             let within = Field::Within(Within::Members, keys.clone());
-            return Ok(own.or(self.narrow_field(&within, test)?));
+            return Ok(own.or(self.narrow_field(&within, test, words)?));
         }
         let literal = match test {
             FieldTest::Compare(Comparison::Equal, literal)
@@ -267,11 +295,11 @@ impl ShardIndex {
             FieldTest::Compare(Comparison::Equal, literal)
                 if matches!(field, Field::Within(Within::Events, _)) =>
             {
-                return self.words_of_value(literal);
+                return self.words_of_value(literal, words);
             }
-            FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text),
+            FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text, words),
             FieldTest::Regex(regex) if matches!(field, Field::Body | Field::Name) => {
-                return self.narrow_text(&TextTest::Regex(regex.clone()));
+                return self.narrow_text(&TextTest::Regex(regex.clone()), words);
             }
             _ => return Ok(Candidates::All),
         };
@@ -290,16 +318,12 @@ impl ShardIndex {
             Field::Resource(keys) if !self.some_resource_passes(keys, test) => {
                 Ok(Candidates::none())
             }
-            Field::Body => {
-                let mut words = Vec::new();
-                words_lowercase(&literal.text, |word| words.push(word.to_owned()));
-                self.narrow_text(&TextTest::Phrase(words))
-            }
+            Field::Body => self.narrow_text(&phrase_of(literal), words),
             Field::Within(Within::Members, keys) if self.some_resource_has_member(keys, test) => {
                 Ok(Candidates::All)
             }
             Field::Within(_, keys) if self.cover.within => self.attribute(keys, literal),
-            Field::Within(Within::Events, _) => self.words_of_value(literal),
+            Field::Within(Within::Events, _) => self.words_of_value(literal, words),
             Field::Any(_)
             | Field::Anywhere(_)
             | Field::Within(..)
@@ -313,13 +337,11 @@ impl ShardIndex {
 
     /// Rows whose texts have the words of a value, including the texts of events. Numbers may be
     /// written in other ways, and strings in a list are escaped, so these are not narrowed.
-    fn words_of_value(&self, literal: &Literal) -> Result<Candidates, ShardError> {
+    fn words_of_value(&self, literal: &Literal, words: Words) -> Result<Candidates, ShardError> {
         if literal.number.is_some() || literal.text.chars().any(char::is_control) {
             return Ok(Candidates::All);
         }
-        let mut words = Vec::new();
-        words_lowercase(&literal.text, |word| words.push(word.to_owned()));
-        self.narrow_text(&TextTest::Phrase(words))
+        self.narrow_text(&phrase_of(literal), words)
     }
 
     fn some_resource_has_member(&self, keys: &[String], test: &FieldTest) -> bool {
@@ -359,6 +381,18 @@ impl ShardIndex {
                 narrowed = narrowed
                     .or(self.find(Fingerprint::of_value(FieldKey::of_attribute(key), spelling))?);
             }
+        }
+        Ok(narrowed)
+    }
+
+    /// Rows that may have all of these terms.
+    fn all_of<'t>(
+        &self,
+        mut terms: impl Iterator<Item = &'t str>,
+    ) -> Result<Candidates, ShardError> {
+        let mut narrowed = Candidates::All;
+        while let Some(term) = terms.next().filter(|_| narrowed != Candidates::none()) {
+            narrowed = narrowed.and(self.word(term)?);
         }
         Ok(narrowed)
     }
@@ -415,6 +449,12 @@ impl ShardIndex {
     }
 }
 
+fn phrase_of(literal: &Literal) -> TextTest {
+    let mut words = Vec::new();
+    words_lowercase(&literal.text, |word| words.push(word.to_owned()));
+    TextTest::Phrase(words)
+}
+
 /// Adds the rows of a term. False for a frequent one, whose rows are not stored.
 fn collect(
     inverted: &InvertedIndexReader,
@@ -432,3 +472,6 @@ fn collect(
     }
     Ok(true)
 }
+
+#[cfg(test)]
+mod tests;

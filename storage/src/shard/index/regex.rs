@@ -184,7 +184,7 @@ mod tests {
             for text in texts {
                 assert!(regex.is_match(text));
                 let mut words = Vec::new();
-                crate::model::words_lowercase(text, |word| words.push(word.to_owned()));
+                crate::model::runs_lowercase(text, |word| words.push(word.to_owned()));
                 for required in required(expression) {
                     let held = match &required {
                         RequiredLiteral::Word(wanted) => words.contains(wanted),

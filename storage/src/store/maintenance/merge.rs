@@ -1,12 +1,14 @@
 //! Merges small shards into large ones, and rewrites shards of older formats.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::MaintenanceState;
-use crate::compaction::{FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_shards};
+use crate::compaction::{
+    FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_shards, reading,
+};
 use crate::model::{Signal, Tenant, UnixNanos};
-use crate::shard::ShardMeta;
+use crate::shard::{ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
 /// A shard whose file has this fraction of `merge_bytes_max` is not merged. Records take about 15
@@ -18,8 +20,9 @@ impl StoreInner {
     /// Merges the next shards that the policy selects. Returns whether there were any.
     pub(crate) fn tick_merge(&self, effort: MergeMode) -> Result<bool, FlushError> {
         let mut maintenance = self.maintenance.lock();
-        let chosen =
-            self.choose_merge(&maintenance, effort).or_else(|| self.of_older_format(&maintenance));
+        let chosen = self
+            .choose_merge(&maintenance, effort)
+            .or_else(|| self.of_older_format(&mut maintenance));
         let Some(chosen) = chosen else { return Ok(false) };
         let now = self.trusted_now(&mut maintenance);
         let leaving = self.purge_filter(&maintenance, &chosen[0].tenant, now);
@@ -29,13 +32,51 @@ impl StoreInner {
 
     /// The newest shard of an older format. Replaced files stay for a while, so the upgrade pauses
     /// while they take much space.
-    fn of_older_format(&self, maintenance: &MaintenanceState) -> Option<Vec<Arc<ShardMeta>>> {
+    fn of_older_format(&self, maintenance: &mut MaintenanceState) -> Option<Vec<Arc<ShardMeta>>> {
         const OBSOLETE_BYTES_MAX: u64 = 256 << 20;
+        if maintenance.garbage_bytes() >= OBSOLETE_BYTES_MAX {
+            return None;
+        }
         let is_older = |shard: &Arc<ShardMeta>| {
             shard.format < crate::shard::FORMAT && !maintenance.unreadable.contains(&shard.path)
         };
-        let shard = self.state.read().published().into_iter().rfind(is_older)?;
-        (maintenance.garbage_bytes() < OBSOLETE_BYTES_MAX).then(|| vec![shard])
+        let shards = self.state.read().published();
+        let older = shards.iter().cloned().rfind(is_older);
+        older.or_else(|| self.lacking_terms(maintenance, &shards)).map(|shard| vec![shard])
+    }
+
+    /// The newest shard whose index lacks terms. Only its footer shows that, so each footer is read
+    /// once, a few in each round. One machine begins with that when a query has opened such a
+    /// shard. An index node does not see the queries, so it begins at once.
+    fn lacking_terms(
+        &self,
+        maintenance: &mut MaintenanceState,
+        shards: &[Arc<ShardMeta>],
+    ) -> Option<Arc<ShardMeta>> {
+        const FOOTERS_MAX: usize = 64;
+        if self.cluster.is_none() && !self.cache.saw_lacking_terms() {
+            return None;
+        }
+        let unexamined = maintenance
+            .unexamined
+            .get_or_insert_with(|| shards.iter().map(|shard| shard.path.clone()).collect());
+        if unexamined.is_empty() {
+            return None;
+        }
+        let by_path: HashMap<_, _> = shards.iter().map(|shard| (&shard.path, shard)).collect();
+        unexamined
+            .retain(|path| by_path.contains_key(path) && !maintenance.unreadable.contains(path));
+        for _ in 0..FOOTERS_MAX {
+            let shard = Arc::clone(by_path[&unexamined.pop()?]);
+            let open = || ShardReader::open(self.shard_writer.objects.clone(), (*shard).clone());
+            // A shard that cannot be opened now is examined after the next start.
+            if reading(&shard, open).ok()?.lacks_terms() {
+                // It stays in the list until it is replaced, because the rewrite may fail.
+                unexamined.push(shard.path.clone());
+                return Some(shard);
+            }
+        }
+        None
     }
 
     fn choose_merge(

@@ -54,6 +54,8 @@ pub(crate) struct MaintenanceState {
     unreadable: HashSet<String>,
     /// When the first of them was added, by the monotonic clock.
     unreadable_since: Duration,
+    /// Shards whose index may lack terms, the newest last; none until they are listed.
+    unexamined: Option<Vec<String>>,
     /// Shards whose records all belong to services that are kept for ever.
     kept_longest: HashSet<String>,
     /// What earlier rounds found in shards, so that they are not read again.
@@ -76,6 +78,7 @@ impl MaintenanceState {
             too_large: HashSet::new(),
             unreadable: HashSet::new(),
             unreadable_since: Duration::ZERO,
+            unexamined: None,
             kept_longest: HashSet::new(),
             purge_states: HashMap::new(),
             trusted_clock,

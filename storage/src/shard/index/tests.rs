@@ -1,0 +1,147 @@
+//! Tests that the index misses no word in mixed scripts, also if it has only runs.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures::executor::block_on;
+use object_store::memory::InMemory;
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use proptest::prelude::*;
+use proptest::sample::Index;
+use proptest::test_runner::RngSeed;
+
+use super::*;
+use crate::model::{LogRow, LogsBuilder, RecordsView, UnixNanos, ValueKind};
+use crate::predicate::{matching_rows, matching_rows_of_each};
+use crate::shard::tests::opened;
+use crate::shard::{Projection, ShardReader, verify_shard};
+
+const DIGEST: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+#[rustfmt::skip]
+const PIECES: [&str; 24] = [
+    " ", " ", "，", "-", "\u{200B}", "30", "7f", DIGEST, "Timeout", "out", "café", "cafe",
+    "\u{301}", "İ", "秒", "超时", "数据库连接失败请稍后重试或者联系系统管理员处理", "か",
+    "\u{3099}", "が", "ไม่", "พบ", "주문", "\u{110B}\u{1175}",
+];
+
+/// A shard of `tests/compat/runs`, which a program wrote that indexed only runs.
+fn older(day: u8) -> ShardReader {
+    let path = format!("default/logs/2026-03-0{day}/{day:016}-{day:016}.parquet");
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/compat/runs");
+    let bytes = bytes::Bytes::from(std::fs::read(folder.join(&path)).unwrap());
+    let verified = verify_shard(&path, &bytes, None).unwrap();
+    assert_eq!(verified.faults, Vec::<String>::new());
+    let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+    block_on(objects.put(&verified.meta.path.as_str().into(), bytes.into())).unwrap();
+    ShardReader::open(objects, verified.meta).unwrap()
+}
+
+fn shard_of(texts: &[impl AsRef<str>]) -> ShardReader {
+    let mut logs = LogsBuilder::with_capacity(0);
+    for (n, text) in texts.iter().enumerate() {
+        let body = Some((ValueKind::String, text.as_ref()));
+        logs.append(&LogRow { timestamp: UnixNanos(n as u64), body, ..LogRow::default() });
+    }
+    opened(Signal::Logs, logs.finish())
+}
+
+fn word(text: &str) -> Predicate {
+    Predicate::Text(TextTest::Word(text.to_owned()))
+}
+
+/// The ways to search for a part of a text.
+fn searches(part: &str) -> Vec<Predicate> {
+    let mut words = Vec::new();
+    words_lowercase(part, |word| words.push(word.to_owned()));
+    let regex = ::regex::Regex::new(&::regex::escape(part)).unwrap();
+    let mut tests = vec![TextTest::Regex(regex), TextTest::Phrase(words.clone())];
+    tests.extend(words.first().cloned().map(TextTest::Word));
+    tests.extend(words.pop().map(TextTest::Prefix));
+    let test = FieldTest::Compare(Comparison::Equal, Literal::of(part));
+    let of_body = Predicate::Field { field: Field::Body, test };
+    tests.into_iter().map(Predicate::Text).chain([of_body]).collect()
+}
+
+/// Compares each way to evaluate searches for parts of the bodies with a test of each row.
+fn check(reader: &ShardReader, parts: &[(Index, Index, usize)]) {
+    let batches = reader.batches().unwrap();
+    let view = RecordsView::new(Signal::Logs, &batches[0]);
+    let mut predicates = Vec::new();
+    for (row, start, length) in parts {
+        let body = view.body(row.index(view.len().min(12))).unwrap();
+        let start = start.index(body.chars().count());
+        predicates.extend(searches(&body.chars().skip(start).take(*length).collect::<String>()));
+    }
+    let several = predicates.chunks(7).map(|some| Predicate::Or(some.to_vec()));
+    let several: Vec<_> = several.collect();
+    predicates.extend(several.iter().map(|any| Predicate::Not(Box::new(any.clone()))));
+    predicates.extend(several);
+    let of_tails = matching_rows_of_each(&predicates.iter().collect::<Vec<_>>(), &view);
+    let summary = reader.summary().unwrap().unwrap();
+    for (predicate, of_tail) in predicates.iter().zip(of_tails) {
+        let matches = |row: &u32| predicate.matches(&view, *row as usize);
+        let expected: Vec<u32> = (0..view.len() as u32).filter(matches).collect();
+        let candidates = reader.among_all(reader.narrow(predicate));
+        assert!(candidates.rows().filter(matches).eq(expected.clone()), "{predicate:?}");
+        assert_eq!(matching_rows(predicate, &view, &|| false).unwrap(), expected, "{predicate:?}");
+        assert_eq!(of_tail, expected, "{predicate:?}");
+    }
+    for (text, rows) in &summary.words {
+        let matching = matching_rows(&word(text), &view, &|| false).unwrap();
+        assert_eq!(matching.len(), *rows as usize, "{text}");
+    }
+}
+
+fn any_parts() -> impl Strategy<Value = Vec<(Index, Index, usize)>> {
+    prop::collection::vec((any::<Index>(), any::<Index>(), 1..12_usize), 24)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: RngSeed::Fixed(29),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn index_and_scan_agree_on_mixed_scripts(
+        texts in prop::collection::vec(
+            prop::collection::vec(prop::sample::select(&PIECES[..]), 1..6),
+            1..12,
+        ),
+        parts in any_parts(),
+    ) {
+        check(&shard_of(&texts.iter().map(|text| text.concat()).collect::<Vec<_>>()), &parts);
+    }
+
+    #[test]
+    fn index_and_scan_agree_in_shards_with_only_runs(day in 1..5_u8, parts in any_parts()) {
+        check(&older(day), &parts);
+    }
+}
+
+#[test]
+fn terms_narrow_a_search_in_unspaced_text() {
+    let reader = shard_of(&["数据库连接超时", "调用Payment超时", "时间超过", "cafe\u{301}"]);
+    let rows = |text| reader.among_all(reader.narrow(&word(text))).rows().collect::<Vec<_>>();
+    assert_eq!(["超时", "payment", "café"].map(rows), [vec![0, 1], vec![1], vec![3]]);
+    assert!(!reader.lacks_terms());
+}
+
+#[test]
+fn an_index_with_only_runs_is_used_if_all_texts_are_plain() {
+    let plain = older(1);
+    assert!(plain.lacks_terms());
+    assert_eq!(plain.among_all(plain.narrow(&word("disk"))).len(), 1);
+    // Every term in the dictionaries of the first two is ASCII.
+    for (day, text, expected) in [(2, "30", 1), (3, "refused", 1), (4, "timeout", 72)] {
+        let (reader, word, mut found) = (older(day), word(text), 0);
+        let candidates = reader.among_all(reader.narrow(&word));
+        let mut count = |view: &RecordsView<'_>, _: &[u32]| {
+            found += (0..view.len()).filter(|row| word.matches(view, *row)).count();
+            Ok(true)
+        };
+        reader.read(&candidates, Projection::Records, &mut count).unwrap();
+        assert_eq!(found, expected, "{text}");
+    }
+}
