@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 
 use anyhow::bail;
 use regex::Regex;
+use unicode_normalization::UnicodeNormalization as _;
 
 use super::ids::looks_like_an_id;
 
@@ -94,9 +95,12 @@ pub(crate) fn searched_text(query: &str) -> Option<Regex> {
                 .or_else(|| word.strip_suffix("/i").map(|word| format!("(?i:{word})")))
         });
         alternatives.push(pattern.unwrap_or_else(|| {
-            let text = regex::escape(word.trim_matches(['"', '*']));
+            let text = word.trim_matches(['"', '*']);
+            let mut forms = vec![text.nfd().collect(), text.to_owned(), text.nfc().collect()];
+            forms.dedup();
+            let text = forms.iter().map(|form| regex::escape(form)).collect::<Vec<_>>().join("|");
             let end = if word.ends_with('*') { r"\w*" } else { "" };
-            format!("(?i:{text}{end})")
+            format!("(?i:(?:{text}){end})")
         }));
     }
     let pattern = alternatives.join("|");
@@ -371,6 +375,15 @@ mod tests {
             assert_eq!(found(query).as_deref(), Some(text), "{query}");
         }
         assert_eq!(found("service:x *"), None);
+    }
+
+    #[test]
+    fn searched_words_are_found_in_both_normal_forms_and_in_unspaced_text() {
+        for query in ["café 取消", "cafe\u{301} 取消"] {
+            let searched = searched_text(query).unwrap();
+            let found = searched.replace_all("Café cafe\u{301} 已取消了", "[$0]");
+            assert_eq!(found, "[Café] [cafe\u{301}] 已[取消]了");
+        }
     }
 
     #[test]

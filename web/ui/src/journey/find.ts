@@ -24,7 +24,9 @@ const haystacks = new WeakMap<object, string>();
 function haystack(model: JourneyModel, row: number): string {
   // Of a large journey only this much is here.
   if (row >= 0 && model.nodes === null)
-    return `${serviceOf(model, row)}\n${nameOf(model, row)}\n${model.ids[row]}`.toLowerCase();
+    return `${serviceOf(model, row)}\n${nameOf(model, row)}\n${model.ids[row]}`
+      .normalize()
+      .toLowerCase();
   const owner = row < 0 ? model.logs[~row] : model.nodes?.[row];
   if (!owner) return "";
   let text = haystacks.get(owner);
@@ -39,7 +41,7 @@ function haystack(model: JourneyModel, row: number): string {
       record?.span_id,
     ];
     for (const value of Object.values(record?.attributes ?? {})) parts.push(valueText(value));
-    text = parts.filter(Boolean).join("\n").toLowerCase();
+    text = parts.filter(Boolean).join("\n").normalize().toLowerCase();
     haystacks.set(owner, text);
   }
   return text;
@@ -47,7 +49,7 @@ function haystack(model: JourneyModel, row: number): string {
 
 /** Rows that hold every word. */
 export function findRows(model: JourneyModel, text: string): number[] {
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = text.normalize().toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return [];
   return [...everyRow(model)].filter((row) => {
     const hay = haystack(model, row);

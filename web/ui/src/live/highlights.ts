@@ -35,7 +35,7 @@ export const highlightColor = (index: number) => `var(--svc-${(index * 5 + 6) % 
 
 /** The colour of the first word that a text contains. */
 export function colorOf(text: string, words: readonly string[]): string | undefined {
-  const lower = text.toLowerCase();
-  const index = words.findIndex((word) => lower.includes(word.toLowerCase()));
+  const lower = text.normalize().toLowerCase();
+  const index = words.findIndex((word) => lower.includes(word.normalize().toLowerCase()));
   return index < 0 ? undefined : highlightColor(index);
 }

@@ -44,6 +44,10 @@ it("marks words and phrases, not fields", () => {
   expect(wordsToMark('body:"not this" NOT a')).toEqual([]);
 });
 
+it("marks single Chinese characters, and keeps the marks at the end of a word", () => {
+  expect(wordsToMark("错 ไม่ cafe\u0301, a")).toEqual(["错", "ไม่", "cafe\u0301"]);
+});
+
 it("finds the column of a byte offset", () => {
   expect(columnOfByte("abc (", 4)).toBe(4);
   expect(columnOfByte("größe:(", 8)).toBe(6);

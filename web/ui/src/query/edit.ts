@@ -131,6 +131,9 @@ export function splitPipe(query: string): { search: string; pipe: string } {
   return { search: query, pipe: "" };
 }
 
+/** In these scripts, one character is often a word. */
+const UNSPACED = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u;
+
 /**
  * The words and phrases that a reader would like to see marked in the results, lower case. Those
  * that must not be there are not.
@@ -149,11 +152,12 @@ export function wordsToMark(query: string): string[] {
     // A star within a word stands for letters that are not known.
     const word = (
       kind === "word"
-        ? text.replace(/\*$/, "").replace(/^[^\p{L}\p{N}*]+|[^\p{L}\p{N}*]+$/gu, "")
+        ? text.replace(/\*$/, "").replace(/^[^\p{L}\p{N}*]+|[^\p{L}\p{M}\p{N}*]+$/gu, "")
         : text
     ).toLowerCase();
     const isText = kind === "phrase" || (kind === "word" && !word.includes("*"));
-    if (isText && !negated && negatedFrom === null && word.length > 1) words.push(word);
+    const isLongEnough = word.length > 1 || UNSPACED.test(word);
+    if (isText && !negated && negatedFrom === null && isLongEnough) words.push(word);
     negated = false;
   }
   return words;

@@ -42,6 +42,14 @@ it("marks words in any case, and never inside an escape", () => {
   expect(pieces.map((p) => p.text).join("")).toBe("U+202E Declined‹U+202E› declined.");
 });
 
+it.each(["café", "cafe\u0301"])("marks %s in both normal forms", (word) => {
+  const pieces = markWords(visiblePieces("Café, 在cafe\u0301里"), [word]);
+  expect(pieces.filter((p) => p.kind === "mark").map((p) => p.text)).toEqual([
+    "Café",
+    "cafe\u0301",
+  ]);
+});
+
 it("clamps between characters", () => {
   expect(clampText("ab😀cd", 3)).toBe("ab");
   expect(clampText("ab😀cd", 4)).toBe("ab😀");

@@ -48,11 +48,12 @@ export function visibleText(text: string): string {
     .join("");
 }
 
-/** Marks words (lower case) in the plain pieces. */
+/** Marks words (lower case) in the plain pieces, whether their accents are composed or not. */
 export function markWords(pieces: Piece[], words: readonly string[]): Piece[] {
   if (words.length === 0) return pieces;
+  const forms = words.flatMap((word) => [word.normalize("NFD"), word, word.normalize()]);
   const pattern = new RegExp(
-    words.map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|"),
+    [...new Set(forms)].map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|"),
     "giu",
   );
   return pieces.flatMap((piece) =>
