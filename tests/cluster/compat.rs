@@ -2,7 +2,7 @@
 
 use needle_test_support::compat::{Recording, copy};
 
-use crate::harness::{json_lines, post, repository, stdout_of};
+use crate::harness::{json_lines, poll, post, repository, stdout_of};
 use crate::nodes::Cluster;
 
 #[test]
@@ -25,5 +25,20 @@ fn a_cluster_of_2e06faa_gives_the_answers_of_its_program_and_takes_new_records()
     post(&format!("{}/api/v1/logs", node.url()), &headers, b"upgraded\n").expect(200);
     let found = stdout_of(&node.cli(&["grep", "upgraded", "--json", "--token", token]));
     assert_eq!(json_lines(&found).len(), 1, "{found}");
+    cluster.succeeds(&["check"]);
+}
+
+#[test]
+fn words_are_found_in_shards_with_only_runs_and_an_index_node_rewrites_them() {
+    let (cluster, folder) = (Cluster::on_files(), tempfile::tempdir().unwrap());
+    copy("runs", folder.path());
+    cluster.succeeds(&["migrate", "--data", folder.path().to_str().unwrap()]);
+    let query = cluster.node("query");
+    let counts = || ["超时", "timeout", "30", "café"].map(|word| query.search(word).len());
+    assert_eq!(counts(), [2, 72, 2, 2]);
+    let index = cluster.node("index");
+    let rewritten = || index.metric("needle_storage_merged_records_total");
+    poll("the rewrite", || (rewritten() >= 86).then_some(()));
+    assert_eq!(counts(), [2, 72, 2, 2]);
     cluster.succeeds(&["check"]);
 }

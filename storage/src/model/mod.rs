@@ -31,7 +31,8 @@ pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub use severity::Severity;
 pub use time::UnixNanos;
 pub(crate) use tokenizer::{
-    SplitText, for_each_term, has_ascii_word, is_plain_text, runs_lowercase, terms_of_word,
+    SplitText, for_each_term, has_ascii_phrase, has_ascii_word, is_plain_text, runs_lowercase,
+    terms_of_word,
 };
 pub use tokenizer::{ends_with_word, words, words_lowercase};
 pub(crate) use value::write_json_map;

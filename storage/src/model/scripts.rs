@@ -54,3 +54,11 @@ pub(super) fn is_invisible(c: char) -> bool {
     matches!(c, '\u{200B}'..='\u{200D}' | '\u{2060}')
         || matches!(c, '\u{FE00}'..='\u{FE0F}' | '\u{E0100}'..='\u{E01EF}')
 }
+
+/// Whether a character is one of the frequent ones that are neither marks nor changed by NFC. The
+/// words of a text that has no others are its runs.
+pub(super) fn is_simple(c: char) -> bool {
+    matches!(c, '\0'..='\u{2FF}' | '\u{3000}'..='\u{3029}' | '\u{FF01}'..='\u{FF9F}')
+        || matches!(c, '\u{3041}'..='\u{3096}' | '\u{30A0}'..='\u{30FF}')
+        || matches!(c, '\u{4E00}'..='\u{9FFF}' | '\u{AC00}'..='\u{D7A3}')
+}

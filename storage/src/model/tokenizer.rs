@@ -15,7 +15,7 @@
 
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
-use super::scripts::{is_in_word, is_invisible, is_unspaced};
+use super::scripts::{is_in_word, is_invisible, is_simple, is_unspaced};
 
 /// Calls `visit` with each word of `text` in lower case.
 pub fn words_lowercase(text: &str, visit: impl FnMut(&str)) {
@@ -80,7 +80,8 @@ impl SplitText {
     pub(crate) fn of(text: &str) -> SplitText {
         let mut runs = String::with_capacity(text.len() + 1);
         runs_lowercase(text, |run| runs.extend([run, " "]));
-        let words = (!is_plain_text(text)).then(|| joined_words(text));
+        let has_only_runs = text.chars().all(is_simple) || is_plain_text(text);
+        let words = (!has_only_runs).then(|| joined_words(text));
         SplitText { words: words.filter(|words| *words != runs), runs }
     }
 
@@ -171,6 +172,21 @@ pub(crate) fn has_ascii_word(text: &str, wanted: &str, is_whole: bool) -> Option
                 .is_some_and(|found| found.eq_ignore_ascii_case(wanted))
             && (!is_whole || ends_word(text.get(at + wanted.len())))
     }))
+}
+
+/// Whether an ASCII text has these lower-case words in sequence.
+pub(crate) fn has_ascii_phrase(text: &str, wanted: &[String]) -> bool {
+    let runs = text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric());
+    let mut runs = runs.filter(|run| !run.is_empty());
+    let Some((first, others)) = wanted.split_first() else { return true };
+    let is = |run: &[u8], word: &String| run.eq_ignore_ascii_case(word.as_bytes());
+    while runs.any(|run| is(run, first)) {
+        let mut later = runs.clone();
+        if others.iter().all(|word| later.next().is_some_and(|run| is(run, word))) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Calls `visit` with each run of `text` in lower case, without allocating per run.

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::model::{ColumnValue, SplitText, Value, ValueKind, has_ascii_word};
+use crate::model::{ColumnValue, SplitText, Value, ValueKind, has_ascii_phrase, has_ascii_word};
 use crate::predicate::literal::order_of_integers;
 use crate::predicate::{Comparison, FieldTest, Literal, TextTest};
 
@@ -13,7 +13,8 @@ pub(super) fn text_matches(test: &TextTest, text: &str) -> bool {
         TextTest::Prefix(wanted) => has_ascii_word(text, wanted, false),
         // Without its first word the phrase cannot match.
         TextTest::Phrase(wanted) => {
-            wanted.first().and_then(|first| has_ascii_word(text, first, true)).filter(|has| !has)
+            let has_first = wanted.first().and_then(|first| has_ascii_word(text, first, true));
+            has_first.map(|has_first| has_first && has_ascii_phrase(text, wanted))
         }
         TextTest::Regex(regex) => Some(regex.is_match(text)),
     };

@@ -113,3 +113,22 @@ proptest! {
         prop_assert!(split.has_phrase(&words_of(&text.nfd().collect::<String>())));
     }
 }
+
+proptest! {
+    #[test]
+    fn a_phrase_of_ascii_is_found_as_in_other_texts(
+        text in "[abA .]{0,12}",
+        wanted in prop::collection::vec("[ab]{1,2}", 0..4),
+    ) {
+        prop_assert_eq!(has_ascii_phrase(&text, &wanted), SplitText::of(&text).has_phrase(&wanted));
+    }
+}
+
+#[test]
+fn simple_characters_need_no_second_split() {
+    use unicode_normalization::{IsNormalized, char::is_combining_mark, is_nfc_quick};
+    for c in ('\0'..='\u{FFFF}').filter(|c| is_simple(*c)) {
+        assert_eq!(is_nfc_quick(std::iter::once(c)), IsNormalized::Yes, "{c:?}");
+        assert!(!is_combining_mark(c) && !is_invisible(c), "{c:?}");
+    }
+}
