@@ -2,10 +2,14 @@
 
 use needle_storage::model::Severity;
 
-/// The severity of a level word, in any case.
+/// The severity of a level word: an English one in any case, or a translated one.
 pub(crate) fn severity_of_word(word: &str) -> Option<Severity> {
-    const WORD_BYTES_MAX: usize = 13;
     let word = word.trim().trim_matches(['[', ']', '<', '>']);
+    severity_of_english(word).or_else(|| severity_of_translation(word))
+}
+
+fn severity_of_english(word: &str) -> Option<Severity> {
+    const WORD_BYTES_MAX: usize = 13;
     // Go's slog counts from the nearest level: `ERROR+2`.
     let word = word
         .split_once(['+', '-'])
@@ -37,6 +41,45 @@ pub(crate) fn severity_of_word(word: &str) -> Option<Severity> {
         _ => return None,
     };
     Some(Severity(base.0 + step))
+}
+
+/// The levels of `java.util.logging` (`sun.util.logging.resources.logging` of JDK 17) and of
+/// PostgreSQL (the message catalogs of version 15) in other languages.
+///
+/// Both write them in capitals, and only so are they levels: "Fehler" and "grave" begin sentences.
+/// Translations of the levels below info are left out where they are everyday words (`FIN`,
+/// `BUONO`, `配置`), or also begin the detail of a PostgreSQL message (`詳細`).
+fn severity_of_translation(word: &str) -> Option<Severity> {
+    Some(match word {
+        "FEINER" | "AM FEINSTEN" | "MUY DETALLADO" | "MÁS DETALLADO" | "PLUS PRÉCIS"
+        | "LE PLUS PRÉCIS" | "MAIS DETALHADO" | "O MAIS DETALHADO" | "FINARE" | "FINASTE" => {
+            Severity::TRACE
+        }
+        "最も詳細" | "보다 미세" | "가장 미세" => Severity::TRACE,
+        "较详细" | "非常详细" | "較詳細" | "最詳細" => Severity::TRACE,
+        "FEIN" | "KONFIGURATION" | "DETALLADO" | "PRÉCIS" | "CONFIGURAZIONE" | "DETALHADO"
+        | "CONFIGURAÇÃO" | "KONFIG" => Severity::DEBUG,
+        "ОТЛАДКА" | "НАЛАГОДЖЕННЯ" => Severity::DEBUG,
+        "미세" | "디버그" | "详细" | "调试" => Severity::DEBUG,
+        "INFORMACIÓN" | "INFOS" | "INFORMAZIONI" | "INFORMAÇÕES" | "LOGG" => Severity::INFO,
+        "ИНФОРМАЦИЯ" | "СООБЩЕНИЕ" => Severity::INFO,
+        "ІНФОРМАЦІЯ" | "ЗАПИСУВАННЯ" => Severity::INFO,
+        "情報" | "정보" | "로그" | "信息" | "資訊" | "日志" => Severity::INFO,
+        "HINWEIS" | "NOTIFICA" | "NOTIS" | "알림" | "注意" => Severity(10),
+        "ЗАМЕЧАНИЕ" | "ПОВІДОМЛЕННЯ" => Severity(10),
+        "WARNUNG" | "ADVERTENCIA" | "AVERTISSEMENT" | "ATTENTION" | "AVVERTENZA" | "ATTENZIONE"
+        | "ADVERTÊNCIA" | "VARNING" | "警告" | "경고" => Severity::WARN,
+        "ПРЕДУПРЕЖДЕНИЕ" | "ПОПЕРЕДЖЕННЯ" => Severity::WARN,
+        "SCHWERWIEGEND" | "FEHLER" | "GRAVE" | "ERREUR" | "ERRORE" | "ALLVARLIG" | "FEL" => {
+            Severity::ERROR
+        }
+        "ОШИБКА" | "ПОМИЛКА" => Severity::ERROR,
+        "重大" | "심각" | "오류" | "严重" | "嚴重" | "错误" => Severity::ERROR,
+        "FATALE" | "FATALT" | "PANIK" | "PANICO" | "치명적오류" | "손상" => Severity::FATAL,
+        "ВАЖНО" | "ПАНИКА" | "ФАТАЛЬНО" | "ПАНІКА" => Severity::FATAL,
+        "致命错误" | "比致命错误还过分的错误" => Severity::FATAL,
+        _ => return None,
+    })
 }
 
 /// The initials that glog, klog, Android and Ruby write for levels.
@@ -81,6 +124,11 @@ pub(crate) enum Scale {
     JavaUtil,
     /// 5,000 trace, 10,000 debug, 20,000 info, 30,000 warn, 40,000 error.
     Logback,
+    /// 0 debug, 1 info, 2 warning, 3 error, 4 fatal: Nextcloud and ownCloud.
+    Nextcloud,
+    /// A small number, and no key that tells its scale. It is read as syslog's from 3 on. Most
+    /// other scales count upwards from debug, so 0 to 2 are no level.
+    Unknown,
 }
 
 impl Scale {
@@ -108,7 +156,15 @@ impl Scale {
             {
                 Scale::DotNet
             }
-            (_, 0..=9) => Scale::Syslog,
+            (_, 0..=4) if has("reqId") && has_any(&["remoteAddr", "app"]) => Scale::Nextcloud,
+            (name, 0..=9)
+                if name == "severity"
+                    || key.contains("syslog")
+                    || has_any(&["short_message", "full_message", "facility"]) =>
+            {
+                Scale::Syslog
+            }
+            (_, 0..=9) => Scale::Unknown,
             (_, ..=50)
                 if has_any(&[
                     "funcName",
@@ -152,7 +208,9 @@ impl Scale {
             Scale::Syslog if number < 192 && !matches!(number, 8 | 9) => {
                 return [F, A, C, E, W, N, I, D].get(number as usize % 8).copied();
             }
-            Scale::Syslog => return None,
+            Scale::Unknown if number >= 3 => return Scale::Syslog.severity(number.into()),
+            Scale::Syslog | Scale::Unknown => return None,
+            Scale::Nextcloud => return [D, I, W, E, F].get(number as usize).copied(),
             Scale::OpenTelemetry => {
                 return u8::try_from(number)
                     .ok()
@@ -185,12 +243,16 @@ mod tests {
 
     #[test]
     fn the_scale_of_a_number_is_told_by_what_stands_beside_it() {
-        let cases: [(&str, i64, &[&str], u8); 18] = [
+        let cases: [(&str, i64, &[&str], u8); 22] = [
             ("level", 30, &["pid", "hostname"], 9),
             ("level", 35, &[], 9),
             ("level", 60, &[], 21),
             ("level", 3, &["short_message"], 17),
-            ("level", 0, &[], 21),
+            ("level", 0, &["short_message"], 21),
+            ("level", 1, &["reqId", "app"], 9),
+            ("level", 4, &["reqId", "remoteAddr"], 21),
+            ("level", 6, &[], 9),
+            ("severity", 1, &[], 19),
             ("PRIORITY", 6, &[], 9),
             ("level", 30, &["funcName"], 13),
             ("levelno", 40, &[], 17),
@@ -213,7 +275,7 @@ mod tests {
                 "{key} {number} beside {beside:?}"
             );
         }
-        for number in [8, -1] {
+        for number in [0, 1, 2, 8, -1] {
             assert_eq!(Scale::of("level", number, |_| false).severity(number), None);
         }
     }
@@ -229,10 +291,17 @@ mod tests {
             ("crit", 18),
             ("trce", 1),
             ("Fatal", 21),
+            ("SCHWERWIEGEND", 17),
+            ("[WARNUNG]", 13),
+            ("GRAVE", 17),
+            ("INFORMACIÓN", 9),
+            ("ВАЖНО", 21),
+            ("严重", 17),
+            ("警告", 13),
         ] {
             assert_eq!(severity_of_word(word), Some(Severity(severity)), "{word}");
         }
-        for word in ["hello", "", "2", "errors", "informationally"] {
+        for word in ["hello", "", "2", "errors", "informationally", "grave", "Attention", "FIN"] {
             assert_eq!(severity_of_word(word), None, "{word}");
         }
     }

@@ -245,8 +245,11 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
         return level.map(|level| Envelope { level: Some(level), inner, ..Envelope::default() });
     };
     let rest = after[end..].strip_prefix(' ')?;
-    let is_old_form = matches!(after.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
     let clock = if after.as_bytes().get(10) == Some(&b'T') { Clock::Exact } else { Clock::Local };
+    // journalctl writes the month in the language of its user: `Dec`, `déc.`, `12月`.
+    let month = after.trim_start().trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_old_form = matches!(after.as_bytes(), [b'A'..=b'Z' | b'a'..=b'z', b'a'..=b'z', ..])
+        || month.bytes().take(2).any(|byte| !byte.is_ascii());
     let at = line.len() - rest.len();
     let (host, tag_at) = word(rest)?;
     let (host, tag_at) = if host.ends_with(':') { ("", 0) } else { (host, tag_at) };

@@ -3,25 +3,37 @@
 //! after the arrival of the request. If one without a year seems to lie some hours ahead, it was
 //! written in a zone east of UTC, and the hours are taken off.
 //!
-//! Where clocks are put back, an hour comes twice, and where they are put forward, one is left out:
-//! such a time is read by the offset that was in force before the change.
+//! `written` reads the common forms, and `localized` those of other languages. `zone_words` decides
+//! whether a word behind the clock is a zone, and `lone_clock` whether a clock without a date is a
+//! time. `local_time` takes the zone from an envelope. `repeated_hour` places the times of the hour
+//! that comes twice when clocks are put back. A time of the hour that is left out when they are put
+//! forward is read by the offset before the change.
 
+mod clock;
+mod local_time;
+mod localized;
+mod lone_clock;
 mod partial;
+mod repeated_hour;
 mod scan;
 mod written;
+mod zone_words;
 mod zones;
 
-use std::cell::Cell;
-use std::sync::LazyLock;
+use std::cell::{Cell, OnceCell};
+use std::sync::{Arc, LazyLock};
 
 use jiff::civil::DateTime;
-use jiff::tz::{Offset, TimeZone};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use needle_storage::RawRequest;
 use needle_storage::model::UnixNanos;
 use regex::Regex;
 
+use self::local_time::LocalClock;
 use self::partial::{Arrangement, Order, Step};
+use self::repeated_hour::Fold;
 use self::written::{Written, WrittenDate};
+use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
 use crate::parse_warnings::{ParseWarnings, count};
 
@@ -43,7 +55,7 @@ pub(crate) struct TimestampParser<'t> {
     zone: TimeZone,
     /// Whether the request told it.
     zone_is_told: bool,
-    /// Times that carry none, where none was told.
+    /// Records whose time carries none, where none was told.
     without_zone: Cell<usize>,
     /// All lines of the request: their order tells the years and days that are not written.
     lines: &'t str,
@@ -57,6 +69,23 @@ pub(crate) struct TimestampParser<'t> {
     arrangement: Cell<Option<Arrangement>>,
     /// The time that an envelope gives the text within it.
     envelope: Cell<Option<UnixNanos>>,
+    seen: Seen,
+}
+
+/// What the times that were read so far have shown.
+#[derive(Clone, Debug, Default)]
+struct Seen {
+    /// The last time that was counted as without a zone.
+    counted_time: Cell<Option<UnixNanos>>,
+    /// Where in the lines the last time without a zone stands.
+    counted_at: Cell<Option<usize>>,
+    /// What stands behind the clocks of the lines.
+    zone_uses: OnceCell<Arc<ZoneUses>>,
+    local_clock: Cell<LocalClock>,
+    /// Both readings of the last time that had two.
+    fold: Cell<Option<Fold>>,
+    /// The last time that was placed in an hour that comes twice.
+    last_in_fold: Cell<Option<UnixNanos>>,
 }
 
 impl<'t> TimestampParser<'t> {
@@ -87,6 +116,7 @@ impl<'t> TimestampParser<'t> {
             ahead_ns: Cell::default(),
             arrangement: Cell::default(),
             envelope: Cell::default(),
+            seen: Seen::default(),
         }
     }
 
@@ -102,6 +132,7 @@ impl<'t> TimestampParser<'t> {
             ahead_ns,
             arrangement,
             envelope,
+            seen,
             ..
         } = self;
         TimestampParser {
@@ -115,6 +146,7 @@ impl<'t> TimestampParser<'t> {
             ahead_ns,
             arrangement,
             envelope,
+            seen,
         }
     }
 
@@ -148,23 +180,93 @@ impl<'t> TimestampParser<'t> {
 
     /// Where the time ends that a text begins with.
     pub(crate) fn end_of_time(&self, text: &str) -> Option<usize> {
-        crate::timestamps::written::written(text).map(|written| written.end)
+        self.written_behind(self.before(text), text).map(|written| written.end)
     }
 
-    /// The time that a text begins with.
+    /// The time that a text begins with. Any word may begin one, also a word in lower case or in
+    /// another script.
     pub(crate) fn leading(&self, text: &str) -> Option<LeadingTimestamp> {
-        let written = crate::timestamps::written::written(text)?;
+        self.leading_behind(self.before(text), text)
+    }
+
+    /// The same where the text before it is known, although it is no part of the lines. That text
+    /// shows whether a clock ends an address, or belongs to a date that cannot be read.
+    pub(crate) fn leading_behind(&self, before: &str, text: &str) -> Option<LeadingTimestamp> {
+        let written = self.written_behind(before, text)?;
+        let time = self.place(text, &written)?;
+        Some(LeadingTimestamp { time, end: written.end, level: written.level })
+    }
+
+    /// The time that `text` begins with, without the words that belong to the message.
+    fn written_behind(&self, before: &str, text: &str) -> Option<Written> {
+        let written = written::written(text)?;
+        if lone_clock::is_fragment(before, &written, text) {
+            return None;
+        }
+        Some(match written.before_zone {
+            Some(_) if !self.is_zone(text, &written) => written.without_zone(),
+            _ => written,
+        })
+    }
+
+    /// The instant of the time that `text` begins with.
+    fn place(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         let area = written.area.and_then(|area| TimeZone::get(text.get(area..written.end)?).ok());
         if let Some(zone) = area {
             let parser = TimestampParser { zone, zone_is_told: true, ..self.clone() };
-            let time = parser.time_of(&written)?;
-            return Some(LeadingTimestamp { time, end: written.end, level: written.level });
+            let time = parser.in_order(written, parser.time_of(written)?);
+            self.seen.last_in_fold.set(parser.seen.last_in_fold.get());
+            return Some(time);
         }
-        let time = self.time_of(&written)?;
-        if written.offset_seconds.is_none() && written.epoch.is_none() && !self.zone_is_told {
-            count(&self.without_zone);
+        let time = self.time_of(written)?;
+        let has_zone = written.offset_seconds.is_some() || written.epoch.is_some();
+        if has_zone && !written.zone_name.is_some_and(zones::has_several_meanings) {
+            return Some(time);
         }
-        Some(LeadingTimestamp { time, end: written.end, level: written.level })
+        if let Some(time) = self.local_time(time, written.offset_seconds) {
+            return Some(time);
+        }
+        if has_zone {
+            return Some(time);
+        }
+        if self.zone_is_told {
+            return Some(self.in_order(written, time));
+        }
+        let time = match (self.envelope.get(), written.lacks_year()) {
+            (Some(envelope), true) => UnixNanos(time.0 - partial::zone_ahead_ns(time, envelope)),
+            _ => time,
+        };
+        self.count_without_zone(text, time);
+        Some(time)
+    }
+
+    /// Where a text begins in the lines, if it is a part of them.
+    fn position(&self, text: &str) -> Option<usize> {
+        let at = text.as_ptr().addr().checked_sub(self.lines.as_ptr().addr())?;
+        (at < self.lines.len()).then_some(at)
+    }
+
+    /// The lines before a text; nothing if it is no part of them.
+    fn before(&self, text: &str) -> &'t str {
+        self.position(text).and_then(|at| self.lines.get(..at)).unwrap_or_default()
+    }
+
+    /// Counts the record of a time, unless its envelope or another time of its line was counted.
+    fn count_without_zone(&self, text: &str, time: UnixNanos) {
+        let Seen { counted_time, counted_at, .. } = &self.seen;
+        if self.envelope.get().is_some_and(|envelope| counted_time.get() == Some(envelope)) {
+            return;
+        }
+        if let Some(at) = self.position(text) {
+            let last = counted_at.get();
+            counted_at.set(last.max(Some(at)));
+            let between = |last: usize| self.lines.as_bytes().get(last..at).unwrap_or_default();
+            if last.is_some_and(|last| !ends_record(between(last))) {
+                return;
+            }
+        }
+        counted_time.set(Some(time));
+        count(&self.without_zone);
     }
 
     /// Tells of times whose zone was assumed.
@@ -176,10 +278,11 @@ impl<'t> TimestampParser<'t> {
     pub(crate) fn of_text(&self, text: &str) -> Option<UnixNanos> {
         let text = text.trim().trim_matches(['[', ']']);
         of_number(text).or_else(|| {
-            let rest = text.get(crate::timestamps::written::written(text)?.end..)?;
+            let written = written::written(text)?;
+            let rest = text.get(written.end..)?;
             // Go's clock reading: `2026-12-18 01:12:03 +0000 UTC m=+0.012`
             let is_whole = rest.is_empty() || rest.starts_with(" m=");
-            is_whole.then(|| self.leading(text)).flatten().map(|leading| leading.time)
+            is_whole.then(|| self.place(text, &written)).flatten()
         })
     }
 
@@ -189,9 +292,9 @@ impl<'t> TimestampParser<'t> {
         }
         let date = match written.date {
             WrittenDate::YearMonthDay(year, month, day) => (year, month, day),
-            WrittenDate::YearDay(year, day) => crate::timestamps::partial::date_of_days(
-                crate::timestamps::partial::days(year, 1, 1) + i64::from(day) - 1,
-            ),
+            WrittenDate::YearDay(year, day) => {
+                partial::date_of_days(partial::days(year, 1, 1) + i64::from(day) - 1)
+            }
             WrittenDate::Numbers(..) => {
                 let numbers = written.date.numbers()?;
                 let kept = self
@@ -210,11 +313,7 @@ impl<'t> TimestampParser<'t> {
     /// The order of day, month and year by which all lines have a date, the lines are close to each
     /// other, and the first is close to the arrival.
     fn arrangement_of_lines(&self, first: &Written) -> Option<Arrangement> {
-        let of_lines = self
-            .lines
-            .lines()
-            .take(LINES_COMPARED_MAX)
-            .filter_map(crate::timestamps::partial::leading);
+        let of_lines = self.lines.lines().take(LINES_COMPARED_MAX).filter_map(partial::leading);
         let numbers: Vec<[u16; 3]> =
             of_lines.chain([*first]).filter_map(|written| written.date.numbers()).collect();
         let today = self.local_days(self.arrival);
@@ -222,7 +321,7 @@ impl<'t> TimestampParser<'t> {
             let days = numbers
                 .iter()
                 .filter_map(|numbers| arrangement.date(*numbers))
-                .map(|(year, month, day)| crate::timestamps::partial::days(year, month, day));
+                .map(|(year, month, day)| partial::days(year, month, day));
             let days: Vec<i64> = days.collect();
             let (from, until) = (days.iter().min().copied()?, days.iter().max().copied()?);
             Some((
@@ -242,12 +341,10 @@ impl<'t> TimestampParser<'t> {
     fn time_of_partial(&self, written: &Written) -> Option<UnixNanos> {
         let step = Step::of(written.date);
         let at = |date| self.at_date_or_year(written, date);
-        let has_zone = self.zone_is_told || written.offset_seconds.is_some();
         if let Some(envelope) = self.envelope.get() {
-            let time = step.nearest(self.local_days(envelope), envelope, at)?;
-            let ahead = if has_zone { 0 } else { partial::zone_ahead_ns(time, envelope) };
-            return Some(UnixNanos(time.0 - ahead));
+            return step.nearest(self.local_days(envelope), envelope, at);
         }
+        let has_zone = self.zone_is_told || written.offset_seconds.is_some();
         let kept = &self.orders[step as usize];
         let order = kept.get().or_else(|| self.order_of_lines(written, step))?.next(at)?;
         kept.set(Some(order));
@@ -268,7 +365,7 @@ impl<'t> TimestampParser<'t> {
         for written in self
             .lines
             .lines()
-            .filter_map(crate::timestamps::partial::leading)
+            .filter_map(partial::leading)
             .filter(|written| Step::of(written.date) == step)
         {
             last = last.next(|date| self.at_date_or_year(&written, date)).unwrap_or(last);
@@ -283,9 +380,13 @@ impl<'t> TimestampParser<'t> {
 
     /// The day of a time, in the zone of times that carry none.
     fn local_days(&self, time: UnixNanos) -> i64 {
-        let offset = jiff::Timestamp::from_nanosecond(i128::from(time.0))
-            .map_or(0, |time| self.zone.to_offset(time).seconds());
-        (time.0 as i64 / 1_000_000_000 + i64::from(offset)).div_euclid(86_400)
+        (time.0 as i64 / 1_000_000_000 + i64::from(self.offset_at(time))).div_euclid(86_400)
+    }
+
+    /// The offset of that zone, in seconds.
+    fn offset_at(&self, time: UnixNanos) -> i32 {
+        jiff::Timestamp::from_nanosecond(i128::from(time.0))
+            .map_or(0, |time| self.zone.to_offset(time).seconds())
     }
 
     /// On the date, or on the day that is written in its year.
@@ -301,7 +402,7 @@ impl<'t> TimestampParser<'t> {
     }
 
     fn on(&self, written: &Written, (year, month, day): (i32, u8, u8)) -> Option<UnixNanos> {
-        if day > crate::timestamps::partial::days_in_month(year, month) {
+        if day > partial::days_in_month(year, month) {
             return None;
         }
         let fixed = written.offset_seconds.or_else(|| (self.zone == TimeZone::UTC).then_some(0));
@@ -309,8 +410,12 @@ impl<'t> TimestampParser<'t> {
             let clock = i64::from(written.hour) * 3600
                 + i64::from(written.minute) * 60
                 + i64::from(written.second);
-            let seconds = crate::timestamps::partial::days(year, month, day) * 86_400 + clock
-                - i64::from(offset);
+            let seconds = partial::days(year, month, day) * 86_400 + clock - i64::from(offset);
+            let meant = written
+                .zone_name
+                .filter(|_| self.zone_is_told)
+                .and_then(|name| zones::offset_in(&self.zone, name, seconds));
+            let seconds = seconds + meant.map_or(0, |meant| i64::from(offset - meant));
             return u64::try_from(seconds)
                 .ok()?
                 .checked_mul(1_000_000_000)
@@ -321,22 +426,31 @@ impl<'t> TimestampParser<'t> {
         let civil =
             DateTime::new(year as i16, month, day, hour, minute, second, written.nanos as i32)
                 .ok()?;
+        let readings = self.zone.to_ambiguous_timestamp(civil);
         // "Compatible" is by the offset before a change of clocks.
-        let time = self.zone.to_ambiguous_timestamp(civil).compatible().ok()?;
-        u64::try_from(time.as_nanosecond()).ok().map(UnixNanos)
+        let time = UnixNanos(u64::try_from(readings.compatible().ok()?.as_nanosecond()).ok()?);
+        if let AmbiguousOffset::Fold { before, after } = readings.offset() {
+            self.seen.fold.set(Fold::of(time, before.seconds() - after.seconds()));
+        }
+        Some(time)
     }
+}
+
+/// Whether a record ends in this text: at a line break, or between two objects.
+fn ends_record(text: &[u8]) -> bool {
+    memchr::memchr2_iter(b'\n', b'}', text).any(|at| {
+        let mut next = text[at + 1..].iter().filter(|byte| !matches!(byte, b' ' | b','));
+        text[at] == b'\n' || next.next() == Some(&b'{')
+    })
 }
 
 /// Whether the time at the begin of a line, behind a few words at most, has no year; `None` without
 /// a time.
 pub(crate) fn lacks_year(line: &str) -> Option<bool> {
-    crate::timestamps::partial::leading(line).map(|written| {
-        written.epoch.is_none()
-            && matches!(written.date, WrittenDate::MonthDay(..) | WrittenDate::None)
-    })
+    partial::leading(line).map(|written| written.lacks_year())
 }
 
-/// So many dates tell how day and month are written.
+/// So many lines tell how day and month are written, and whether times have a zone.
 const LINES_COMPARED_MAX: usize = 1000;
 /// Of the name of a zone that is none, so many characters are told.
 const ZONE_SHOWN_MAX: usize = 100;
@@ -404,230 +518,4 @@ fn fraction_of(fraction: &str, digits: usize) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-    use jiff::Timestamp;
-    use needle_storage::BodyFormat;
-    use needle_storage::model::Tenant;
-
-    use super::*;
-
-    /// 2026-11-20T12:00:00Z
-    const ARRIVAL: UnixNanos = UnixNanos(1_795_176_000_000_000_000);
-
-    fn reader(
-        timezone: Option<&str>,
-        arrival: UnixNanos,
-    ) -> Result<TimestampParser<'static>, DecodeError> {
-        TimestampParser::of(&RawRequest {
-            tenant: Tenant::default(),
-            format: BodyFormat::TextLogs,
-            arrival,
-            service: None,
-            timezone: timezone.map(str::to_owned),
-            options: Vec::new(),
-            body: Bytes::new(),
-        })
-    }
-
-    /// The first time in a line.
-    fn leading(line: &str, arrival: UnixNanos) -> Option<LeadingTimestamp> {
-        let reader = reader(None, arrival).unwrap();
-        (0..line.len()).find_map(|at| reader.leading(&line[at..]))
-    }
-
-    fn shown(time: UnixNanos) -> String {
-        Timestamp::from_nanosecond(i128::from(time.0)).unwrap().to_string()
-    }
-
-    #[test]
-    fn times_whose_zone_is_assumed_are_told() {
-        let told = |timezone: Option<&str>| {
-            let (times, notices) = (reader(timezone, ARRIVAL).unwrap(), ParseWarnings::default());
-            for line in [
-                "2018-06-27 06:39:57.993 1900 DEBUG nova",
-                "2015-04-24T21:08:10.313913+00:00 err rbd",
-                "no time",
-                "1795176000.25 x",
-            ] {
-                times.leading(line);
-            }
-            for text in [
-                "2018-06-27 06:39:57",
-                "2018-06-27 06:39:57 and more",
-                "2018-06-27T06:39:57Z",
-                "1795176000",
-            ] {
-                times.of_text(text);
-            }
-            times.tell(&notices);
-            notices.times_without_zone.get()
-        };
-        assert_eq!(told(None), 2);
-        assert_eq!(told(Some("UTC")), 0);
-    }
-
-    #[test]
-    fn the_usual_forms_at_the_begin_of_a_line_are_read() {
-        let cases = [
-            ("2018-06-27 06:39:57.993 1900 DEBUG nova", "2018-06-27T06:39:57.993Z"),
-            ("2012-07-02 10:22:40,672:DEBUG:foo", "2012-07-02T10:22:40.672Z"),
-            ("2015-04-24T21:08:10.313913+00:00 err rbd", "2015-04-24T21:08:10.313913Z"),
-            ("2022-08-27T17:22:01.694554+03:00 space01", "2022-08-27T14:22:01.694554Z"),
-            ("2025-04-12 00:14:12.837 CEST [1329108] ERROR:", "2025-04-11T22:14:12.837Z"),
-            ("2025-01-01 00:00:00.123456789:INFO:nano", "2025-01-01T00:00:00.123456789Z"),
-            ("[2023-05-15 18:19:32] local.ERROR: x", "2023-05-15T18:19:32Z"),
-            ("\"2014-06-15 01:04:52\"\t\"x\"", "2014-06-15T01:04:52Z"),
-            ("web-1  | 2024-04-25T05:32:35.584725130Z  * Serving", "2024-04-25T05:32:35.58472513Z"),
-            ("MainThread::INFO::2011-12-05 07:04:56,101::vdsm", "2011-12-05T07:04:56.101Z"),
-            ("time=\"2020-01-02T03:04:05Z\" level=info", "2020-01-02T03:04:05Z"),
-            ("INFO  2020-01-02 03:04:05 x", "2020-01-02T03:04:05Z"),
-            ("<34>1 2003-10-11T22:14:15.003Z host su", "2003-10-11T22:14:15.003Z"),
-            ("17/06/09 20:10:40 INFO executor", "2017-06-09T20:10:40Z"),
-            ("[18-Dec-2025 01:12:03 Europe/Berlin] PHP", "2025-12-18T00:12:03Z"),
-            ("Dec 18, 2025, 1:12:03\u{202f}PM org", "2025-12-18T13:12:03Z"),
-            ("[GIN] 2025/12/18 - 01:12:03 | 502 |", "2025-12-18T01:12:03Z"),
-            ("18-Dec-2025::01:12:03 ===", "2025-12-18T01:12:03Z"),
-            ("1:12AM ERR x", "2026-11-20T01:12:00Z"),
-            ("Nov  3 09:23:38 veridian automount[7998]: x", "2026-11-03T09:23:38Z"),
-            ("Dec  3 09:23:38 veridian automount[7998]: x", "2025-12-03T09:23:38Z"),
-            ("Wed May 19 08:00:01 EST 2021 line 1", "2021-05-19T13:00:01Z"),
-            ("20-Jul-2009 22:59:27.123 INFO [main]", "2009-07-20T22:59:27.123Z"),
-            ("10.112.81.15 - - [15/Feb/2013:06:00:31 +0100] \"-\" 400", "2013-02-15T05:00:31Z"),
-            ("E0517 15:04:22.619632 1952452992 x.cc:253]", "2026-05-17T15:04:22.619632Z"),
-            ("10:51:24.967 INFO  u.c.UserController#48", "2026-11-20T10:51:24.967Z"),
-            ("1761019822.315 hello", "2025-10-21T04:10:22.315Z"),
-            ("20180627T063957Z hello", "2018-06-27T06:39:57Z"),
-        ];
-        for (line, time) in cases {
-            assert_eq!(
-                leading(line, ARRIVAL).map(|found| shown(found.time)).as_deref(),
-                Some(time),
-                "{line}"
-            );
-        }
-    }
-
-    #[test]
-    fn lines_without_a_time_have_none() {
-        for line in [
-            "hello",
-            "Traceback (most recent call last):",
-            "at 10:22",
-            "2018-13-45 06:39:57 x",
-            "{\"time\":1}",
-            "",
-            "1234 x",
-            "  File \"a\"",
-        ] {
-            assert_eq!(reader(None, ARRIVAL).unwrap().leading(line), None, "{line}");
-        }
-    }
-
-    #[test]
-    fn numbers_are_told_apart_by_their_size_and_keep_their_fraction() {
-        let cases = [
-            ("1761019822", 1_761_019_822_000_000_000),
-            ("1761019822.3152757", 1_761_019_822_315_275_700),
-            ("1490385986240", 1_490_385_986_240_000_000),
-            ("1490385986240.25", 1_490_385_986_240_250_000),
-            ("1490385986240123", 1_490_385_986_240_123_000),
-            ("1490385986240123456", 1_490_385_986_240_123_456),
-            ("1.761019822e9", 1_761_019_822_000_000_000),
-        ];
-        for (number, nanos) in cases {
-            assert_eq!(of_number(number), Some(UnixNanos(nanos)), "{number}");
-        }
-        for number in ["0", "-5", "x", "", ".5", "99999999999999999999"] {
-            assert_eq!(of_number(number), None, "{number}");
-        }
-    }
-
-    #[test]
-    fn a_zone_is_that_of_times_that_carry_none() {
-        let cases = [
-            ("2018-06-27 06:39:57.993 x", "2018-06-27T04:39:57.993Z"),
-            ("2018-01-27 06:39:57.993 x", "2018-01-27T05:39:57.993Z"),
-            ("2018-06-27T06:39:57Z x", "2018-06-27T06:39:57Z"),
-            ("2018-06-27 06:39:57 EST x", "2018-06-27T11:39:57Z"),
-            ("Jun  3 09:23:38 host x", "2026-06-03T07:23:38Z"),
-            ("1761019822.315 x", "2025-10-21T04:10:22.315Z"),
-            // Put back at three, put forward at two.
-            ("2018-10-28 02:30:00 x", "2018-10-28T00:30:00Z"),
-            ("2018-10-28 03:00:00 x", "2018-10-28T02:00:00Z"),
-            ("2018-03-25 02:30:00 x", "2018-03-25T01:30:00Z"),
-            // The arrival is at 13:00 there.
-            ("12:51:24.967 x", "2026-11-20T11:51:24.967Z"),
-        ];
-        let berlin = reader(Some("Europe/Berlin"), ARRIVAL).unwrap();
-        for (line, time) in cases {
-            assert_eq!(
-                berlin.leading(line).map(|found| shown(found.time)).as_deref(),
-                Some(time),
-                "{line}"
-            );
-        }
-    }
-
-    #[test]
-    fn a_time_without_a_year_is_never_in_the_future() {
-        let cases = [
-            // Written just now in Berlin, in Kathmandu, and in Los Angeles.
-            ("Nov 20 12:59:58 host x", "2026-11-20T11:59:58Z"),
-            ("Nov 20 17:44:59 host x", "2026-11-20T11:59:59Z"),
-            ("Nov 20 03:59:58 host x", "2026-11-20T03:59:58Z"),
-            ("Nov 21 03:00:00 host x", "2025-11-21T03:00:00Z"),
-            ("Nov 20 13:00:00 UTC host x", "2025-11-20T13:00:00Z"),
-        ];
-        for (line, time) in cases {
-            assert_eq!(leading(line, ARRIVAL).map(|found| shown(found.time)).unwrap(), time);
-        }
-        let told = reader(Some("UTC"), ARRIVAL).unwrap().leading("Nov 20 13:00:00 x").unwrap();
-        assert_eq!(shown(told.time), "2025-11-20T13:00:00Z");
-    }
-
-    #[test]
-    fn the_day_of_a_time_without_a_date_is_that_of_its_zone() {
-        // 2026-11-20T23:30:00Z, when it is the 21st in Berlin and five in the morning in Calcutta.
-        let arrival = UnixNanos(1_795_217_400_000_000_000);
-        let cases = [
-            (Some("Europe/Berlin"), "00:29:59.000 x", "2026-11-20T23:29:59Z"),
-            (Some("Europe/Berlin"), "23:59:59.000 x", "2026-11-20T22:59:59Z"),
-            (Some("+05:30"), "04:59:00.000 x", "2026-11-20T23:29:00Z"),
-            (Some("-08"), "15:29:00.000 x", "2026-11-20T23:29:00Z"),
-            (None, "23:29:00.000 x", "2026-11-20T23:29:00Z"),
-        ];
-        for (zone, line, time) in cases {
-            let found = reader(zone, arrival).unwrap().leading(line).map(|found| shown(found.time));
-            assert_eq!(found.as_deref(), Some(time), "{zone:?} {line}");
-        }
-    }
-
-    #[test]
-    fn a_zone_that_is_none_is_refused_with_what_would_be_one() {
-        for name in ["Europe/Atlantis", "", "+1", "+99:99", "+01:00 x", "berlin", "CEST"] {
-            let error = reader(Some(name), ARRIVAL).unwrap_err().to_string();
-            assert!(
-                error.contains(&format!("{name:?}")) && error.contains("Europe/Berlin"),
-                "{error}"
-            );
-        }
-        for name in ["UTC", "utc", "europe/berlin", "+01:00", " 01:00", "-0330", "+14"] {
-            assert!(reader(Some(name), ARRIVAL).is_ok(), "{name}");
-        }
-    }
-
-    #[test]
-    fn a_text_is_a_time_only_as_a_whole() {
-        let of_text = |text: &str, arrival| reader(None, arrival).unwrap().of_text(text);
-        assert_eq!(
-            of_text("2013-09-06T20:00:48.124817Z", ARRIVAL).map(shown).as_deref(),
-            Some("2013-09-06T20:00:48.124817Z")
-        );
-        assert_eq!(
-            of_text("2007-11-03 06:24:38.000", ARRIVAL).map(shown).as_deref(),
-            Some("2007-11-03T06:24:38Z")
-        );
-        assert_eq!(of_text("2013-09-06T20:00:48Z and more", ARRIVAL), None);
-    }
-}
+mod tests;

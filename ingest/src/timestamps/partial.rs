@@ -3,6 +3,7 @@
 
 use needle_storage::model::UnixNanos;
 
+use super::lone_clock;
 use super::written::{Written, WrittenDate, written};
 
 const HOUR_NS: i64 = 3_600_000_000_000;
@@ -136,15 +137,24 @@ impl Order {
 /// it.
 pub(super) fn leading(line: &str) -> Option<Written> {
     const WORDS_BEFORE_MAX: usize = 5;
+    word_starts(line).take(WORDS_BEFORE_MAX).find_map(|at| written_at(line, at))
+}
+
+/// The time that begins at this place of a line.
+pub(super) fn written_at(line: &str, at: usize) -> Option<Written> {
+    let (before, text) = line.split_at_checked(at)?;
+    written(text).filter(|written| !lone_clock::is_fragment(before, written, text))
+}
+
+/// The places in a line where a time may begin.
+pub(super) fn word_starts(line: &str) -> impl Iterator<Item = usize> {
     let starts_word = |(at, pair): (usize, &[u8])| {
         (!pair[0].is_ascii_alphanumeric()
             && !matches!(pair[0], b':' | b'.' | b'-')
-            && pair[1].is_ascii_alphanumeric())
+            && (pair[1].is_ascii_alphanumeric() || pair[0] == b'[' && !pair[1].is_ascii()))
         .then_some(at + 1)
     };
-    let places =
-        std::iter::once(0).chain(line.as_bytes().windows(2).enumerate().filter_map(starts_word));
-    places.take(WORDS_BEFORE_MAX).find_map(|at| written(line.get(at..)?))
+    std::iter::once(0).chain(line.as_bytes().windows(2).enumerate().filter_map(starts_word))
 }
 
 /// Days from 1970 to a date (Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms").

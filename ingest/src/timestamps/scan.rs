@@ -26,6 +26,26 @@ impl<'t> Scan<'t> {
         is_next
     }
 
+    pub(super) fn skip_text(&mut self, text: &str) -> bool {
+        let is_next = self.rest().starts_with(text.as_bytes());
+        self.at += if is_next { text.len() } else { 0 };
+        is_next
+    }
+
+    /// Skips the first of these texts that stands here.
+    pub(super) fn skip_any(&mut self, texts: &[&str]) -> bool {
+        texts.iter().any(|text| self.skip_text(text))
+    }
+
+    /// A blank, a no-break blank, or one of the narrow ones that CLDR puts before `PM`.
+    pub(super) fn skip_blank(&mut self) -> bool {
+        match self.peek() {
+            Some(b' ') => self.skip(b' '),
+            Some(0xc2 | 0xe2) => self.skip_any(&["\u{a0}", "\u{202f}", "\u{2009}"]),
+            _ => false,
+        }
+    }
+
     pub(super) fn ends_a_word(&self) -> bool {
         self.peek().is_none_or(|byte| !byte.is_ascii_alphanumeric())
     }

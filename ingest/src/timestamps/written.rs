@@ -3,11 +3,13 @@
 
 use needle_storage::model::UnixNanos;
 
+use super::clock::{with_clock, with_clock_of_java};
+use super::localized;
 use super::scan::Scan;
-use super::zones::{area_name, offset_seconds};
+use super::zones::ZoneName;
 use crate::timestamps::of_number;
 
-/// A time as it is written. What is not there is found out by [`super::TimeReader`].
+/// A time as it is written. What is not there is found out by [`super::TimestampParser`].
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Written {
     pub(super) date: WrittenDate,
@@ -16,6 +18,11 @@ pub(super) struct Written {
     pub(super) second: u8,
     pub(super) nanos: u32,
     pub(super) offset_seconds: Option<i32>,
+    /// The name that the offset comes from.
+    pub(super) zone_name: Option<ZoneName>,
+    /// Where the clock ends, if a blank parts the zone from it: such a zone may be the first word
+    /// of the message.
+    pub(super) before_zone: Option<usize>,
     /// A number since 1970, which says all of it.
     pub(super) epoch: Option<UnixNanos>,
     /// The letter that glog and its relatives write before the date.
@@ -24,6 +31,18 @@ pub(super) struct Written {
     pub(super) area: Option<usize>,
     /// Where the text behind it begins.
     pub(super) end: usize,
+}
+
+impl Written {
+    pub(super) fn lacks_year(&self) -> bool {
+        self.epoch.is_none() && matches!(self.date, WrittenDate::MonthDay(..) | WrittenDate::None)
+    }
+
+    /// The time if what looks like its zone belongs to the message.
+    pub(super) fn without_zone(self) -> Written {
+        let end = self.before_zone.unwrap_or(self.end);
+        Written { offset_seconds: None, zone_name: None, before_zone: None, end, ..self }
+    }
 }
 
 /// The date before or behind a clock.
@@ -45,12 +64,14 @@ pub(super) enum WrittenDate {
 /// Reads the time that `text` begins with.
 pub(super) fn written(text: &str) -> Option<Written> {
     let mut scan = Scan { bytes: text.as_bytes(), at: 0 };
-    match scan.peek()? {
+    let common = match scan.peek()? {
         b'0'..=b'9' => digits_first(&mut scan),
         b'A'..=b'Z' => letters_first(&mut scan),
-        b'@' => tai64n(&scan),
-        _ => None,
-    }
+        b'@' => return tai64n(&scan),
+        b'a'..=b'z' | b' ' | 0x80.. => None,
+        _ => return None,
+    };
+    common.or_else(|| localized::written(text))
 }
 
 fn digits_first(scan: &mut Scan<'_>) -> Option<Written> {
@@ -96,7 +117,7 @@ fn compact_date(scan: &mut Scan<'_>) -> Option<WrittenDate> {
     date_of(i32::from(century) * 100 + i32::from(year), scan.two()?, scan.two()?)
 }
 
-fn date_of(year: i32, month: u8, day: u8) -> Option<WrittenDate> {
+pub(super) fn date_of(year: i32, month: u8, day: u8) -> Option<WrittenDate> {
     let is_date =
         (1970..2263).contains(&year) && (1..=12).contains(&month) && (1..=31).contains(&day);
     is_date.then_some(WrittenDate::YearMonthDay(year, month, day))
@@ -173,7 +194,8 @@ fn short_number_first(scan: &mut Scan<'_>, separator: u8) -> Option<Written> {
             _ => {
                 // 18 Dec 01:12:03
                 scan.at = before_year;
-                return with_clock(scan, month_day(month, first)?);
+                let written = with_clock(scan, month_day(month, first)?)?;
+                return Some(with_year_behind(scan, written));
             }
         };
         between_date_and_clock(scan)?;
@@ -209,7 +231,7 @@ impl WrittenDate {
     }
 }
 
-fn month_day(month: u8, day: u8) -> Option<WrittenDate> {
+pub(super) fn month_day(month: u8, day: u8) -> Option<WrittenDate> {
     ((1..=12).contains(&month) && (1..=31).contains(&day))
         .then_some(WrittenDate::MonthDay(month, day))
 }
@@ -230,6 +252,7 @@ fn letters_first(scan: &mut Scan<'_>) -> Option<Written> {
             return (written.epoch.is_none() && written.date != WrittenDate::None).then_some(
                 Written {
                     area: written.area.map(|area| area + from),
+                    before_zone: written.before_zone.map(|end| end + from),
                     end: written.end + from,
                     ..written
                 },
@@ -250,21 +273,27 @@ fn letters_first(scan: &mut Scan<'_>) -> Option<Written> {
     if let Some((year, 4)) = scan.number(4) {
         let date = date_of(year as i32, month, day)?;
         between_date_and_clock(scan)?;
-        return with_clock(scan, date);
+        return with_clock_of_java(scan, date);
     }
     scan.at = before_clock;
-    let mut written = with_clock(scan, date)?;
-    // ctime puts the year last.
+    let written = with_clock(scan, date)?;
+    Some(with_year_behind(scan, written))
+}
+
+/// ctime and date(1) put the year last. What stands between the clock and the year is a zone.
+pub(super) fn with_year_behind(scan: &mut Scan<'_>, written: Written) -> Written {
     scan.at = written.end;
-    if scan.skip(b' ')
+    if let WrittenDate::MonthDay(month, day) = written.date
+        && scan.skip(b' ')
         && let Some((year @ 1970..2200, 4)) = scan.number(4)
         && scan
             .peek()
             .is_none_or(|byte| matches!(byte, b' ' | b']' | b')' | b',' | b':' | b'"' | b'\t'))
+        && let Some(date) = date_of(year as i32, month, day)
     {
-        written = Written { date: date_of(year as i32, month, day)?, end: scan.at, ..written };
+        return Written { date, before_zone: None, end: scan.at, ..written };
     }
-    Some(written)
+    written
 }
 
 /// E0517 15:04:22.619632 (glog, klog), and with the year E20260517 (abseil)
@@ -283,91 +312,6 @@ fn letter_and_date(scan: &mut Scan<'_>) -> Option<Written> {
     scan.skip(b' ').then_some(())?;
     let written = with_clock(scan, date)?;
     Some(Written { level: Some(level), ..written })
-}
-
-/// The clock here, its zone, and with them the whole time.
-fn with_clock(scan: &mut Scan<'_>, date: WrittenDate) -> Option<Written> {
-    let digits = scan.rest().iter().take(7).take_while(|byte| byte.is_ascii_digit()).count();
-    // 011203, as in 20261218T011203Z
-    let is_compact = matches!(digits, 4 | 6) && date != WrittenDate::None;
-    let mut hour = if is_compact { scan.two()? } else { scan.number(2)?.0 as u8 };
-    if scan.skip(b':') == is_compact {
-        return None;
-    }
-    let minute = scan.two().filter(|minute| *minute < 60)?;
-    let has_second = if is_compact { digits == 6 } else { scan.skip(b':') };
-    // Without a date, a clock has seconds or a half of the day without a blank: "at 10:22" is a
-    // part of a sentence, "10:22:05" and "10:22AM" (zerolog, Go's `Kitchen`) are times.
-    let is_kitchen = matches!(scan.rest(), [b'A' | b'P', b'M', b' ' | b']', ..]);
-    if !has_second && date == WrittenDate::None && !is_kitchen {
-        return None;
-    }
-    let (mut second, mut nanos) = (0, 0);
-    if has_second {
-        second = scan.two().filter(|second| *second <= 60)?;
-        nanos = fraction(scan);
-    }
-    if let Some(afternoon) = half_of_day(scan) {
-        hour = match hour {
-            1..=11 => hour + if afternoon { 12 } else { 0 },
-            12 => {
-                if afternoon {
-                    12
-                } else {
-                    0
-                }
-            }
-            _ => return None,
-        };
-    }
-    if hour > 23 || !(scan.ends_a_word() || matches!(scan.peek(), Some(b'Z' | b'z'))) {
-        return None;
-    }
-    let offset_seconds = offset_seconds(scan);
-    let area = if offset_seconds.is_none() { area_name(scan) } else { None };
-    Some(Written {
-        area,
-        date,
-        hour,
-        minute,
-        second: second.min(59),
-        nanos,
-        offset_seconds,
-        end: scan.at,
-        ..Written::default()
-    })
-}
-
-/// `.993`, `,993`, `:993`
-fn fraction(scan: &mut Scan<'_>) -> u32 {
-    let (separator, first) = (scan.peek(), scan.byte(scan.at + 1));
-    if !matches!(separator, Some(b'.' | b',' | b':')) || !first.is_ascii_digit() {
-        return 0;
-    }
-    let digits = scan.rest()[1..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-    // Behind a colon stands a fraction of three digits, or something else.
-    if digits > 12 || (separator == Some(b':') && digits != 3) {
-        return 0;
-    }
-    let nanos = scan.rest()[1..=digits].iter().chain(std::iter::repeat(&b'0')).take(9);
-    let nanos = nanos.fold(0, |sum, digit| sum * 10 + u32::from(digit - b'0'));
-    scan.at += digits + 1;
-    nanos
-}
-
-/// ` AM`, `pm`; Java puts a narrow blank before it (CLDR 42).
-fn half_of_day(scan: &mut Scan<'_>) -> Option<bool> {
-    const BLANKS: [&[u8]; 3] = [b" ", b"\xe2\x80\xaf", b"\xc2\xa0"];
-    let blank = BLANKS.iter().find(|blank| scan.rest().starts_with(blank));
-    let blank = blank.map_or(0, |blank| blank.len());
-    let [half, m] = *scan.rest().get(blank..)?.first_chunk::<2>()?;
-    let is_half = matches!(half, b'A' | b'P' | b'a' | b'p') && matches!(m, b'M' | b'm');
-    let ends = scan.rest().get(blank + 2).is_none_or(|byte| !byte.is_ascii_alphanumeric());
-    if !is_half || !ends {
-        return None;
-    }
-    scan.at += blank + 2;
-    Some(half.eq_ignore_ascii_case(&b'p'))
 }
 
 /// `@4000000067623b2a1a2b3c4d` of daemontools: seconds from 2^62 on, 10 ahead of 1970, and

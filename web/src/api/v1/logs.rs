@@ -20,9 +20,9 @@ pub(crate) struct ImportParameters {
     /// The character set of the body, by its label in the WHATWG Encoding Standard: `gbk`. By
     /// default the server tells it from the bytes.
     encoding: Option<String>,
-    /// The time zone of timestamps without one: `Europe/Berlin`, `+01:00`; UTC by default. When
-    /// clocks change, times that occur twice or not at all are read with the offset before the
-    /// change.
+    /// The time zone of timestamps without one: `Europe/Berlin`, `+01:00`; UTC by default. It also
+    /// decides what `CST` or `IST` means. The order of the lines tells the hour that occurs twice
+    /// when clocks are put back.
     timezone: Option<String>,
 }
 
