@@ -1,7 +1,7 @@
 //! Reads the clock behind a date, with its half of the day and its zone.
 
+use super::parts::{Written, WrittenDate};
 use super::scan::Scan;
-use super::written::{Written, WrittenDate};
 use super::zones::{area_name, zone_behind_clock};
 
 /// Words for the halves of the day in CLDR and glibc, and whether they mean the afternoon.

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use super::clock::{self, Clock, translated_half, with_clock_of_java};
+use super::parts::{Written, WrittenDate, date_of, month_day, with_year_behind};
 use super::scan::Scan;
-use super::written::{Written, WrittenDate, date_of, month_day, with_year_behind};
 
 /// No name of a month or a weekday is longer.
 const NAME_BYTES_MAX: usize = 24;

@@ -2,7 +2,7 @@
 //! of numbers. It is also none behind a date that cannot be read: alone it would place the record
 //! on the last day before its arrival.
 
-use super::written::{Written, WrittenDate};
+use super::parts::{Written, WrittenDate};
 use crate::severity::severity_of_word;
 
 /// So much of a line before a clock may hold its date.

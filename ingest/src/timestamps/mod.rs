@@ -14,6 +14,7 @@ mod local_time;
 mod localized;
 mod lone_clock;
 mod partial;
+mod parts;
 mod repeated_hour;
 mod scan;
 mod written;
@@ -31,8 +32,8 @@ use regex::Regex;
 
 use self::local_time::LocalClock;
 use self::partial::{Arrangement, Order, Step};
+use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
-use self::written::{Written, WrittenDate};
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
 use crate::parse_warnings::{ParseWarnings, count};

@@ -4,7 +4,8 @@
 use needle_storage::model::UnixNanos;
 
 use super::lone_clock;
-use super::written::{Written, WrittenDate, written};
+use super::parts::{Written, WrittenDate};
+use super::written::written;
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 const DAY_NS: i64 = 24 * HOUR_NS;

@@ -3,7 +3,7 @@
 
 use needle_storage::model::UnixNanos;
 
-use super::written::Written;
+use super::parts::Written;
 use super::{TimestampParser, partial};
 
 const MINUTE_NS: i64 = 60_000_000_000;

@@ -5,61 +5,9 @@ use needle_storage::model::UnixNanos;
 
 use super::clock::{with_clock, with_clock_of_java};
 use super::localized;
+use super::parts::{Written, WrittenDate, date_of, month_day, with_year_behind};
 use super::scan::Scan;
-use super::zones::ZoneName;
 use crate::timestamps::of_number;
-
-/// A time as it is written. What is not there is found out by [`super::TimestampParser`].
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct Written {
-    pub(super) date: WrittenDate,
-    pub(super) hour: u8,
-    pub(super) minute: u8,
-    pub(super) second: u8,
-    pub(super) nanos: u32,
-    pub(super) offset_seconds: Option<i32>,
-    /// The name that the offset comes from.
-    pub(super) zone_name: Option<ZoneName>,
-    /// Where the clock ends, if a blank parts the zone from it: such a zone may be the first word
-    /// of the message.
-    pub(super) before_zone: Option<usize>,
-    /// A number since 1970, which says all of it.
-    pub(super) epoch: Option<UnixNanos>,
-    /// The letter that glog and its relatives write before the date.
-    pub(super) level: Option<u8>,
-    /// Where the name of an area begins, such as `Europe/Berlin`; it ends at `end`.
-    pub(super) area: Option<usize>,
-    /// Where the text behind it begins.
-    pub(super) end: usize,
-}
-
-impl Written {
-    pub(super) fn lacks_year(&self) -> bool {
-        self.epoch.is_none() && matches!(self.date, WrittenDate::MonthDay(..) | WrittenDate::None)
-    }
-
-    /// The time if what looks like its zone belongs to the message.
-    pub(super) fn without_zone(self) -> Written {
-        let end = self.before_zone.unwrap_or(self.end);
-        Written { offset_seconds: None, zone_name: None, before_zone: None, end, ..self }
-    }
-}
-
-/// The date before or behind a clock.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) enum WrittenDate {
-    /// Only a clock.
-    #[default]
-    None,
-    /// `Dec 18`
-    MonthDay(u8, u8),
-    YearMonthDay(i32, u8, u8),
-    /// `2026-352`
-    YearDay(i32, u16),
-    /// `05/06/2026`, `17/06/09`: which of them is the month is not written, of two digits also not
-    /// which is the year.
-    Numbers(u8, u8, u16),
-}
 
 /// Reads the time that `text` begins with.
 pub(super) fn written(text: &str) -> Option<Written> {
@@ -115,12 +63,6 @@ fn compact_date(scan: &mut Scan<'_>) -> Option<WrittenDate> {
     let century = scan.two()?;
     let year = scan.two()?;
     date_of(i32::from(century) * 100 + i32::from(year), scan.two()?, scan.two()?)
-}
-
-pub(super) fn date_of(year: i32, month: u8, day: u8) -> Option<WrittenDate> {
-    let is_date =
-        (1970..2263).contains(&year) && (1..=12).contains(&month) && (1..=31).contains(&day);
-    is_date.then_some(WrittenDate::YearMonthDay(year, month, day))
 }
 
 /// 2018-06-27 06:39:57.993, 2018/06/27T06:39:57, 2018-Jun-27, 2018 Jun 27, 2012-025T10:22:40
@@ -221,21 +163,6 @@ fn short_number_first(scan: &mut Scan<'_>, separator: u8) -> Option<Written> {
     with_clock(scan, date)
 }
 
-impl WrittenDate {
-    pub(super) fn numbers(self) -> Option<[u16; 3]> {
-        if let WrittenDate::Numbers(first, second, third) = self {
-            Some([first.into(), second.into(), third])
-        } else {
-            None
-        }
-    }
-}
-
-pub(super) fn month_day(month: u8, day: u8) -> Option<WrittenDate> {
-    ((1..=12).contains(&month) && (1..=31).contains(&day))
-        .then_some(WrittenDate::MonthDay(month, day))
-}
-
 /// Nov  3 09:23:38, Dec 17, 2026 10:58:01 PM, Fri Dec 18 01:12:03 EST 2026, Fri, 18 Dec 2026, E0517
 /// 15:04:22
 fn letters_first(scan: &mut Scan<'_>) -> Option<Written> {
@@ -278,22 +205,6 @@ fn letters_first(scan: &mut Scan<'_>) -> Option<Written> {
     scan.at = before_clock;
     let written = with_clock(scan, date)?;
     Some(with_year_behind(scan, written))
-}
-
-/// ctime and date(1) put the year last. What stands between the clock and the year is a zone.
-pub(super) fn with_year_behind(scan: &mut Scan<'_>, written: Written) -> Written {
-    scan.at = written.end;
-    if let WrittenDate::MonthDay(month, day) = written.date
-        && scan.skip(b' ')
-        && let Some((year @ 1970..2200, 4)) = scan.number(4)
-        && scan
-            .peek()
-            .is_none_or(|byte| matches!(byte, b' ' | b']' | b')' | b',' | b':' | b'"' | b'\t'))
-        && let Some(date) = date_of(year as i32, month, day)
-    {
-        return Written { date, before_zone: None, end: scan.at, ..written };
-    }
-    written
 }
 
 /// E0517 15:04:22.619632 (glog, klog), and with the year E20260517 (abseil)

@@ -15,7 +15,7 @@ use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 
 use super::local_time::is_prompt;
-use super::written::{Written, WrittenDate};
+use super::parts::{Written, WrittenDate};
 use super::zones::{self, ZoneName};
 use super::{LINES_COMPARED_MAX, TimestampParser, partial};
 use crate::severity::severity_of_word;
@@ -167,7 +167,7 @@ impl TimestampParser<'_> {
             return verdict;
         }
         let is_word = match word.name {
-            // A message that begins with a capital behind it makes `EST` a zone more often than not.
+            // Behind `EST`, a capital shows that the message begins there.
             Some(name) if name.text() == "EST" => {
                 !after.trim_start().starts_with(char::is_uppercase)
             }
