@@ -129,6 +129,7 @@ impl Clock {
 }
 
 /// `.993`, `,993`, `:993`
+#[inline]
 pub(super) fn fraction(scan: &mut Scan<'_>, has_date: bool) -> u32 {
     let (separator, first) = (scan.peek(), scan.byte(scan.at + 1));
     if !matches!(separator, Some(b'.' | b',' | b':')) || !first.is_ascii_digit() {

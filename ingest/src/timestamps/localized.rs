@@ -43,6 +43,21 @@ static NAMES: LazyLock<HashMap<&[u8], Name, ahash::RandomState>> = LazyLock::new
     names
 });
 
+/// For the first two letters of the names, a bit for each third: see [`letter_number`].
+static BEGINNINGS: LazyLock<[[u32; 27]; 27]> = LazyLock::new(|| {
+    let mut beginnings = [[0; 27]; 27];
+    for name in NAMES.keys().copied().chain([&b"den"[..]]) {
+        let letter = |at: usize| letter_number(name.get(at).copied().unwrap_or(0));
+        beginnings[letter(0)][letter(1)] |= 1 << letter(2);
+    }
+    beginnings
+});
+
+/// 1 to 26 for the letters of ASCII, else 0.
+fn letter_number(byte: u8) -> usize {
+    if byte.is_ascii_alphabetic() { usize::from(byte & 31) } else { 0 }
+}
+
 /// A place in a text that is read by characters.
 #[derive(Clone, Copy)]
 struct Reader<'t> {
@@ -51,10 +66,12 @@ struct Reader<'t> {
 }
 
 /// Reads the time that `text` begins with.
+#[inline]
 pub(super) fn written(text: &str) -> Option<Written> {
-    if !has_number_soon(text.as_bytes()) {
-        return None;
-    }
+    may_begin_date(text.as_bytes()).then(|| read(text)).flatten()
+}
+
+fn read(text: &str) -> Option<Written> {
     let mut start = Reader { text, scan: Scan { bytes: text.as_bytes(), at: 0 } };
     // glibc pads the Japanese and Korean months: ` 1月 09 10:08:14`.
     if start.scan.skip(b' ') {
@@ -70,7 +87,29 @@ pub(super) fn written(text: &str) -> Option<Written> {
     })
 }
 
-/// Whether a number follows within two short words, as in every date. Most texts end here.
+/// Turns most texts away at a small cost: every word of every line may be asked for.
+fn may_begin_date(text: &[u8]) -> bool {
+    match *text {
+        [b'0'..=b'9', ..] => {
+            let digits = text.iter().take(5).take_while(|byte| byte.is_ascii_digit()).count();
+            matches!(digits, 1 | 2 | 4) && !is_address(text)
+        }
+        [first, second, ..] if first.is_ascii_alphabetic() && second.is_ascii_alphabetic() => {
+            let third = text.get(2).copied().unwrap_or(0);
+            BEGINNINGS[letter_number(first)][letter_number(second)] >> letter_number(third) & 1 == 1
+                && has_number_soon(text)
+        }
+        _ => has_number_soon(text),
+    }
+}
+
+/// Whether a text begins with more numbers between dots than a date has.
+fn is_address(text: &[u8]) -> bool {
+    let start = text.iter().take(16).take_while(|byte| matches!(byte, b'0'..=b'9' | b'.'));
+    start.filter(|byte| **byte == b'.').count() > 2
+}
+
+/// Whether a number follows within two short words, as in every date.
 fn has_number_soon(text: &[u8]) -> bool {
     let (mut blanks, mut before) = (0, 0);
     for &byte in text.iter().take(2 * NAME_BYTES_MAX) {
@@ -288,7 +327,10 @@ impl Reader<'_> {
         let (mut lower, mut length) = ([0; NAME_BYTES_MAX], 0);
         for letter in self.text.get(self.scan.at..)?.chars().take_while(|c| c.is_alphabetic()) {
             self.scan.at += letter.len_utf8();
-            let letter = letter.to_lowercase().next()?;
+            let letter = match letter.is_ascii() {
+                true => letter.to_ascii_lowercase(),
+                false => letter.to_lowercase().next()?,
+            };
             length += letter.encode_utf8(lower.get_mut(length..length + letter.len_utf8())?).len();
         }
         (length > 0).then(|| NAMES.get(&lower[..length]).copied()).flatten()

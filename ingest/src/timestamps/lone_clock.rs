@@ -9,6 +9,7 @@ use crate::severity::severity_of_word;
 const BEFORE_BYTES_MAX: usize = 48;
 
 /// Whether the time that `text` begins with is only a part of something else.
+#[inline]
 pub(super) fn is_fragment(before: &str, written: &Written, text: &str) -> bool {
     match written.date {
         WrittenDate::None => written.epoch.is_none() && !is_time(before, &text[written.end..]),

@@ -199,6 +199,7 @@ impl<'t> TimestampParser<'t> {
     }
 
     /// The time that `text` begins with, without the words that belong to the message.
+    #[inline]
     fn written_behind(&self, before: &str, text: &str) -> Option<Written> {
         let written = written::written(text)?;
         if lone_clock::is_fragment(before, &written, text) {

@@ -93,11 +93,11 @@ impl<'t> Scan<'t> {
         let length =
             self.rest().iter().take(10).take_while(|byte| byte.is_ascii_alphabetic()).count();
         let word = &self.rest()[..length];
-        let is_it = |month: &&[u8]| {
-            (length == 3 || length == month.len())
-                && month[..length.min(month.len())].eq_ignore_ascii_case(word)
-        };
-        let month = MONTHS.iter().position(is_it)?;
+        let start = word.first_chunk::<3>()?.map(|letter| letter.to_ascii_lowercase());
+        let month = MONTHS.iter().position(|month| month.first_chunk() == Some(&start))?;
+        if length > 3 && !MONTHS[month].eq_ignore_ascii_case(word) {
+            return None;
+        }
         self.at += length;
         Some(month as u8 + 1)
     }

@@ -129,7 +129,7 @@ impl Uses {
 
 /// Whether the text behind a word shows that the word ends a time.
 fn is_place_of_zone(after: &str) -> bool {
-    const HEAD_WORDS_MAX: usize = 8;
+    const HEAD_BYTES_MAX: usize = 200;
     match after.as_bytes() {
         [] | [b']' | b')' | b'>' | b'"' | b'\'' | b'|' | b';' | b'\t' | b'\r' | b'\n', ..] => true,
         // PostgreSQL's csvlog, and its `%t:%r:%u@%d:` on Amazon RDS; Cisco's `EST: %LINK-3-UPDOWN`
@@ -138,12 +138,16 @@ fn is_place_of_zone(after: &str) -> bool {
         [b' ', b'[' | b'|' | b'<' | b' ', ..] | [b' '] | [b' ', b'-' | b':', b' ', ..] => true,
         [b' ', ..] => {
             let is_level = |word: &str| {
-                word.chars().all(|c| !c.is_lowercase()) && severity_of_word(word).is_some()
+                !word.chars().any(char::is_lowercase) && severity_of_word(word).is_some()
             };
-            let mut words = after[1..].splitn(HEAD_WORDS_MAX, ' ');
+            let head = &after[1..after.floor_char_boundary(HEAD_BYTES_MAX)];
+            let first = head.bytes().take_while(|byte| !matches!(byte, b' ' | b':')).count();
             // Any `log_line_prefix` of PostgreSQL ends before `LOG:  ` or the like.
-            words.clone().next().is_some_and(is_level)
-                || words.any(|word| word.strip_suffix(':').is_some_and(is_level))
+            let mut colons = memchr::memchr_iter(b':', head.as_bytes());
+            is_level(&head[..first])
+                || colons.find(|at| head[*at..].starts_with(":  ")).is_some_and(|at| {
+                    head[..at].rsplit([' ', ':', ']']).next().is_some_and(is_level)
+                })
         }
         _ => false,
     }

@@ -147,6 +147,7 @@ pub(super) struct Zone {
 }
 
 /// Reads the zone behind a clock; nothing is consumed where there is none.
+#[inline]
 pub(super) fn zone_behind_clock(scan: &mut Scan<'_>) -> Option<Zone> {
     let start = scan.at;
     let has_blank = scan.skip_blank();
