@@ -1,11 +1,12 @@
 //! Finds the ids of a record: in its attributes, its resource, the top-level keys of a JSON body,
 //! and its text.
 //!
-//! What is found is kept as spelled; [`CanonicalId`] decides what is a placeholder and what is
-//! equal.
+//! What is found is kept as spelled; [`CanonicalId`] decides what is equal.
 
 mod headers;
+mod placeholder;
 mod text;
+mod unnamed;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,6 +15,7 @@ use needle_storage::model::{CanonicalId, SpanId, TraceId, Value, ValueKind};
 use serde::de::{Deserializer as _, IgnoredAny, MapAccess, Visitor};
 
 use headers::{parse_decimal_span, parse_decimal_trace, parse_span, parse_trace};
+use placeholder::is_placeholder;
 use text::TextPatterns;
 
 /// The request id keys in use, most telling first. `x-request-id` is also found as
@@ -70,7 +72,9 @@ const KEY_PREFIXES: [&str; 22] = [
 
 /// A longer key is never an id's.
 const KEY_BYTES_MAX: usize = 96;
-/// A record names at most this many ids; a text that lists thousands is a listing, not a request.
+/// A record keeps this many request ids and as many trace ids; a text that lists thousands is a
+/// listing, not a request. They are collected for each place, so that a listing in the text does
+/// not displace the id of a key that is read later.
 const IDS_MAX: usize = 64;
 
 /// Where an id was found; earlier places win.
@@ -406,16 +410,19 @@ impl FoundIds {
     }
 
     fn request(&mut self, place: IdSource, order: usize, value: &str) {
-        if self.requests.len() < IDS_MAX
+        let alike = || self.requests.iter().filter(|(p, o, _)| (*p, *o) == (place, order));
+        if alike().count() < IDS_MAX
+            && !alike().any(|(.., known)| known == value)
             && CanonicalId::of(value).is_some()
-            && !self.requests.iter().any(|(p, o, v)| (*p, *o, v.as_str()) == (place, order, value))
+            && !is_placeholder(value)
         {
             self.requests.push((place, order, value.to_owned()));
         }
     }
 
     fn trace(&mut self, place: IdSource, id: TraceId) {
-        if self.traces.len() < IDS_MAX && !self.traces.contains(&(place, id)) {
+        let alike = self.traces.iter().filter(|(known, _)| *known == place).count();
+        if alike < IDS_MAX && !self.traces.contains(&(place, id)) {
             self.traces.push((place, id));
         }
     }
@@ -452,16 +459,17 @@ impl FoundIds {
         let mut spelled = Vec::new();
         for (_, _, id) in self.requests {
             let normal = CanonicalId::of(&id);
-            if let Some(normal) = normal.filter(|normal| !seen.contains(normal)) {
+            if let Some(normal) = normal.filter(|it| seen.len() < IDS_MAX && !seen.contains(it)) {
                 seen.push(normal);
                 spelled.push(id);
             }
         }
         let request_id = if spelled.is_empty() { None } else { Some(spelled.remove(0)) };
+        let seen_max = seen.len() + IDS_MAX;
         seen.extend(trace_id.map(CanonicalId::of_trace));
         for (_, id) in self.traces {
             let normal = CanonicalId::of_trace(id);
-            if !seen.contains(&normal) {
+            if seen.len() < seen_max && !seen.contains(&normal) {
                 seen.push(normal);
                 spelled.push(id.to_string());
             }

@@ -79,13 +79,123 @@ fn the_values_of_a_header_are_an_array() {
 
 #[test]
 fn placeholders_are_no_ids() {
-    for value in ["-", "null", "0", "00000000-0000-0000-0000-000000000000", "", " "] {
-        assert_eq!(
-            in_attribute("request_id", &Value::String(value.into())),
-            RecordIds::default(),
-            "{value:?}"
-        );
+    let placeholders = "-|null|0|00000000-0000-0000-0000-000000000000|| |not-set|NOT_SET|notset|\
+        Not Set|none|N/A|n.a.|unknown|undefined|no-request-id|NoCorrelationId|unknown-request|\
+        missing_header|default|${requestId}|${ctx:id:-0}|%X{requestId}|%REQ(X-REQUEST-ID)%|%s|\
+        %!s(<nil>)|$request_id|{{.RequestID}}|{requestId}|<nil>|<no value>|(none)|[object Object]|\
+        Optional.empty|[REDACTED]|request-id|???|-1|xxxx-xxxx|0000.0000|0x0|ffffffffffffffff";
+    for (key, value) in placeholders.split('|').flat_map(|v| [("request_id", v), ("trace_id", v)]) {
+        let mut ids = in_attribute(key, &Value::String(value.into()));
+        // Sixteen hex digits are a trace id.
+        ids.trace_id.take_if(|_| value.starts_with("ffff"));
+        assert_eq!(ids, RecordIds::default(), "{key} {value:?}");
+        assert_eq!(in_text(&format!("request_id={value}")), RecordIds::default(), "{value:?}");
     }
+}
+
+#[test]
+fn counters_and_random_letters_are_ids() {
+    let guid = format!("{{{UUID}}}");
+    for value in ["req-1a", "req-0", "7", "abc", "no-7", "XkNoPq-na-rStUvWxYzAbc", "nomad", &guid] {
+        let ids = in_attribute("request_id", &Value::String(value.into()));
+        assert_eq!(ids.request_id.as_deref(), Some(value));
+    }
+}
+
+#[test]
+fn an_empty_key_does_not_take_the_next_word() {
+    for rest in [
+        "= component=scheduler",
+        "= k8s=prod1234",
+        "= started",
+        "= 200 OK",
+        "=\tuser=\"x\"",
+        " = user=5",
+        ": user=5",
+        ": status:200",
+        ":\n2026-12-01",
+        "=\"\" a1",
+        "=, a1",
+    ] {
+        assert_eq!(in_text(&format!("request_id{rest}")), RecordIds::default(), "{rest}");
+    }
+    let ids = in_text(&format!("request_id= trace_id={TRACE} req_id= correlation_id=c-9"));
+    assert_eq!(shown(&ids), (Some(TRACE.to_owned()), None, vec!["c-9".to_owned()]));
+    for (rest, id) in [(" = abc", "abc"), ("= 7f3a9c01", "7f3a9c01"), (" => \"abc\"", "abc")] {
+        assert_eq!(shown(&in_text(&format!("request_id{rest}"))).2, [id], "{rest}");
+    }
+}
+
+#[test]
+fn the_uuid_of_another_thing_names_no_request() {
+    for text in [
+        "signed in, user id @",
+        "User ID: @",
+        "user with id @",
+        "userId @",
+        "user_id @",
+        "order_id=@",
+        "order_id=[@]",
+        "order id [@]",
+        "order_id => @",
+        r#"{\"order\":\"@\"}"#,
+        "session @",
+        "SESSION @",
+        "session [@]",
+        "user(@)",
+        "用户ID：@",
+        "订单@已取消",
+        "пользователь @",
+    ] {
+        assert_eq!(in_text(&text.replace('@', UUID)), RecordIds::default(), "{text}");
+    }
+    for text in [
+        "@ done",
+        "INFO @ done",
+        "INFO id @",
+        "request id @",
+        "Request ID: @",
+        "request with id @",
+        "handling @",
+        "INFO -- : [@] done",
+        "com.shop.Cart [@] paid",
+        "paid [@]",
+        "INFO cart [@] paid",
+        "处理请求@完成",
+    ] {
+        assert_eq!(shown(&in_text(&text.replace('@', UUID))).2, [UUID], "{text}");
+    }
+}
+
+#[test]
+fn ids_are_found_in_chinese_and_japanese_text() {
+    for text in
+        ["请求完成，traceId：@", "完成traceId=@耗时", "traceId：\u{3000}【@】", "trace_id＝@。"]
+    {
+        assert_eq!(shown(&in_text(&text.replace('@', TRACE))).0.as_deref(), Some(TRACE), "{text}");
+    }
+    for text in ["失败requestId：a-17，重试", "请求ID：a-17已完成", "リクエストID: a-17を処理"]
+    {
+        assert_eq!(shown(&in_text(text)).2, ["a-17"], "{text}");
+    }
+}
+
+#[test]
+fn a_listing_keeps_its_first_ids_and_displaces_no_id_of_a_key() {
+    let listing: String =
+        (1..=100).map(|n| format!("request_id=r{n} trace_id={n:032x} ")).collect();
+    let (finder, mut found) = (finder(), FoundIds::default());
+    for (key, value) in [("message", &*listing), ("request_id", "own-1"), ("trace_id", TRACE)] {
+        finder.attribute(IdSource::Record, key, ValueKind::String, value, &mut found);
+    }
+    let (trace, _, ids) = shown(&found.resolve(None, None));
+    let requests = (1..IDS_MAX).map(|n| format!("r{n}"));
+    let traces = (1..IDS_MAX).map(|n| format!("{n:032x}"));
+    assert_eq!(trace.as_deref(), Some(TRACE));
+    assert_eq!(
+        ids,
+        ["own-1".to_owned()].into_iter().chain(requests).chain(traces).collect::<Vec<_>>()
+    );
 }
 
 #[test]

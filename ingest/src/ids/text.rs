@@ -4,9 +4,13 @@ use needle_storage::model::TraceId;
 use regex::{Captures, Regex, RegexBuilder};
 
 use super::headers::{self, parse_decimal_span, parse_decimal_trace, parse_span, parse_trace};
+use super::unnamed::may_be_request;
 use super::{FoundIds, IdSource, KeyKind, UNLISTED};
 
 const UUID: &str = "[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}";
+
+/// So much text before a UUID says whose it is.
+const LABEL_BYTES_MAX: usize = 100;
 
 /// One expression for all patterns, so that a text is read once.
 pub(super) struct TextPatterns {
@@ -25,10 +29,14 @@ impl TextPatterns {
         let listed = if keys.is_empty() { r"a\bb".to_owned() } else { keys.join("|") };
         // `"` and `'` may stand around key and value, and be escaped themselves (JSON in a string).
         let quote = r#"\\?["']?"#;
-        let between = format!(r"{quote}\s*(?:=>?|:)\s*{quote}\[?{quote}");
+        // Chinese and Japanese text has signs and a blank of full width.
+        let (sign, blanks) = ("(?:=>?|:|(?u:[：＝]))", r"(?:\s|(?u:\x{3000}))*");
+        let open = r"(?:\[|(?u:[【「“]))?";
+        let between = format!(r"{quote}{blanks}{sign}{blanks}{quote}{open}{quote}");
         let pattern = format!(
-            r#"\b(?:(?:{listed}){between}(?P<request>[a-z0-9][a-z0-9_.:+/=@~-]*)
-            |(?P<req>req-{UUID})\b
+            r#"(?:\b(?:{listed})|(?-i:(?u:请求|請求|リクエスト|요청))\x20?id)
+            (?P<between>{between})(?P<request>[a-z0-9][a-z0-9_.:+/=@~-]*)
+            |\b(?:(?P<req>req-{UUID})\b
             |(?:x-b3-|(?P<decimal_trace>dd[._]|x-datadog-)|otel[._])?trace[-_.]?id{between}(?P<trace>[0-9]{{33,39}}|[0-9a-f]{{32}}|[0-9a-f]{{16}}|{UUID}|[0-9]{{15,20}})\b
             |(?:x-b3-|(?P<decimal_span>dd[._])|otel[._])?span[-_.]?id{between}(?P<span>[0-9a-f]{{16}}|[0-9]{{15,20}})\b
             |(?P<traceparent>[0-9a-f]{{2}}-[0-9a-f]{{32}}-[0-9a-f]{{16}}-[0-9a-f]{{2}})\b
@@ -51,10 +59,26 @@ impl TextPatterns {
     /// Takes every id that `text` names.
     pub(super) fn find(&self, text: &str, found: &mut FoundIds) {
         let (mut unnamed, mut is_only) = (None, true);
-        for captures in self.any.captures_iter(text) {
-            let bracketed = captures.name("bracket");
-            if let Some(id) = bracketed.or_else(|| captures.name("bare")) {
-                let may_be = bracketed.is_some() || may_be_request(&text[..id.start()]);
+        let mut at = 0;
+        // Most texts have no id, and finding that out needs no groups.
+        while let Some(start) = self.any.find_at(text, at).map(|found| found.start())
+            && let Some(captures) = self.any.captures_at(text, start)
+        {
+            at = captures.get_match().end();
+            if let Some(value) = captures.name("request")
+                && !is_value(&captures["between"], value.as_str())
+            {
+                // The word behind an empty key may name an id itself.
+                if captures["between"].ends_with(char::is_whitespace) {
+                    at = value.start();
+                }
+                continue;
+            }
+            if let Some(id) = captures.name("bracket").or_else(|| captures.name("bare")) {
+                let before = &text[text
+                    .floor_char_boundary(id.start().saturating_sub(LABEL_BYTES_MAX))
+                    ..id.start()];
+                let may_be = may_be_request(before);
                 is_only &= unnamed.is_none_or(|(other, _)| other == id.as_str());
                 unnamed = unnamed.filter(|(_, may_be)| *may_be).or(Some((id.as_str(), may_be)));
             }
@@ -70,47 +94,36 @@ impl TextPatterns {
     }
 }
 
-/// Whether a UUID behind this text may be a request's: "volume 7f3a..." and `user=7f3a...` are
-/// other things.
-fn may_be_request(before: &str) -> bool {
-    const WORDS: [&str; 16] = [
-        "request",
-        "req",
-        "id",
-        "for",
-        "with",
-        "handling",
-        "handled",
-        "processing",
-        "processed",
-        "started",
-        "starting",
-        "finished",
-        "completed",
-        "serving",
-        "served",
-        "correlation",
-    ];
-    let before = before.trim_end_matches(['"', '\'', '(', '<', '{']);
-    if before.trim_end().ends_with(['=', ':', '/', '-', '_', '.', '@', '#']) {
-        return false;
+/// Whether the word behind a key and its sign is the value, and not what follows an empty one.
+fn is_value(between: &str, word: &str) -> bool {
+    /// Shorter numbers behind `request_id= ` are those of the message: a status, a count.
+    const APART_BYTES_MIN: usize = 8;
+    let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
+    let is_assigned = between.contains(['=', '＝']);
+    if !between.ends_with(char::is_whitespace) {
+        // "request id:missing" names none: in prose an id is told from a word by its digits.
+        return is_assigned || has_digit;
     }
-    let word = before.trim_end().rsplit(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
-    let is_sentence = word.bytes().any(|byte| byte.is_ascii_lowercase());
-    !is_sentence
-        || !before.ends_with(' ')
-        || WORDS.iter().any(|known| known.eq_ignore_ascii_case(word))
+    // Base64 ends in `=`, and a URN begins with a name.
+    let unpadded = if word.len() >= 16 && has_digit { word.trim_end_matches('=') } else { word };
+    let is_pair = unpadded.contains('=')
+        || word.split_once(':').is_some_and(|(key, _)| {
+            key != "urn" && key.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'_')
+        });
+    let is_aligned = between.trim_start_matches(['\\', '"', '\'']).starts_with(' ');
+    let fits = match (is_assigned, is_aligned) {
+        (true, true) => true,
+        (true, false) => has_digit && word.len() >= APART_BYTES_MIN,
+        (false, _) => has_digit,
+    };
+    fits && !is_pair && !between.contains('\n')
 }
 
 fn take(captures: &Captures<'_>, found: &mut FoundIds) {
     let group = |name: &str| captures.name(name).map(|found| found.as_str());
     if let Some(value) = group("request") {
         let value = value.trim_end_matches(['.', ':', '/', '=', '+', '-', ',']);
-        // "request id: is missing" names none: in prose an id is told from a word by its digits.
-        let assigned = captures[0].contains('=');
-        if assigned || value.bytes().any(|b| b.is_ascii_digit()) {
-            found.request(IdSource::Text, 0, value);
-        }
+        found.request(IdSource::Text, 0, value);
     } else if let Some(value) = group("req") {
         found.request(IdSource::Text, UNLISTED, value);
     } else if let Some(id) = trace_in(captures) {
