@@ -109,7 +109,8 @@ async fn tables_of_the_catalog_and_the_head_of_the_log() {
     assert_documented([
         format!("`{}`", text(0..8)),
         format!("`{}`", text(8..12)),
-        format!("frame version **{}**", segment[12]),
+        format!("written as version {}", segment[12]),
+        format!("frame version **{}**", crate::wal::FRAME_VERSION),
     ]);
 }
 

@@ -108,6 +108,7 @@ impl<'t> Entry<'t> {
         } else if let Some(time) = guessed_time(&fields, has_level, has_text, times) {
             self.offer_time(time, weight.time.min(Evidence::Guess));
         }
+        self.note_zone(times);
         if let Some(most) = weight.service
             && let Some((key, at, name)) =
                 of(Role::Service).find_map(|(key, at)| Some((key, at, name_of(&fields[at], key)?)))

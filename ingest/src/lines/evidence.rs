@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use needle_storage::model::{Severity, UnixNanos};
 
 use super::entry::{Entry, Level};
+use crate::timestamps::TimestampParser;
 
 /// The order of evidence, weakest first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +55,8 @@ pub(super) struct Grounds {
     service: Evidence,
     /// Whether the time was written without a year and a zone, as the older syslog does.
     pub(super) is_time_partial: bool,
+    /// Whether the time was read as UTC for want of a zone.
+    pub(super) is_zone_assumed: bool,
 }
 
 const SECOND_NS: i128 = 1_000_000_000;
@@ -77,9 +80,15 @@ impl<'t> Entry<'t> {
             // No second time within the line moves the record again.
             let is_refined = self.time.is_some() && grounds.time == Evidence::Envelope;
             grounds.time = if is_refined { Evidence::Stated } else { evidence };
-            self.time = Some(time);
+            (self.time, grounds.is_zone_assumed) = (Some(time), false);
         }
         is_taken
+    }
+
+    /// Notes whether the zone of the time was assumed. Called after each part of a line is read.
+    pub(super) fn note_zone(&mut self, times: &TimestampParser<'_>) {
+        self.grounds.is_zone_assumed |=
+            times.take_assumed().is_some_and(|it| self.time == Some(it));
     }
 
     /// Offers a level, and returns whether it was taken.

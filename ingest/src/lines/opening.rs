@@ -73,6 +73,7 @@ fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampPar
     if time.is_some_and(|leading| entry.offer_time(leading.time, clock.evidence())) {
         entry.grounds.is_time_partial = clock == Clock::Local;
     }
+    entry.note_zone(times);
     if let Some(level) = level {
         let evidence = Evidence::of_priority(level.severity);
         entry.offer_level(level, evidence);

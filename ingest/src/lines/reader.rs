@@ -98,7 +98,7 @@ fn read(
         return Err(DecodeError::Json(error.to_string()));
     }
     notices.line_forms.replace(forms);
-    times.tell(&notices);
+    notices.times_without_zone.set(records.without_zone);
     notices.records_without_time.set(if options.is_raw { 0 } else { records.rows.without_time });
     Ok(DecodeResult { lines: records.sent.unwrap_or_default(), ..records.rows.finish(&budget) })
 }

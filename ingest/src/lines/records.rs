@@ -129,6 +129,8 @@ pub(super) struct Records<'t> {
     held: Option<Record<'t>>,
     /// The lines of each record that was appended, if they are asked for.
     pub(super) sent: Option<Vec<String>>,
+    /// Records whose time was read as UTC for want of a zone.
+    pub(super) without_zone: usize,
 }
 
 impl<'t> Records<'t> {
@@ -141,7 +143,17 @@ impl<'t> Records<'t> {
     ) -> Records<'t> {
         rows.builder.set_resource(options.resource.as_deref(), None);
         let (waiting, sent) = (VecDeque::new(), keeps_lines.then(Vec::new));
-        Records { body, options, rows, waiting, first: 0, numbering, held: None, sent }
+        Records {
+            body,
+            options,
+            rows,
+            waiting,
+            first: 0,
+            numbering,
+            held: None,
+            sent,
+            without_zone: 0,
+        }
     }
 
     /// The record with this number, if lines can still be joined to it.
@@ -211,6 +223,7 @@ impl<'t> Records<'t> {
             self.set_service(record);
         }
         let Record { entry, line, lines, original, is_verbatim, .. } = record;
+        self.without_zone += usize::from(entry.grounds.is_zone_assumed);
         let attributes = self.rows.builder.attributes();
         entry
             .fields

@@ -358,8 +358,9 @@ fn without_times_every_line_is_a_record_of_the_time_of_arrival() {
 #[test]
 fn a_time_without_a_zone_is_counted_once() {
     let lines = "2026-01-01 00:00:00.000 INFO one\nJan  1 00:00:01 web1 shop[7]: two\n\
-        <11>Jan  1 00:00:02 web1 three\n2026-01-01T00:00:03Z INFO four";
-    assert_eq!(outcome(lines.as_bytes()).warnings.times_without_zone.get(), 3);
+        <11>Jan  1 00:00:02 web1 three\n2026-01-01T00:00:03Z INFO four\n\
+        Jan  1 00:00:04 web1 shop[7]: 2026-01-01 00:00:04 INFO five";
+    assert_eq!(outcome(lines.as_bytes()).warnings.times_without_zone.get(), 4);
 }
 
 #[test]

@@ -152,6 +152,7 @@ impl TextReader<'_> {
                 }
             }
         }
+        entry.note_zone(self.times);
         Ok(())
     }
 

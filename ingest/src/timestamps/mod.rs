@@ -36,7 +36,6 @@ use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
-use crate::parse_warnings::{ParseWarnings, count};
 
 /// A time at the begin of a text.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -56,8 +55,6 @@ pub(crate) struct TimestampParser<'t> {
     zone: TimeZone,
     /// Whether the request told it.
     zone_is_told: bool,
-    /// Records whose time carries none, where none was told.
-    without_zone: Cell<usize>,
     /// All lines of the request: their order tells the years and days that are not written.
     lines: &'t str,
     /// No line is later: the arrival, or the end that the lines name.
@@ -76,10 +73,8 @@ pub(crate) struct TimestampParser<'t> {
 /// What the times that were read so far have shown.
 #[derive(Clone, Debug, Default)]
 struct Seen {
-    /// The last time that was counted as without a zone.
-    counted_time: Cell<Option<UnixNanos>>,
-    /// Where in the lines the last time without a zone stands.
-    counted_at: Cell<Option<usize>>,
+    /// The last time whose zone was assumed.
+    assumed: Cell<Option<UnixNanos>>,
     /// What stands behind the clocks of the lines.
     zone_uses: OnceCell<Arc<ZoneUses>>,
     local_clock: Cell<LocalClock>,
@@ -110,7 +105,6 @@ impl<'t> TimestampParser<'t> {
             arrival,
             zone: TimeZone::UTC,
             zone_is_told: false,
-            without_zone: Cell::default(),
             lines: "",
             end: Cell::new(arrival),
             orders: Default::default(),
@@ -127,7 +121,6 @@ impl<'t> TimestampParser<'t> {
             arrival,
             zone,
             zone_is_told,
-            without_zone,
             end,
             orders,
             ahead_ns,
@@ -140,7 +133,6 @@ impl<'t> TimestampParser<'t> {
             arrival,
             zone,
             zone_is_told,
-            without_zone,
             lines,
             end,
             orders,
@@ -238,7 +230,7 @@ impl<'t> TimestampParser<'t> {
             (Some(envelope), true) => UnixNanos(time.0 - partial::zone_ahead_ns(time, envelope)),
             _ => time,
         };
-        self.count_without_zone(text, time);
+        self.seen.assumed.set(Some(time));
         Some(time)
     }
 
@@ -253,27 +245,9 @@ impl<'t> TimestampParser<'t> {
         self.position(text).and_then(|at| self.lines.get(..at)).unwrap_or_default()
     }
 
-    /// Counts the record of a time, unless its envelope or another time of its line was counted.
-    fn count_without_zone(&self, text: &str, time: UnixNanos) {
-        let Seen { counted_time, counted_at, .. } = &self.seen;
-        if self.envelope.get().is_some_and(|envelope| counted_time.get() == Some(envelope)) {
-            return;
-        }
-        if let Some(at) = self.position(text) {
-            let last = counted_at.get();
-            counted_at.set(last.max(Some(at)));
-            let between = |last: usize| self.lines.as_bytes().get(last..at).unwrap_or_default();
-            if last.is_some_and(|last| !ends_record(between(last))) {
-                return;
-            }
-        }
-        counted_time.set(Some(time));
-        count(&self.without_zone);
-    }
-
-    /// Tells of times whose zone was assumed.
-    pub(crate) fn tell(&self, notices: &ParseWarnings) {
-        notices.times_without_zone.set(notices.times_without_zone.get() + self.without_zone.get());
+    /// The last time that was read as UTC only because nothing named its zone. It is returned once.
+    pub(crate) fn take_assumed(&self) -> Option<UnixNanos> {
+        self.seen.assumed.take()
     }
 
     /// The time a text is, if it is nothing else.
@@ -436,14 +410,6 @@ impl<'t> TimestampParser<'t> {
         }
         Some(time)
     }
-}
-
-/// Whether a record ends in this text: at a line break, or between two objects.
-fn ends_record(text: &[u8]) -> bool {
-    memchr::memchr2_iter(b'\n', b'}', text).any(|at| {
-        let mut next = text[at + 1..].iter().filter(|byte| !matches!(byte, b' ' | b','));
-        text[at] == b'\n' || next.next() == Some(&b'{')
-    })
 }
 
 /// Whether the time at the begin of a line, behind a few words at most, has no year; `None` without

@@ -35,29 +35,15 @@ fn shown(time: UnixNanos) -> String {
 
 #[test]
 fn times_whose_zone_is_assumed_are_told() {
-    let told = |timezone: Option<&str>| {
-        let (times, notices) = (reader(timezone, ARRIVAL).unwrap(), ParseWarnings::default());
-        for line in [
-            "2018-06-27 06:39:57.993 1900 DEBUG nova",
-            "2015-04-24T21:08:10.313913+00:00 err rbd",
-            "no time",
-            "1795176000.25 x",
-        ] {
-            times.leading(line);
-        }
-        for text in [
-            "2018-06-27 06:39:57",
-            "2018-06-27 06:39:57 and more",
-            "2018-06-27T06:39:57Z",
-            "1795176000",
-        ] {
-            times.of_text(text);
-        }
-        times.tell(&notices);
-        notices.times_without_zone.get()
+    let assumed = |timezone: Option<&str>, line: &str| {
+        let times = reader(timezone, ARRIVAL).unwrap();
+        let time = times.leading(line).unwrap().time;
+        times.take_assumed() == Some(time)
     };
-    assert_eq!(told(None), 2);
-    assert_eq!(told(Some("UTC")), 0);
+    assert!(assumed(None, "2018-06-27 06:39:57.993 1900 DEBUG nova"));
+    assert!(!assumed(Some("UTC"), "2018-06-27 06:39:57.993 1900 DEBUG nova"));
+    assert!(!assumed(None, "2015-04-24T21:08:10.313913+00:00 err rbd"));
+    assert!(!assumed(None, "1795176000.25 x"));
 }
 
 #[test]
@@ -248,10 +234,13 @@ fn instant(text: &str) -> UnixNanos {
 /// The times of texts in envelopes of these times, and how many had their zone assumed.
 fn read_within(timezone: Option<&str>, lines: &[(&str, &str)]) -> (Vec<String>, usize) {
     let times = reader(timezone, ARRIVAL).unwrap();
+    let mut assumed = 0;
     let read = lines.iter().map(|(envelope, text)| {
-        shown(times.within(Some(instant(envelope)), || times.leading(text)).unwrap().time)
+        let time = times.within(Some(instant(envelope)), || times.leading(text)).unwrap().time;
+        assumed += usize::from(times.take_assumed().is_some());
+        shown(time)
     });
-    (read.collect(), times.without_zone.get())
+    (read.collect(), assumed)
 }
 
 #[test]
@@ -508,24 +497,6 @@ fn the_clock_of_a_date_that_cannot_be_read_is_no_time() {
     }
     let times = reader(None, ARRIVAL).unwrap();
     assert_eq!(times.leading_behind("15-Μαρ-2026 ", "18:54:42 x"), None);
-}
-
-#[test]
-fn a_record_with_two_times_without_a_zone_counts_once() {
-    let count = |lines: &str| {
-        let times = reader(None, ARRIVAL).unwrap().with_lines(lines);
-        for (at, _) in lines.match_indices("2026") {
-            times.leading(&lines[at..]).unwrap();
-        }
-        times.without_zone.get()
-    };
-    let time = "2026-01-01 10:00:00";
-    assert_eq!(count(&format!("{time} x {time}\n{time} {{}} {time}\n")), 2);
-    assert_eq!(count(&format!(r#"[{{"time":"{time}"}}, {{"time":"{time}"}}]"#)), 2);
-    let times = reader(None, ARRIVAL).unwrap();
-    let envelope = times.leading("Jan  1 10:20:00 web1").map(|found| found.time);
-    times.within(envelope, || times.leading(time));
-    assert_eq!(times.without_zone.get(), 1);
 }
 
 proptest::proptest! {
