@@ -220,6 +220,8 @@ impl Scale {
             Scale::DotNet => return [T, D, I, W, E, F].get(number as usize).copied(),
             Scale::AppInsights => return [T, I, W, E, C].get(number as usize).copied(),
             Scale::Windows => return [I, C, E, W, I, T].get(number as usize).copied(),
+            // A battery at 87 is not fatal.
+            Scale::Pino if number >= 70 => return None,
             Scale::Pino => &[(10, T), (20, D), (30, I), (40, W), (50, E), (60, F)],
             Scale::Python => &[(1, T), (10, D), (20, I), (30, W), (40, E), (50, C)],
             Scale::Monolog => {

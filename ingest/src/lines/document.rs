@@ -8,10 +8,13 @@ use super::fields::{Field, FieldValue, flatten};
 use super::keys::{Role, TimeKey, role_of, time_key};
 
 /// Keys that only lists of records have.
-const LISTS: [&str; 6] = ["records", "logevents", "logs", "hits.hits", "streams", "data.result"];
-/// Keys of lists of anything. Their members must show that they are records.
-const OTHER_LISTS: [&str; 8] =
-    ["events", "entries", "items", "messages", "value", "results", "data", "lines"];
+const LISTS: [&str; 4] = ["logevents", "hits.hits", "streams", "data.result"];
+/// Keys of lists of anything. Their members must show that they are records, unless one of the
+/// first two is the only key.
+const OTHER_LISTS: [&str; 10] = [
+    "records", "logs", "events", "entries", "items", "messages", "value", "results", "data",
+    "lines",
+];
 
 /// Where the list of a document is. An object with a time, a level or a text of its own is a
 /// record, whatever lists it has.
@@ -23,7 +26,7 @@ pub(super) fn list_in(fields: &[Field<'_>]) -> Option<usize> {
     let is_list = |field: &Field<'_>| {
         let FieldValue::Other(Value::Array(values)) = &field.value else { return false };
         let is_in = |lists: &[&str]| lists.iter().any(|key| key.eq_ignore_ascii_case(&field.key));
-        let is_sure = is_in(&LISTS);
+        let is_sure = is_in(&LISTS) || fields.len() == 1 && is_in(&OTHER_LISTS[..2]);
         let is_member = |value: &Value| match value {
             Value::Map(entries) if is_sure => !entries.is_empty(),
             Value::Map(entries) => is_record(entries),

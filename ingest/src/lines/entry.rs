@@ -287,6 +287,8 @@ fn roles(fields: &[Field<'_>]) -> Vec<(KeyRole, usize)> {
         fields.iter().enumerate().filter_map(|(at, field)| Some((role_of(&field.key)?, at)));
     let mut roles: Vec<(KeyRole, usize)> =
         known.filter(|(role, _)| role.beside.is_none_or(has)).collect();
+    // PostgreSQL names its client so.
+    roles.retain(|(_, at)| fields[*at].key != "application_name" || !has("backend_type"));
     // Beside a message, `data` and its like hold what the message is about.
     if roles.iter().any(|(key, _)| key.role == Role::Text && !key.is_in_payload) {
         roles.retain(|(key, _)| !key.is_in_payload);

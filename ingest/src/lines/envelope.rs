@@ -275,7 +275,7 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
     let is_old_form = is_old_form && !after[..end].contains(',');
     let sign = match priority {
         Some(_) => Sign::Certain,
-        None => syslog_sign(is_old_form, host, tag, process.is_some())?,
+        None => syslog_sign(is_old_form, clock == Clock::Exact, host, tag, process.is_some())?,
     };
     let mut fields = Vec::new();
     fields.extend(
@@ -301,18 +301,26 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
 }
 
 /// "Connection failed: ..." is a sentence, `web1 shop[12]: ...` is not.
-fn syslog_sign(is_old_form: bool, host: &str, tag: &str, has_process: bool) -> Option<Sign> {
+fn syslog_sign(
+    is_old_form: bool,
+    is_exact: bool,
+    host: &str,
+    tag: &str,
+    has_process: bool,
+) -> Option<Sign> {
     let is_system =
         matches!(tag, "kernel" | "systemd" | "sudo" | "CRON" | "cron" | "dhclient" | "su");
     let is_program = has_process || is_system;
-    let is_word = host.starts_with(char::is_uppercase) && host.chars().all(char::is_alphabetic);
-    let is_verb = tag.ends_with("ed") || tag.ends_with("ing");
+    let is_plain = host.chars().all(char::is_alphabetic);
+    let is_word = is_plain && host.starts_with(char::is_uppercase);
+    let is_verb = |word: &str| is_plain && (word.ends_with("ed") || word.ends_with("ing"));
     Some(match (is_old_form, host.is_empty()) {
         (true, false) if is_program => Sign::Certain,
-        (true, false) if !is_word && (!is_verb || !host.chars().all(char::is_alphabetic)) => {
+        (true, false) if !is_word && !is_verb(tag) && !is_verb(host) => Sign::Likely,
+        (true, true) if is_program => Sign::Likely,
+        (false, false) if is_program && (is_system || is_exact || !is_plain) && !is_verb(host) => {
             Sign::Likely
         }
-        (true, true) | (false, false) if is_program => Sign::Likely,
         (false, true) => return None,
         _ => Sign::Possible,
     })

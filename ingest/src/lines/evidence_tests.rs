@@ -215,11 +215,61 @@ fn lines_with_a_mark_of_their_own_are_not_joined() {
         "WHERE created > '2020-01-01 00:00:00'",
         "#version 3 deprecated\n#fields a b c\nport 80",
         "Error: no card\n    at pay (/app/pay.js:4:1)",
-        "{\n  \"order\": 7\n}",
+        "{\n  \"level\": \"fatal\"\n}",
+        "orders-1 | ERROR | 2019-03-04",
         "[\n  {\"message\": \"a\"},\n  {\"message\": \"b\"}\n]",
     ] {
         assert_eq!(texts(&format!("{start}{line}")), ["one", &format!("two\n{line}")]);
     }
+}
+
+#[test]
+fn blanks_that_align_a_head_with_that_of_the_record_are_no_indentation() {
+    let body = "payments INFO 2026-12-01 10:00:00 one\n    shop WARN 2026-12-01 10:00:00 two\n\
+        \tat a.b(C.java:1)\n    cart INFO 2026-12-01 10:00:00 three";
+    assert_eq!(texts(body), ["one", "two\n\tat a.b(C.java:1)", "three"]);
+    let quoted = "2026-12-01 10:00:00 ERROR child said:\n    2026-12-01 10:00:00 INFO up";
+    assert_eq!(logs(quoted).len(), 1);
+}
+
+#[test]
+fn rows_with_times_of_other_days_stay_in_their_record() {
+    let body = "2026-12-01 10:00:00 WARN rows:\n2020-01-01 00:00:00 | 12\n2026-12-01 10:00:01 next";
+    assert_eq!(texts(body), ["rows:\n2020-01-01 00:00:00 | 12", "next"]);
+}
+
+#[test]
+fn the_messages_of_a_logger_without_times_change_nothing() {
+    check_all(
+        "INFO:shop:one\ntwo\nERROR:shop:level=fatal ts=1500023417\nINFO:shop:up\n\
+         INFO:shop:{\"time\":\"2019-03-04T05:06:07Z\"}\nINFO:shop:down",
+        &[
+            "- info - one\ntwo",
+            "- error - level=fatal ts=1500023417",
+            "- info - up",
+            "- info - {\"time\":\"2019-03-04T05:06:07Z\"}",
+            "- info - down",
+        ],
+    );
+}
+
+#[test]
+fn clocks_and_numbers_within_messages_move_no_record_to_another_day() {
+    let body = "[22:00:00.100] INFO (7): WARNING: a\n    request_id: \"7f3a9c1e\"\nx 1500023417\n\
+        at 08:00:00\n[22:00:00.200] INFO (7): b";
+    let times: Vec<String> =
+        logs(body).iter().map(|log| shown(log).chars().take(34).collect()).collect();
+    assert_eq!(times, ["2026-12-18T22:00:00.1Z info - WARN", "2026-12-18T22:00:00.2Z info - b"]);
+}
+
+#[test]
+fn a_message_keeps_its_first_words_and_signs() {
+    check(&[
+        ("2026-12-01 10:00:00 INFO > 5 items", "2026-12-01T10:00:00Z info - > 5 items"),
+        ("2026-12-01 10:00:00 [INFO ] :) fine", "2026-12-01T10:00:00Z info - :) fine"),
+        ("2026-12-01 10:00:00 disk error: full", "2026-12-01T10:00:00Z error - disk error: full"),
+        ("2026-12-01 10:00:00 read items[3]: ok", "2026-12-01T10:00:00Z - - read items[3]: ok"),
+    ]);
 }
 
 #[test]
@@ -236,6 +286,7 @@ fn the_parts_of_a_message_of_postgres_are_one_record() {
 fn one_line_with_a_time_does_not_take_the_output_that_follows() {
     let body = format!("2026-12-01 10:00:00 INFO listening\n{}", "working\n".repeat(500));
     assert_eq!(logs(&body).len(), 501);
+    assert_eq!(logs("2026-12-01 10:00:00 INFO listening\nGET /a 200\nGET /b 200").len(), 3);
 }
 
 #[test]

@@ -107,6 +107,28 @@ pub(super) fn chromium_processes(text: &str) -> usize {
     if first > 0 && second > 0 && is_time { length + 1 } else { 0 }
 }
 
+/// The text behind the signs that close a head. A sign that stands apart closes it only if the head
+/// has opened it, or if it separates columns: `> 5 items` and `:)` are messages.
+pub(super) fn behind_closing<'t>(head: &str, text: &'t str) -> &'t str {
+    let is_open = |open: char, close: char| head.rfind(open) > head.rfind(close);
+    let mut rest = text.strip_prefix('"').unwrap_or(text);
+    loop {
+        let apart = rest.trim_start_matches([' ', '\t']);
+        let closes = match apart.as_bytes() {
+            [b']' | b')' | b'>' | b':' | b'|' | b',', ..] if apart.len() == rest.len() => true,
+            [b']', ..] => is_open('[', ']'),
+            [b')', ..] => is_open('(', ')'),
+            [b'>', ..] => is_open('<', '>'),
+            [b':' | b',', b' ' | b'\t', ..] | [b':'] | [b'|', ..] => true,
+            _ => false,
+        };
+        if !closes {
+            return apart;
+        }
+        rest = &apart[1..];
+    }
+}
+
 /// The number in `%LINK-3-UPDOWN:`
 pub(super) fn cisco_level(text: &str) -> Option<Level<'static>> {
     let code = text.trim_start_matches([' ', ':']).strip_prefix('%')?.split(':').next()?;

@@ -33,6 +33,8 @@ pub(super) struct Head<'t> {
     pub(super) level: Option<Level<'t>>,
     pub(super) service: Option<&'t str>,
     pub(super) fields: Vec<Field<'t>>,
+    /// Where the word of the level begins and ends.
+    pub(super) level_at: (usize, usize),
     /// The kinds of its words, in order.
     pub(super) shape: Shape,
     /// Whether a sentence could have a time at this place: `certificate expires 2027-06-30 ...`.
@@ -97,6 +99,11 @@ pub(super) fn guess<'t>(text: &'t str, times: &TimestampParser<'_>) -> Head<'t> 
 }
 
 impl Head<'_> {
+    /// Whether its level stands in the same column as this one, on the left or on the right.
+    pub(super) fn is_aligned_with(&self, (start, end): (usize, usize)) -> bool {
+        end > 0 && self.level_at.1 > 0 && (self.level_at.0 == start || self.level_at.1 == end)
+    }
+
     /// Whether it has a time and a level. No sentence begins so.
     pub(super) fn is_complete(&self) -> bool {
         self.time.is_some() && self.level.is_some() && !self.is_time_doubtful
@@ -272,9 +279,26 @@ impl<'t> Scanner<'t, '_> {
                 .and_then(|_| Level::of_word(word)),
         };
         let Some(level) = level else { return false };
+        if !bracket && self.is_in_sentence(word) {
+            // "database error: disk full" has a level, and all its words are the message.
+            self.head.level = Some(level);
+            self.at = self.text.len();
+            return true;
+        }
         self.at = start + length;
+        self.head.level_at = (start, self.at);
         self.take_level(level);
         true
+    }
+
+    /// Whether the level word at this place follows a plain word as in a sentence.
+    fn is_in_sentence(&self, level: &str) -> bool {
+        let Some(Word::Name(name)) = self.open.last() else { return false };
+        let is_plain = name.chars().skip(1).all(char::is_lowercase)
+            && self.text[..self.at].strip_suffix(' ').is_some_and(|before| before.ends_with(name));
+        is_plain
+            && (level.contains(char::is_lowercase)
+                || self.head.time.is_none() && self.open.len() > 1)
     }
 
     /// `[E]`, `1234 1250 E Tag:`
@@ -398,6 +422,13 @@ impl<'t> Scanner<'t, '_> {
                 return true;
             }
         }
+        // `(77): ` is a process, and the message follows it.
+        if self.head.level.is_some()
+            && self.open.is_empty()
+            && groups::process(self.rest()).is_some()
+        {
+            return false;
+        }
         self.open.push(
             place_of(content)
                 .map_or(Word::Group(content.trim()), |(file, line)| Word::Place(file, line)),
@@ -453,6 +484,9 @@ impl<'t> Scanner<'t, '_> {
             return false;
         }
         let has_colon = word.len() > name.len();
+        if self.head.level.is_some() && has_colon && severity_of_word(name).is_some() {
+            return false;
+        }
         if self.head.level.is_none()
             && self.level_in(name, has_colon || after.starts_with(['[', ' ']))
         {
@@ -694,10 +728,7 @@ impl<'t> Scanner<'t, '_> {
             self.head.level = self.redis_level(text).or_else(|| groups::cisco_level(text));
         }
         self.head.is_time_doubtful &= self.head.level.is_none() || self.is_time_a_number;
-        let text = text
-            .strip_prefix('"')
-            .unwrap_or(text)
-            .trim_start_matches([' ', '\t', ']', ')', '>', ':', '|', ',']);
+        let text = groups::behind_closing(&self.text[..self.head.end], text);
         let text = ["- ", "– ", "! ", "-- : ", "-- ", ": ", "| ", "* ", "# ", "--- "]
             .iter()
             .find_map(|separator| text.strip_prefix(separator))

@@ -3,10 +3,11 @@
 //! - It is indented, or it has the syntax of a stack trace ([`continues`]).
 //! - It repeats the head of the record before a line of a stack trace ([`RepeatedHead`]), or
 //!   before a part of a message of PostgreSQL ([`detail_of`]).
-//! - The records of its source begin with a time, and it has no mark of a record ([`is_own`]).
+//! - The records of its source begin with a head, and it has no mark of a record ([`is_own`]).
 
 use super::groups::is_ids;
 use super::head::Head;
+use super::settled::Token;
 use crate::severity::severity_of_word;
 
 /// What a record shows of the lines that may follow it.
@@ -60,12 +61,18 @@ pub(super) fn is_indented(line: &str) -> bool {
 pub(super) fn continues(tail: Tail, line: &str) -> bool {
     if is_indented(line) {
         // ` * Running on ...`: an item of a list, as Flask writes its lines.
-        return tail.is_trace || !tail.is_indented && !line.starts_with(" * ");
+        return tail.is_trace || is_of_stack(line) || !tail.is_indented && !line.starts_with(" * ");
     }
     tail.takes_next
         || is_of_trace(line)
         || is_closing(line)
         || tail.is_trace && (is_error(line) || is_within_stack(line))
+}
+
+/// Whether an indented line is a frame of a stack trace.
+pub(super) fn is_of_stack(line: &str) -> bool {
+    let text = line.trim_start();
+    is_frame(text) || text.starts_with("... ") && is_of_trace(text)
 }
 
 /// Whether the blanks before a line fill the column of its level, as `%5p` and `%(levelname)8s` do.
@@ -91,6 +98,8 @@ pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
                 .contains(&word)
             || !line.starts_with(word)
     };
+    // A level further right is a cell of a table, or a word of a sentence.
+    let head = head.filter(|head| head.shape.tokens().first() == Some(&Token::Level));
     head.and_then(|head| head.level.as_ref()).is_some_and(|level| is_level(&level.text))
         || LAMBDA.iter().any(|begin| line.starts_with(begin))
         || ends_program(line)

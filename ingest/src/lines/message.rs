@@ -23,7 +23,7 @@ pub(super) struct MessageTail<'t> {
     pub(super) fields: Vec<Field<'t>>,
     is_object: bool,
     /// Whether the text before them is no sentence: nothing, or the tag of a collector.
-    is_whole: bool,
+    pub(super) is_whole: bool,
 }
 
 /// The object or the pairs that a message ends with.
@@ -88,8 +88,9 @@ impl<'t> Entry<'t> {
         let end = self.take_head(head, form, times);
         let message = &text[end..];
         let tail = if end > 0 { tail(message, budget)? } else { trailing_object(message, budget)? };
-        // A message of one word looks like the name of a logger.
-        let name = (is_name_last && end > 0).then_some(self.fields.len().saturating_sub(1));
+        // A message of one word looks like a logger: at the end, and in the columns of zap.
+        let may_be_text = message.is_empty() || text[..end].ends_with('\t');
+        let name = (is_name_last && may_be_text).then_some(self.fields.len().saturating_sub(1));
         let has_text = match tail {
             Some(tail) => self.take_tail(message, tail, has_level, form, times),
             None => {
@@ -122,6 +123,12 @@ impl<'t> Entry<'t> {
                 Evidence::Guess
             }
         };
+        // `14:30:00 is the new time`
+        let is_clock = head.time.is_some_and(|time| time.as_bytes().get(2) == Some(&b':'));
+        if is_clock && self.time.is_some() && evidence(is_complete, Token::Time) == Evidence::Guess
+        {
+            return 0;
+        }
         let time = head.time.and_then(|text| times.leading(text)).map(|leading| leading.time);
         let has_time =
             time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
@@ -160,7 +167,7 @@ impl<'t> Entry<'t> {
         if let Some(service) = service {
             self.offer_service(Cow::Owned(service.to_owned()), Evidence::Form);
         }
-        if is_whole && (before.is_empty() || !has_level) {
+        if is_whole && (!has_level || before.is_empty() && !form.has_sentences) {
             let gaps = Weight { time: Evidence::Guess, level: Evidence::Default, service: None };
             self.take_fields(fields, if has_level { gaps } else { Weight::WITHIN }, times);
             let has_text = self.body.is_some();
@@ -173,10 +180,10 @@ impl<'t> Entry<'t> {
             self.offer_level(level, Evidence::Guess);
         }
         // "joined cluster: node=web1" says something only with its fields.
-        let is_open = before.ends_with([':', '=', '(']);
+        let is_open = before.is_empty() || before.ends_with([':', '=', '(']);
         self.set_text(if is_open { message } else { unquoted(before) });
         self.add_fields(fields);
-        true
+        !before.is_empty()
     }
 }
 

@@ -111,7 +111,7 @@ impl<'t> EnvelopeVotes<'t> {
             let head = head::guess(text, times);
             head.time.is_some() && !head.is_time_doubtful
         };
-        for line in text.lines().take(SAMPLE_LINES_MAX).filter(|it| !it.starts_with([' ', '\t'])) {
+        for line in text.lines().take(SAMPLE_LINES_MAX).filter(|it| !it.starts_with('\t')) {
             match envelope::open(line, times) {
                 Some(envelope) if envelope.sign > Sign::Possible => {
                     let kind = votes.kind(envelope.name);
@@ -121,7 +121,9 @@ impl<'t> EnvelopeVotes<'t> {
                     hosts.push((envelope.host, envelope.sign, envelope.name));
                 }
                 Some(envelope) if !envelope.host.is_empty() => {
-                    doubtful_hosts.push((envelope.host, envelope.time));
+                    let has_month =
+                        envelope.time.is_some_and(|it| it.starts_with(char::is_alphabetic));
+                    doubtful_hosts.push((envelope.host, has_month || !envelope.stream.is_empty()));
                 }
                 _ => votes.bare += usize::from(is_timed(line)),
             }
@@ -129,11 +131,9 @@ impl<'t> EnvelopeVotes<'t> {
         let is_known = |host: &str| hosts.iter().any(|(known, ..)| *known == host);
         let others: Vec<_> = doubtful_hosts.iter().filter(|(host, _)| !is_known(host)).collect();
         // The one word behind the time of syslog in every line is a host.
-        let has_month =
-            |time: Option<&str>| time.is_some_and(|it| it.starts_with(char::is_alphabetic));
         match others[..] {
-            [(host, time), _, ..]
-                if votes.bare == 0 && has_month(*time) && others.iter().all(|it| it.0 == *host) =>
+            [(host, _), _, ..]
+                if votes.bare == 0 && others.iter().all(|it| **it == (*host, true)) =>
             {
                 votes.hosts.push(host);
             }

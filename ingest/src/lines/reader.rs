@@ -12,6 +12,7 @@ use super::entry::{self, Entry, Level};
 use super::evidence::Evidence;
 use super::fields::Field;
 use super::folding::Numbering;
+use super::head::Head;
 use super::join::{self, RepeatedHead, Tail};
 use super::line_format::{CompiledFormat, LineFormats};
 use super::opening::BARE_SOURCE;
@@ -286,11 +287,11 @@ impl<'t> LineReader<'t> {
         }
         let before = self.text[..line.start].trim_end_matches([' ', '\t']);
         let is_indented = before.len() < line.start && before.ends_with('\n');
-        let is_announced = || text.contains('\n') || record.sent(self.text).ends_with(':');
-        source.form.is_timed
+        let is_announced = || record.sent(self.text).ends_with(':') && !entry::is_record(fields);
+        source.form.has_heads
             && !text.is_empty()
             && record.open.is_some_and(|open| open.plain_lines_left > 0)
-            && (is_indented || is_announced() && !entry::is_record(fields))
+            && (is_indented || text.contains('\n') || is_announced())
     }
 
     /// A line of text.
@@ -345,6 +346,7 @@ impl<'t> LineReader<'t> {
         let mut open = OpenEnd { tail, inner, time: entry.time, ..OpenEnd::default() };
         let mut takes_plain = matches!(parsed, Parsed::Configured(_));
         if let Parsed::Message(head) = &parsed {
+            open.level_at = head.level_at;
             if head.is_complete() {
                 open.head_bytes = Some(head.names_end);
                 open.repeated = RepeatedHead::of(&text[head.names_end..]);
@@ -399,10 +401,8 @@ impl<'t> LineReader<'t> {
             self.records.open(number).into_iter().for_each(|record| record.open = Some(open));
             return Ok(Decision::Join(part));
         }
-        let continues = || join::continues(open.tail, text);
-        let may_be_padded =
-            format.is_some() || join::is_padded(text) || is_one_blank_before_digit(text);
-        if join::is_indented(text) && !may_be_padded && continues() && !self.is_id_header(text) {
+        let record_time = record.entry.time;
+        if join::is_indented(text) && join::is_of_stack(text) {
             return Ok(Decision::Join(text));
         }
         let parsed = self.texts(source, format).parse(text)?;
@@ -410,20 +410,33 @@ impl<'t> LineReader<'t> {
             || format.is_some_and(CompiledFormat::describes_lines);
         let head = if let Parsed::Message(head) = &parsed { Some(head) } else { None };
         let has_level = head.is_some_and(|head| head.level.is_some());
-        let is_part = match has_level {
-            _ if parsed.is_record() || self.is_id_header(text) => false,
-            // A level behind blanks begins a record, unless the records of the source have times.
-            true if join::is_indented(text) => is_timed,
-            true if open.tail.takes(text) || self.takes_level(number, text) => true,
-            false if continues() => true,
-            _ => {
-                is_timed
-                    && !line.opened.of_records
-                    && is_within(&open, MESSAGE_GAP_MAX_NS)
-                    && self.takes_plain(number, text, head)
-            }
+        let is_part = if self.is_id_header(text) {
+            false
+        } else if join::is_indented(text) {
+            !is_padded_record(text, &parsed, &open, is_timed) && join::continues(open.tail, text)
+        } else if parsed.is_record()
+            && !head.is_some_and(|it| self.is_quoted(it, &open, record_time))
+        {
+            false
+        } else if has_level && (open.tail.takes(text) || self.takes_level(number, text))
+            || !has_level && join::continues(open.tail, text)
+        {
+            true
+        } else {
+            (is_timed || self.sources[source].form.has_heads)
+                && !line.opened.of_records
+                && is_within(&open, MESSAGE_GAP_MAX_NS)
+                && self.takes_plain(number, text, head)
         };
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
+    }
+
+    /// Whether the time at the start of a line is what the open record speaks about, as in the rows
+    /// of a table: the line lacks the level that the record has, and its time is of another day.
+    fn is_quoted(&self, head: &Head<'_>, open: &OpenEnd, record_time: Option<UnixNanos>) -> bool {
+        const DAY_NS: u64 = 86_400_000_000_000;
+        let time = || head.time.and_then(|text| self.times.leading(text)).map(|it| it.time);
+        open.head_bytes.is_some() && head.level.is_none() && !is_within(record_time, time(), DAY_NS)
     }
 
     /// `java.util.logging` writes the level and the message on the second line.
@@ -438,12 +451,7 @@ impl<'t> LineReader<'t> {
     }
 
     /// Whether the open record takes a line that has no time, and counts the line if it does.
-    fn takes_plain(
-        &mut self,
-        number: Option<usize>,
-        text: &str,
-        head: Option<&super::head::Head<'_>>,
-    ) -> bool {
+    fn takes_plain(&mut self, number: Option<usize>, text: &str, head: Option<&Head<'_>>) -> bool {
         /// The ids of a record stand within so many bytes of its start.
         const START_BYTES: usize = 1_024;
         let Some(record) = self.records.open(number) else { return false };
@@ -465,7 +473,9 @@ impl<'t> LineReader<'t> {
 
     /// `X-Request-Id: 7f3a`, alone on its line.
     fn is_id_header(&self, text: &str) -> bool {
-        let Some((name, value)) = text.split_once(':') else { return false };
+        let Some((name, value)) = text.split_once(':').filter(|_| !join::is_indented(text)) else {
+            return false;
+        };
         let value = value.trim();
         matches!(self.decoder.ids.kind_of(name), Some(KeyKind::Request(_)))
             && !value.is_empty()
@@ -504,7 +514,20 @@ fn is_within(last: Option<UnixNanos>, next: Option<UnixNanos>, gap_max_ns: u64) 
     last.zip(next).is_none_or(|(last, next)| last.0.abs_diff(next.0) <= gap_max_ns)
 }
 
-/// ` 9:05:01`: a day or an hour that is filled with a blank.
-fn is_one_blank_before_digit(text: &str) -> bool {
-    matches!(text.as_bytes(), [b' ', b'0'..=b'9', ..])
+/// Whether the blanks before a line are the padding of a logger's first column.
+fn is_padded_record(text: &str, parsed: &Parsed<'_>, open: &OpenEnd, is_timed: bool) -> bool {
+    // ` 9:05:01`: a day or an hour that is filled with a blank.
+    let is_filled = matches!(text.as_bytes(), [b' ', b'0'..=b'9', ..]);
+    match parsed {
+        Parsed::Configured(_) => true,
+        Parsed::Message(head) if head.time.is_some() => {
+            is_filled || join::is_padded(text) || head.is_aligned_with(open.level_at)
+        }
+        // Where records have a time, a line without one is none.
+        Parsed::Message(head) => {
+            let is_first = head.level_at.0 == text.len() - text.trim_start().len();
+            !is_timed && (join::is_padded(text) || !is_first && head.is_aligned_with(open.level_at))
+        }
+        _ => false,
+    }
 }

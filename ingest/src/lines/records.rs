@@ -41,6 +41,8 @@ pub(super) struct OpenEnd {
     pub(super) inner: usize,
     /// The length of its head, if that has a time and a level.
     pub(super) head_bytes: Option<usize>,
+    /// Where the level stands in its first line.
+    pub(super) level_at: (usize, usize),
     pub(super) repeated: RepeatedHead,
     /// The time of the envelope of its last line.
     pub(super) time: Option<UnixNanos>,

@@ -6,6 +6,8 @@
 //! line without a head is a part of a record. Only the lines of one request vote, so that a request
 //! gives the same records wherever and whenever it is read.
 
+use needle_storage::model::Severity;
+
 use super::entry::stated_service;
 use super::{head, message};
 use crate::decode::DecodeBudget;
@@ -15,8 +17,8 @@ use crate::timestamps::TimestampParser;
 const HEADS_MAX: usize = 32;
 /// So many lines vote at most.
 const VOTES_MAX: usize = 256;
-/// So many messages tell whether the fields behind them name the service.
-const SERVICE_VOTES_MAX: usize = 8;
+/// So many messages tell what the fields behind them are.
+const MESSAGE_VOTES_MAX: usize = 8;
 
 /// The kind of a word in a head.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -128,8 +130,13 @@ impl HeadForm {
 #[derive(Debug, Default)]
 pub(super) struct SourceForm {
     pub(super) head: HeadForm,
-    /// Whether its records begin with a time, so that a line without one is a part of a record.
+    /// Whether its records begin with a time.
     pub(super) is_timed: bool,
+    /// Whether they begin with a time, or with a level and a logger. Then a line without a head is
+    /// a part of a record.
+    pub(super) has_heads: bool,
+    /// Whether most of its messages are sentences. Then one that is an object is only quoted.
+    pub(super) has_sentences: bool,
     /// The service that the fields behind most messages name.
     pub(super) service: Option<String>,
 }
@@ -141,11 +148,13 @@ pub(super) struct Votes {
     heads: Vec<Shape>,
     /// Heads with a time that is not in doubt.
     timed: usize,
-    /// Heads with a time and a level.
-    complete: usize,
+    /// Whether a head with a time and a level stands before a message that may go on.
+    has_long_message: bool,
     /// Lines without a head.
     plain: usize,
     services: Vec<String>,
+    /// Messages that are nothing but fields.
+    objects: usize,
 }
 
 impl Votes {
@@ -169,13 +178,16 @@ impl Votes {
         let is_doubtful = head.is_time_doubtful;
         self.plain += usize::from(head.end == 0 || is_doubtful);
         self.timed += usize::from(head.time.is_some() && !is_doubtful);
-        self.complete += usize::from(head.is_complete());
+        let is_trouble = head.level.as_ref().is_some_and(|level| level.severity >= Severity::WARN);
+        self.has_long_message |= head.is_complete()
+            && (is_trouble || text.trim_end().ends_with([':', ',', '(', '[', '{', '=', '\\']));
         if head.end == 0 {
             return;
         }
-        if self.heads.len() < SERVICE_VOTES_MAX
+        if self.heads.len() < MESSAGE_VOTES_MAX
             && let Ok(Some(tail)) = message::tail(&text[head.end..], budget)
         {
+            self.objects += usize::from(tail.is_whole);
             self.services.extend(stated_service(&tail.fields).map(str::to_owned));
         }
         self.heads.push(head.shape);
@@ -191,12 +203,21 @@ impl Votes {
         let has_time = head.has_time_as(&head.shape);
         let timed = if has_time { self.timed.max(head.votes) } else { self.timed };
         let is_timed = timed >= TIMED_SURE
-            || (timed >= 2 || self.complete > 0) && self.plain <= LINES_PER_RECORD_MAX * timed;
-        let voters = self.heads.len().min(SERVICE_VOTES_MAX);
+            || (timed >= 2 || self.has_long_message) && self.plain <= LINES_PER_RECORD_MAX * timed;
+        let voters = self.heads.len().min(MESSAGE_VOTES_MAX);
         let is_of_most = |name: &&String| {
             let votes = self.services.iter().filter(|other| other == name).count();
             votes >= 2 && 2 * votes > voters
         };
-        SourceForm { head, is_timed, service: self.services.iter().find(is_of_most).cloned() }
+        let has_loggers = head.shape.tokens().starts_with(&[Token::Level, Token::Name])
+            && head.votes >= 3
+            && self.plain <= LINES_PER_RECORD_MAX * head.votes;
+        SourceForm {
+            head,
+            is_timed,
+            has_heads: is_timed || has_loggers,
+            has_sentences: voters >= 2 && 2 * self.objects <= voters,
+            service: self.services.iter().find(is_of_most).cloned(),
+        }
     }
 }

@@ -89,7 +89,11 @@ impl TextReader<'_> {
         {
             return Ok(Parsed::Object(fields));
         }
-        let has_pairs = text.split([' ', '\n']).next().is_some_and(|word| word.contains('='));
+        // `ERROR:shop:code=51` is Python's head before a message.
+        let is_key =
+            |key: &str| key.split_once(':').is_none_or(|(word, _)| Level::of_word(word).is_none());
+        let first_word = text.split([' ', '\n']).next().unwrap_or_default();
+        let has_pairs = first_word.split_once('=').is_some_and(|(key, _)| is_key(key));
         let read_head = || head::read(text, &self.form.head, self.times);
         let head = match (self.form.head.is_complete() && !has_pairs).then(read_head) {
             Some(head) if head.is_complete() && self.form.head.begins_with(&head.shape) => {

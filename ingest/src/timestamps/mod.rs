@@ -338,12 +338,17 @@ impl<'t> TimestampParser<'t> {
             .saturating_add(step.ahead_ns(self.zone_is_told || first.offset_seconds.is_some()));
         let begin = Order { step, day: today, time: UnixNanos(0) };
         let mut last = begin.next(|date| self.at_date_or_year(first, date))?;
-        for written in self
-            .lines
-            .lines()
-            .filter_map(partial::leading)
-            .filter(|written| Step::of(written.date) == step)
-        {
+        let times = || {
+            let times = self.lines.lines().filter_map(partial::leading_with_place);
+            times.filter(|(_, written)| written.lacks_year() && Step::of(written.date) == step)
+        };
+        // Times within messages stand elsewhere in their lines, or are written in another way.
+        let clock = |written: &Written| (written.hour, written.minute, written.second);
+        let place = times().find(|(_, written)| clock(written) == clock(first)).map(|(at, _)| at);
+        for (_, written) in times().filter(|(at, written)| {
+            step == Step::Year
+                || place.is_none_or(|place| place == *at) && written.end.abs_diff(first.end) <= 1
+        }) {
             last = last.next(|date| self.at_date_or_year(&written, date)).unwrap_or(last);
         }
         let steps_back = (0..).find(|steps| last.back(*steps).time.0 <= latest)?;

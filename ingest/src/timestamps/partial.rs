@@ -137,8 +137,14 @@ impl Order {
 /// The time that a line begins with, behind the brackets, names and levels that may stand before
 /// it.
 pub(super) fn leading(line: &str) -> Option<Written> {
+    leading_with_place(line).map(|(_, written)| written)
+}
+
+/// The same, with the number of words before it.
+pub(super) fn leading_with_place(line: &str) -> Option<(usize, Written)> {
     const WORDS_BEFORE_MAX: usize = 5;
-    word_starts(line).take(WORDS_BEFORE_MAX).find_map(|at| written_at(line, at))
+    let mut starts = word_starts(line).take(WORDS_BEFORE_MAX).enumerate();
+    starts.find_map(|(words, at)| Some((words, written_at(line, at)?)))
 }
 
 /// The time that begins at this place of a line.
