@@ -11,7 +11,11 @@ command -v cc >/dev/null || need build-essential
 command -v python3 >/dev/null || need python3
 python3 -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
 command -v less >/dev/null || need less
-[ "$goal" != interop ] || command -v java >/dev/null || need default-jre-headless
+if [ "$goal" = interop ]; then
+    command -v javac >/dev/null || need default-jdk-headless
+    [ -e /usr/share/java/logback-classic.jar ] || need liblogback-java
+    command -v nginx >/dev/null || [ -x /usr/sbin/nginx ] || need nginx
+fi
 command -v npm >/dev/null || need npm
 command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql
 command -v chromium >/dev/null || command -v google-chrome >/dev/null || need chromium

@@ -58,7 +58,9 @@ def steps(goal: str, only: list[str], report: Report) -> list[Step]:
         return [tools, build, tests]
     if goal == "interop":
         readers = ("readers of Parquet", command("make", "readers"))
-        return [tools, build, tests, readers, ("packages", command("make", "test-packages"))]
+        loggers = ("real loggers", command("make", "test-loggers"))
+        packages = ("packages", command("make", "test-packages"))
+        return [tools, build, tests, readers, loggers, packages]
     lint = [
         tools,
         ("Rust format", command(*cargo.CARGO, "fmt", "--all", "--check")),

@@ -1,0 +1,195 @@
+"""Runs nginx and PostgreSQL. Each function returns a log for each of its layouts."""
+
+import json
+import os
+import shutil
+import socket
+import tempfile
+import time
+from contextlib import closing
+from dataclasses import replace
+from http.client import HTTPConnection
+from pathlib import Path
+from subprocess import Popen
+from urllib.parse import quote
+
+from commands import TIMEOUT_S, run
+from events import Event, Expected, Log, expect
+from server import POLL_INTERVAL_S
+
+NGINX = ["nginx-combined", "nginx-request", "nginx-json", "nginx-error"]
+POSTGRESQL = {"postgresql-stderr": "log", "postgresql-csvlog": "csv", "postgresql-jsonlog": "json"}
+
+# Every request writes one line to the error log. Below /warn/ it exceeds the rate limit, which the
+# request for /ready has used up. Below /error/ it names a missing file.
+NGINX_SETTINGS = """
+daemon off;
+master_process off;
+pid nginx.pid;
+events {}
+http {
+    client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp;
+    scgi_temp_path temp; uwsgi_temp_path temp;
+    log_format request '$remote_addr - $remote_user [$time_local] "$request" $status '
+        '$body_bytes_sent "$http_referer" "$http_user_agent" rt=$request_time '
+        'request_id=$http_x_request_id';
+    log_format json escape=json '{"time":"$time_iso8601","remote_addr":"$remote_addr",'
+        '"request":"$request","status":$status,"http_user_agent":"$http_user_agent",'
+        '"request_id":"$http_x_request_id"}';
+    limit_req_zone $server_port zone=all:1m rate=1r/m;
+    limit_req_log_level warn;
+    server {
+        listen 127.0.0.1:PORT;
+        root missing;
+        access_log nginx-combined combined;
+        access_log nginx-request request;
+        access_log nginx-json json;
+        error_log nginx-error warn;
+        location /ready { limit_req zone=all; access_log off; empty_gif; }
+        location /warn/ { limit_req zone=all; empty_gif; }
+    }
+}
+"""
+
+# The prefix is that of Debian's postgresql.conf.
+POSTGRESQL_SETTINGS = """
+listen_addresses = ''
+fsync = off
+logging_collector = on
+log_destination = 'stderr,csvlog,jsonlog'
+log_filename = 'postgresql.log'
+log_line_prefix = '%m [%p] %q%u@%d '
+log_timezone = 'UTC'
+"""
+# The levels of RAISE, and of the log. A level of debugging would add the server's own messages.
+RAISE = {"debug": "LOG", "info": "LOG", "warn": "WARNING", "error": "EXCEPTION"}
+LEVEL_OF = {"LOG": "info", "WARNING": "warn", "EXCEPTION": "error", "FATAL": "fatal"}
+
+
+def nginx(events: list[Event], folder: Path) -> dict[str, Log]:
+    """Send each message of one line to nginx, as the path and as the user agent."""
+    events = [event for event in events if "\n" not in event.message]
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    (folder / "nginx.conf").write_text(NGINX_SETTINGS.replace("PORT", str(port)))
+    program = shutil.which("nginx") or "/usr/sbin/nginx"
+    start = time.time()
+    with Popen([program, "-p", folder, "-c", "nginx.conf"], env={"TZ": "UTC"}) as process:
+        try:
+            with closing(_poll_connection(process, port)) as connection:
+                _get(connection, "/ready", {})
+                for event in events:
+                    headers = {"User-Agent": event.message, "X-Request-Id": event.request_id}
+                    _get(connection, _path(event), headers)
+        finally:
+            process.terminate()
+    end = time.time()
+    return {
+        name: Log(folder / name, [_request(name, e) for e in events], start, end) for name in NGINX
+    }
+
+
+def _poll_connection(process: "Popen[bytes]", port: int) -> HTTPConnection:
+    connection = HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
+    deadline = time.monotonic() + TIMEOUT_S
+    while process.poll() is None and time.monotonic() < deadline:
+        try:
+            connection.connect()
+        except ConnectionRefusedError:
+            time.sleep(POLL_INTERVAL_S)
+        else:
+            return connection
+    raise AssertionError("nginx has not started")
+
+
+def _get(connection: HTTPConnection, path: str, headers: dict[str, str]) -> None:
+    connection.request("GET", path, headers={name: text.encode() for name, text in headers.items()})
+    connection.getresponse().read()
+
+
+def _error_level(event: Event) -> str:
+    return "error" if event.level in ("info", "error") else "warn"
+
+
+def _path(event: Event) -> str:
+    # The mark stands apart, because the escape of a space would become a part of its word.
+    return f"/{_error_level(event)}/{event.mark}/{quote(event.message)}"
+
+
+def _request(layout: str, event: Event) -> Expected:
+    if layout == "nginx-error":
+        # Only the line about a missing file has the path without escapes.
+        is_missing = _error_level(event) == "error"
+        message = event.message if is_missing else "limiting requests"
+        record = expect(replace(event, level=_error_level(event), message=message), False)
+    else:
+        record = replace(expect(event, layout != "nginx-combined"), level="", message="")
+    return replace(record, details=[_path(event)])
+
+
+def postgresql(events: list[Event], folder: Path) -> dict[str, Log]:
+    """Raise each message in PostgreSQL, or violate a constraint with it."""
+    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+    programs = Path(installed).resolve().parent
+    statements = ["CREATE TABLE orders (note text CHECK (note = ''));", *map(_statement, events)]
+    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
+    user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
+    with tempfile.TemporaryDirectory() as data:
+        if user:
+            shutil.chown(data, "nobody")
+        options = ["--auth=trust", "--username=shop", "--no-sync", "--no-locale", "--encoding=UTF8"]
+        run(*user, programs / "initdb", *options, data)
+        settings = f"{POSTGRESQL_SETTINGS}unix_socket_directories = '{data}'\n"
+        Path(data, "postgresql.conf").write_text(settings)
+        control = [*user, str(programs / "pg_ctl"), "--pgdata", data, "--log", f"{data}/start"]
+        start = time.time()
+        run(*control, "start")
+        try:
+            database = f"host={data} user=shop dbname=postgres client_encoding=UTF8"
+            run(programs / "psql", "--no-psqlrc", database, stdin="\n".join(statements))
+        finally:
+            run(*control, "stop")
+        _poll_last_message(Path(data, "log"))
+        end = time.time()
+        shutil.copytree(Path(data, "log"), folder, dirs_exist_ok=True)
+    records = [*map(_raised, events), *_own_messages(folder / "postgresql.json")]
+    return {
+        name: Log(folder / f"postgresql.{suffix}", records, start, end)
+        for name, suffix in POSTGRESQL.items()
+    }
+
+
+def _poll_last_message(folder: Path) -> None:
+    # The process that writes the files ends after the server.
+    deadline = time.monotonic() + TIMEOUT_S
+    while not all(b"database system is shut down" in f.read_bytes() for f in folder.iterdir()):
+        assert time.monotonic() < deadline, "PostgreSQL has not logged its shutdown"
+        time.sleep(POLL_INTERVAL_S)
+
+
+def _statement(event: Event) -> str:
+    if event.failure:
+        return f"INSERT INTO orders\nVALUES ('{event.message}');"
+    return (
+        f"DO $do$ BEGIN\n  RAISE {RAISE[event.level]} USING MESSAGE = $${event.message}$$,\n"
+        "    DETAIL = 'the stock is ' || 'empty', HINT = 'order ' || 'more';\nEND $do$;"
+    )
+
+
+def _raised(event: Event) -> Expected:
+    record = expect(event, layout_has_request_id=False)
+    if event.failure:
+        details = [f"Failing row contains ({event.message})", "INSERT INTO orders"]
+        return replace(record, message="violates check constraint", details=details)
+    details = [*record.details, "the stock is empty", "order more"]
+    return replace(record, level=LEVEL_OF[RAISE[event.level]], details=details)
+
+
+def _own_messages(jsonlog: Path) -> list[Expected]:
+    """Return what the server says about its start and its end, which depends on its version."""
+    entries = [json.loads(line) for line in jsonlog.read_text(encoding="utf-8").splitlines()]
+    return [
+        Expected("server", e["message"], LEVEL_OF[e["error_severity"]], [], e["message"], [])
+        for e in entries
+        if e["backend_type"] != "client backend"
+    ]
