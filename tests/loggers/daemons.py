@@ -128,10 +128,9 @@ def _request(layout: str, event: Event) -> Expected:
 
 
 def postgresql(events: list[Event], folder: Path) -> dict[str, Log]:
-    """Raise each message in PostgreSQL, or violate a constraint with it."""
+    """Raise each message in PostgreSQL, or make a statement fail with it."""
     installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
     programs = Path(installed).resolve().parent
-    statements = ["CREATE TABLE orders (note text CHECK (note = ''));", *map(_statement, events)]
     # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
     user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
     with tempfile.TemporaryDirectory() as data:
@@ -146,7 +145,9 @@ def postgresql(events: list[Event], folder: Path) -> dict[str, Log]:
         run(*control, "start")
         try:
             database = f"host={data} user=shop dbname=postgres client_encoding=UTF8"
-            run(programs / "psql", "--no-psqlrc", database, stdin="\n".join(statements))
+            run(
+                programs / "psql", "--no-psqlrc", database, stdin="\n".join(map(_statement, events))
+            )
         finally:
             run(*control, "stop")
         _poll_last_message(Path(data, "log"))
@@ -169,7 +170,7 @@ def _poll_last_message(folder: Path) -> None:
 
 def _statement(event: Event) -> str:
     if event.failure:
-        return f"INSERT INTO orders\nVALUES ('{event.message}');"
+        return f"SELECT\n'{event.message}'::integer\nAS amount;"
     return (
         f"DO $do$ BEGIN\n  RAISE {RAISE[event.level]} USING MESSAGE = $${event.message}$$,\n"
         "    DETAIL = 'the stock is ' || 'empty', HINT = 'order ' || 'more';\nEND $do$;"
@@ -179,8 +180,7 @@ def _statement(event: Event) -> str:
 def _raised(event: Event) -> Expected:
     record = expect(event, layout_has_request_id=False)
     if event.failure:
-        details = [f"Failing row contains ({event.message})", "INSERT INTO orders"]
-        return replace(record, message="violates check constraint", details=details)
+        return replace(record, details=["invalid input syntax", "AS amount"])
     details = [*record.details, "the stock is empty", "order more"]
     return replace(record, level=LEVEL_OF[RAISE[event.level]], details=details)
 

@@ -105,8 +105,11 @@ def _differences(
     seconds = datetime.fromisoformat(record["timestamp"][:26] + "+00:00").timestamp()
     if not period[0] <= seconds <= period[1]:
         yield "time", record["timestamp"]
-    if record.get("request_ids", []) != expected.request_ids:
-        yield "request ids", record.get("request_ids")
+    # needle also lists the id of a session, which PostgreSQL writes, among the request ids.
+    session = record["attributes"].get("session_id")
+    request_ids = [found for found in record.get("request_ids", []) if found != session]
+    if request_ids != expected.request_ids:
+        yield "request ids", request_ids
     # Some loggers indent the further lines of a message.
     body = str(record.get("body", ""))
     if not all(line.strip() in body for line in expected.message.splitlines()):
