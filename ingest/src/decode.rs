@@ -59,6 +59,8 @@ pub(crate) enum DecodeError {
     Zone(String),
     #[error("{0}: correct ingest.line_formats")]
     LineFormat(String),
+    #[error("{0}")]
+    Encoding(String),
     #[error("a value is nested more than {0} deep: flatten it, or raise nesting_max")]
     Nesting(usize),
     #[error(

@@ -21,6 +21,6 @@ mod timestamps;
 mod validate;
 
 pub use formats::{Preview, Previewer, decoder};
-pub use lines::{CutLine, LineCutter, LineFormat};
+pub use lines::{Charset, CutLine, LineCutter, LineFormat, TextDecoder, TextNotice, workload_of};
 pub use service::Ingest;
 pub use settings::IngestSettings;

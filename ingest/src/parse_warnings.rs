@@ -25,7 +25,9 @@ pub(crate) struct ParseWarnings {
     pub(crate) records_without_time: Cell<usize>,
     /// Bodies that were decoded as Windows-1252.
     pub(crate) windows_1252: Cell<usize>,
-    /// Bodies in UTF-8 with invalid bytes.
+    /// The character set that was guessed for a body, if it is another than Windows-1252.
+    pub(crate) guessed_encoding: Cell<Option<&'static str>>,
+    /// Bodies with bytes that are invalid in their character set.
     pub(crate) damaged_text: Cell<usize>,
     /// Envelopes and formats of the lines, with the number of records.
     pub(crate) line_forms: RefCell<Vec<LineForm>>,
@@ -43,7 +45,7 @@ pub(crate) fn count(cell: &Cell<usize>) {
 
 impl ParseWarnings {
     /// Returns the count of each deviation, by its label in metrics.
-    pub(crate) fn forms(&self) -> [(&'static str, usize); 10] {
+    pub(crate) fn forms(&self) -> [(&'static str, usize); 11] {
         let [invalid_utf8, too_deep] = self.replacements.records();
         [
             ("snake_case_name", self.snake_case_names.get()),
@@ -53,6 +55,7 @@ impl ParseWarnings {
             ("time_without_zone", self.times_without_zone.get()),
             ("record_without_time", self.records_without_time.get()),
             ("windows_1252", self.windows_1252.get()),
+            ("guessed_encoding", usize::from(self.guessed_encoding.get().is_some())),
             ("damaged_text", self.damaged_text.get()),
             invalid_utf8,
             too_deep,
@@ -83,14 +86,19 @@ impl ParseWarnings {
                  wrong, set the zone (?timezone=Europe/Berlin, needle send --timezone)"
             ));
         }
-        if self.windows_1252.get() > 0 {
-            parts.push(
-                "the text is not UTF-8 and was decoded as Windows-1252: send UTF-8 if that is wrong"
-                    .to_owned(),
-            );
+        let western = (self.windows_1252.get() > 0).then_some("Windows-1252");
+        if let Some(name) = self.guessed_encoding.get().or(western) {
+            parts.push(format!(
+                "the text is not UTF-8 and was decoded as {name}: if that is wrong, name its \
+                 encoding (?encoding=, needle send --encoding)"
+            ));
         }
         if self.damaged_text.get() > 0 {
-            parts.push("bytes that are not UTF-8 were replaced by \u{fffd}".to_owned());
+            parts.push(
+                "invalid bytes were replaced by \u{fffd}: if the text has another encoding, name it \
+                 (?encoding=, needle send --encoding)"
+                    .to_owned(),
+            );
         }
         parts.extend(self.replacements.warnings());
         parts.join("; ")

@@ -1,20 +1,59 @@
-//! The text of a body, whatever wrote its bytes.
+//! Turns bytes into text, for the server and for `needle send`, and removes terminal codes.
 //!
-//! UTF-8 is taken as it is. UTF-16 is recognised by its mark or by the zero in every other byte.
-//! Bytes that are no UTF-8 are Windows-1252 (of which Latin-1 is a part) where the body holds no
-//! letter in UTF-8 beyond ASCII, and damage where it does. Zero bytes, which log rotation and power
-//! cuts leave, are passed over.
+//! The character set is the first of these:
+//!
+//! 1. the one that a byte order mark names;
+//! 2. the one that the sender states;
+//! 3. UTF-16, if every other byte of the beginning is zero;
+//! 4. UTF-8, if the bytes beyond ASCII are mostly valid in it; the others are damage;
+//! 5. the guess of `chardetng`.
+//!
+//! Damage and guesses are reported. Zero bytes, which log rotation and power cuts leave, are
+//! removed.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::str::FromStr;
 
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use needle_storage::RawRequest;
+
+use crate::decode::DecodeError;
 use crate::parse_warnings::{ParseWarnings, count};
 
-/// The text of a body.
-pub(crate) fn text_of<'b>(body: &'b [u8], notices: &ParseWarnings) -> Cow<'b, str> {
-    let text = match utf16_of(body) {
-        Some(text) => Cow::Owned(text),
-        None => utf8_of(body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body), notices),
-    };
+/// The detector reads at most so many bytes of a text: it is slow.
+const SAMPLE_BYTES_MAX: usize = 64 << 10;
+/// With fewer different bytes beyond ASCII, a Western reading is preferred: the detector takes a
+/// single `£` or `µ` for a letter of another language.
+const VARIETY_MIN: usize = 6;
+/// Text is UTF-8 if it has at most so many broken runs of bytes for each sound one.
+const BROKEN_PER_SOUND_MAX: usize = 4;
+const ESCAPE: u8 = 0x1b;
+/// How rsyslog writes `ESC [`.
+const SYSLOG_CODE: &str = "#033[";
+
+/// The text of a request. Its option `encoding` states the character set.
+pub(crate) fn text_of<'b>(
+    request: &'b RawRequest,
+    warnings: &ParseWarnings,
+) -> Result<Cow<'b, str>, DecodeError> {
+    let stated = request.option("encoding").map(Charset::from_str).transpose();
+    Ok(decode(&request.body, stated.map_err(DecodeError::Encoding)?, warnings))
+}
+
+fn decode<'b>(body: &'b [u8], stated: Option<Charset>, warnings: &ParseWarnings) -> Cow<'b, str> {
+    let mut decoder = TextDecoder::new(body, stated);
+    let text = decoder.whole(body);
+    for notice in decoder.take_notices() {
+        match notice {
+            TextNotice::Guessed(Charset(guess)) if guess == WINDOWS_1252 => {
+                count(&warnings.windows_1252);
+            }
+            TextNotice::Guessed(guess) => warnings.guessed_encoding.set(Some(guess.name())),
+            TextNotice::Damaged(_) => count(&warnings.damaged_text),
+        }
+    }
     let text = if memchr::memchr(0, text.as_bytes()).is_none() {
         text
     } else {
@@ -26,87 +65,373 @@ pub(crate) fn text_of<'b>(body: &'b [u8], notices: &ParseWarnings) -> Cow<'b, st
     if has_returns { Cow::Owned(text.replace('\r', "\n")) } else { text }
 }
 
-fn utf16_of(body: &[u8]) -> Option<String> {
-    let unit: fn([u8; 2]) -> u16 = match body {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        // Without a mark: Latin letters have a zero before or behind each.
-        [first, 0, third, 0, ..] if *first != 0 && *third != 0 => u16::from_le_bytes,
-        [0, second, 0, fourth, ..] if *second != 0 && *fourth != 0 => u16::from_be_bytes,
-        _ => return None,
-    };
-    let units =
-        body.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).filter(|unit| *unit != 0xfeff);
-    Some(char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect())
+/// A character set. It is parsed from a label of the WHATWG's Encoding Standard, such as `gbk`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Charset(&'static Encoding);
+
+impl FromStr for Charset {
+    type Err = String;
+
+    fn from_str(label: &str) -> Result<Charset, String> {
+        const SHOWN_MAX: usize = 40;
+        Encoding::for_label_no_replacement(label.as_bytes()).map(Charset).ok_or_else(|| {
+            format!(
+                "unknown encoding {:?}: use a label like utf-8, utf-16le, windows-1251, gbk or \
+                 shift_jis",
+                label.chars().take(SHOWN_MAX).collect::<String>()
+            )
+        })
+    }
 }
 
-fn utf8_of<'b>(body: &'b [u8], notices: &ParseWarnings) -> Cow<'b, str> {
-    if let Ok(text) = std::str::from_utf8(body) {
-        return Cow::Borrowed(text);
+impl Charset {
+    /// Its name in the standard.
+    pub fn name(self) -> &'static str {
+        self.0.name()
     }
-    let is_windows = body.utf8_chunks().all(|chunk| chunk.valid().is_ascii());
-    count(if is_windows { &notices.windows_1252 } else { &notices.damaged_text });
-    let mut text = String::with_capacity(body.len() + body.len() / 8);
-    for chunk in body.utf8_chunks() {
-        text.push_str(chunk.valid());
-        if is_windows {
-            text.extend(chunk.invalid().iter().map(|byte| windows_1252(*byte)));
-        } else if !chunk.invalid().is_empty() {
-            text.push(char::REPLACEMENT_CHARACTER);
+}
+
+/// What the sender should be told about a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TextNotice {
+    /// The text is not UTF-8, and was read in this character set.
+    Guessed(Charset),
+    /// Bytes that are invalid in this character set were replaced by U+FFFD.
+    Damaged(Charset),
+}
+
+/// Decodes the lines of one file or body.
+pub struct TextDecoder {
+    /// The character set, unless it has to be guessed.
+    known: Option<&'static Encoding>,
+    runs: Runs,
+    sample: Option<Box<Sample>>,
+    /// The character set, if the lines so far are not UTF-8.
+    guess: Option<&'static Encoding>,
+    /// For stdout and stderr of a container: the first bytes of a letter that its runtime cut.
+    cut_letters: [Vec<u8>; 2],
+    notices: Vec<TextNotice>,
+    /// How many of the notices were taken.
+    taken: usize,
+}
+
+/// Lines that are not UTF-8.
+struct Sample {
+    detector: EncodingDetector,
+    bytes: usize,
+    /// Their bytes beyond ASCII.
+    variety: BTreeSet<u8>,
+}
+
+impl TextDecoder {
+    /// A decoder for a text that begins with `head`; four bytes are enough.
+    pub fn new(head: &[u8], stated: Option<Charset>) -> TextDecoder {
+        let is_latin = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+        let unmarked = match head {
+            [first, 0, third, 0, ..] if is_latin(first) && is_latin(third) => Some(UTF_16LE),
+            [0, second, 0, fourth, ..] if is_latin(second) && is_latin(fourth) => Some(UTF_16BE),
+            _ => None,
+        };
+        let marked = Encoding::for_bom(head).map(|(encoding, _)| encoding);
+        TextDecoder {
+            known: marked.or(stated.map(|stated| stated.0)).or(unmarked),
+            runs: Runs::default(),
+            sample: None,
+            guess: None,
+            cut_letters: Default::default(),
+            notices: Vec::new(),
+            taken: 0,
         }
     }
-    Cow::Owned(text)
-}
 
-/// Latin-1 but for the control characters from 0x80 on, in whose place Windows has these (WHATWG,
-/// "Encoding", index windows-1252); five of them mean nothing.
-pub(super) fn windows_1252(byte: u8) -> char {
-    const FROM_0X80: [char; 32] = [
-        '€', '\u{fffd}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{fffd}', 'Ž',
-        '\u{fffd}', '\u{fffd}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ',
-        '\u{fffd}', 'ž', 'Ÿ',
-    ];
-    if (0x80..0xa0).contains(&byte) {
-        FROM_0X80[usize::from(byte - 0x80)]
-    } else {
-        char::from(byte)
+    /// The bytes of a line feed. Every ASCII character has as many, in the same order.
+    pub fn line_feed(&self) -> &'static [u8] {
+        match self.known {
+            Some(encoding) if encoding == UTF_16LE => b"\n\0",
+            Some(encoding) if encoding == UTF_16BE => b"\0\n",
+            _ => b"\n",
+        }
+    }
+
+    /// Looks at lines before they are decoded. The more lines it has seen, the better the guess.
+    pub fn learn(&mut self, lines: &[u8]) {
+        if self.known.is_some() || lines.is_ascii() {
+            return;
+        }
+        let mut has_fed = false;
+        for line in lines.split_inclusive(|byte| *byte == b'\n').filter(|line| !line.is_ascii()) {
+            let runs = Runs::of(without_cut_letters(line));
+            self.runs.sound += runs.sound;
+            self.runs.broken += runs.broken;
+            if runs.broken > runs.sound {
+                has_fed |= self.sample.get_or_insert_with(Sample::new).feed(line);
+            }
+        }
+        if self.runs.broken <= self.runs.sound * BROKEN_PER_SOUND_MAX {
+            self.guess = None;
+        } else if has_fed || self.guess.is_none() {
+            self.guess = self.sample.as_deref().map(Sample::guess);
+        }
+    }
+
+    /// The text of the next line, which [`TextDecoder::learn`] has seen.
+    pub fn line<'l>(&mut self, line: &'l [u8]) -> Cow<'l, str> {
+        match self.mended(line) {
+            Some(mended) => Cow::Owned(self.text(&mended).into_owned()),
+            None => self.text(line),
+        }
+    }
+
+    /// The text of all lines at once.
+    pub fn whole<'b>(&mut self, body: &'b [u8]) -> Cow<'b, str> {
+        if !self.may_be_utf8() {
+            return self.text(body);
+        }
+        if let Ok(text) = std::str::from_utf8(body) {
+            return without_mark(Cow::Borrowed(text));
+        }
+        self.learn(body);
+        let mut text = String::with_capacity(body.len() + body.len() / 8);
+        // Where the last cut letter of each stream belongs.
+        let mut places = [0; 2];
+        for line in body.split_inclusive(|byte| *byte == b'\n') {
+            text.push_str(&self.line(line));
+            if let Some(part) = RuntimeLine::of(line) {
+                places[part.stream] = text.len() - usize::from(line.ends_with(b"\n"));
+            }
+        }
+        let mut streams = [0, 1];
+        streams.sort_by_key(|stream| std::cmp::Reverse(places[*stream]));
+        for stream in streams {
+            let unfinished = std::mem::take(&mut self.cut_letters[stream]);
+            text.insert_str(places[stream], &self.text(&unfinished));
+        }
+        Cow::Owned(text)
+    }
+
+    /// What was guessed or replaced since the last call. Nothing is returned twice.
+    pub fn take_notices(&mut self) -> Vec<TextNotice> {
+        let taken = std::mem::replace(&mut self.taken, self.notices.len());
+        self.notices[taken..].to_vec()
+    }
+
+    fn may_be_utf8(&self) -> bool {
+        self.known.is_none_or(|known| known == UTF_8)
+    }
+
+    /// A line of a container runtime with whole letters: the bytes of a letter that is cut move to
+    /// the next part. `None` if the line stays as it is.
+    fn mended(&mut self, line: &[u8]) -> Option<Vec<u8>> {
+        let has_cut_letter = self.cut_letters.iter().any(|bytes| !bytes.is_empty());
+        if !self.may_be_utf8() || !has_cut_letter && line.is_ascii() {
+            return None;
+        }
+        let part = RuntimeLine::of(line)?;
+        let mut text = std::mem::take(&mut self.cut_letters[part.stream]);
+        text.extend_from_slice(part.text);
+        if part.goes_on {
+            self.cut_letters[part.stream] = text.split_off(text.len() - cut_letter_bytes(&text));
+        }
+        Some([&line[..part.begin], &text, &line[part.begin + part.text.len()..]].concat())
+    }
+
+    fn text<'l>(&mut self, bytes: &'l [u8]) -> Cow<'l, str> {
+        let guess = self.guess.filter(|guess| !is_utf8_among(bytes, guess));
+        let encoding = self.known.or(guess).unwrap_or(UTF_8);
+        let (text, is_damaged) = encoding.decode_without_bom_handling(bytes);
+        let guessed = guess.map(|guess| TextNotice::Guessed(Charset(guess)));
+        let damaged = is_damaged.then_some(TextNotice::Damaged(Charset(encoding)));
+        for notice in guessed.into_iter().chain(damaged) {
+            if !self.notices.contains(&notice) {
+                self.notices.push(notice);
+            }
+        }
+        without_mark(text)
     }
 }
 
-/// A text without the codes that colour it on a terminal: `ESC [ ... letter`, `ESC ] ... BEL`, and
-/// their escaped form in syslog, `#033[`.
+/// Programs that append to a file may write a byte order mark before any line.
+fn without_mark(text: Cow<'_, str>) -> Cow<'_, str> {
+    const MARK: char = '\u{feff}';
+    match text {
+        Cow::Borrowed(text) => Cow::Borrowed(text.trim_start_matches(MARK)),
+        Cow::Owned(text) if text.starts_with(MARK) => {
+            Cow::Owned(text.trim_start_matches(MARK).to_owned())
+        }
+        owned => owned,
+    }
+}
+
+/// Whether a line is UTF-8, although most lines around it are in the `other` character set.
+fn is_utf8_among(line: &[u8], other: &'static Encoding) -> bool {
+    if line.is_ascii() {
+        return true;
+    }
+    let runs = Runs::of(line);
+    runs.sound >= runs.broken.max(1) || runs.broken == 0 && other.is_single_byte()
+}
+
+impl Sample {
+    fn new() -> Box<Sample> {
+        let detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+        Box::new(Sample { detector, bytes: 0, variety: BTreeSet::new() })
+    }
+
+    /// Adds a line, unless the sample is full.
+    fn feed(&mut self, line: &[u8]) -> bool {
+        let first = line.iter().position(|byte| !byte.is_ascii()).unwrap_or(0);
+        // The detector looks at the letters before a byte, too.
+        let line = &line[first.saturating_sub(2)..];
+        let line = &line[..line.len().min(SAMPLE_BYTES_MAX - self.bytes)];
+        self.detector.feed(line, false);
+        self.bytes += line.len();
+        self.variety.extend(line.iter().filter(|byte| !byte.is_ascii()));
+        !line.is_empty()
+    }
+
+    fn guess(&self) -> &'static Encoding {
+        // The detector takes an expectation only as the top-level domain of a web page.
+        let domain = (self.variety.len() < VARIETY_MIN).then_some(&b"de"[..]);
+        self.detector.guess(domain, Utf8Detection::Deny)
+    }
+}
+
+/// Counts of the runs of bytes beyond ASCII. A run is *sound* if it is hardly UTF-8 by chance, and
+/// *broken* if it is not UTF-8. One in seven letters of GBK is valid UTF-8, so a short valid run is
+/// neither.
+#[derive(Clone, Copy, Debug, Default)]
+struct Runs {
+    sound: usize,
+    broken: usize,
+}
+
+impl Runs {
+    fn of(line: &[u8]) -> Runs {
+        const SOUND_BYTES_MIN: usize = 6;
+        let mut runs = Runs::default();
+        let mut end = 0;
+        while let Some(skipped) = line[end..].iter().position(|byte| !byte.is_ascii()) {
+            let begin = end + skipped;
+            end = begin + line[begin..].iter().take_while(|byte| !byte.is_ascii()).count();
+            let run = &line[begin..end];
+            let valid = Encoding::utf8_valid_up_to(run);
+            let beside = [line[..begin].last(), line.get(end)];
+            let is_in_latin_word = matches!(run[0], 0xc3..=0xc5)
+                && beside.into_iter().flatten().any(u8::is_ascii_alphabetic);
+            let has_long_letter = run.iter().any(|byte| *byte >= 0xe0);
+            let is_valid = valid == run.len();
+            if valid >= SOUND_BYTES_MIN || is_valid && (is_in_latin_word || has_long_letter) {
+                runs.sound += 1;
+            } else if !is_valid {
+                runs.broken += 1;
+            }
+        }
+        runs
+    }
+}
+
+/// A line of a container runtime: `TIME STREAM TAG TEXT`. The tag `P` says that the text goes on in
+/// the next line of the stream (Kubernetes, "CRI: Log management for container stdout/stderr
+/// streams").
+struct RuntimeLine<'l> {
+    /// 0 for stdout, 1 for stderr.
+    stream: usize,
+    goes_on: bool,
+    /// Where the text begins.
+    begin: usize,
+    text: &'l [u8],
+}
+
+impl RuntimeLine<'_> {
+    fn of(line: &[u8]) -> Option<RuntimeLine<'_>> {
+        let mut words = line.splitn(4, |byte| *byte == b' ');
+        words.next().filter(|time| time.get(10) == Some(&b'T'))?;
+        let name = words.next()?;
+        let stream = [b"stdout", b"stderr"].iter().position(|stream| *stream == name)?;
+        let tag =
+            words.next().filter(|tag| matches!(tag, [b'P' | b'F'] | [b'P' | b'F', b':', ..]))?;
+        let rest = words.next()?;
+        let text = rest.strip_suffix(b"\n").unwrap_or(rest);
+        Some(RuntimeLine { stream, goes_on: tag[0] == b'P', begin: line.len() - rest.len(), text })
+    }
+}
+
+/// A line without the halves of letters that a container runtime may have left at its ends.
+fn without_cut_letters(line: &[u8]) -> &[u8] {
+    let Some(RuntimeLine { text, goes_on, .. }) = RuntimeLine::of(line) else { return line };
+    let text = &text[text.iter().take(3).take_while(|byte| matches!(byte, 0x80..=0xbf)).count()..];
+    &text[..text.len() - if goes_on { cut_letter_bytes(text) } else { 0 }]
+}
+
+/// How many bytes at the end begin a letter of UTF-8 and do not finish it.
+fn cut_letter_bytes(text: &[u8]) -> usize {
+    let is_cut = |bytes: &usize| {
+        std::str::from_utf8(&text[text.len() - bytes..])
+            .is_err_and(|error| error.valid_up_to() == 0 && error.error_len().is_none())
+    };
+    (1..=text.len().min(3)).find(is_cut).unwrap_or(0)
+}
+
+/// A text without the codes that control a terminal: `ESC [ ... letter`, `ESC ] ... BEL`, and the
+/// escaped form in syslog, `#033[`. Of a code that is cut, only its beginning is removed.
 pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
-    let is_in_syslog = memchr::memmem::find(text.as_bytes(), b"#033[").is_some();
-    if memchr::memchr(0x1b, text.as_bytes()).is_none() && !is_in_syslog {
+    let bytes = text.as_bytes();
+    if memchr::memchr(ESCAPE, bytes).is_none()
+        && memchr::memmem::find(bytes, SYSLOG_CODE.as_bytes()).is_none()
+    {
         return Cow::Borrowed(text);
     }
-    let next = |rest: &str| {
-        let code = memchr::memchr(0x1b, rest.as_bytes());
-        let in_syslog = if is_in_syslog { rest.find("#033[") } else { None };
-        code.into_iter().chain(in_syslog).min()
-    };
     let mut plain = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = next(rest) {
-        plain.push_str(&rest[..at]);
-        rest = &rest[at + if rest[at..].starts_with('#') { 4 } else { 1 }..];
-        let length = match rest.as_bytes().first() {
-            Some(b'[') => {
-                // A code that is cut ends with its line.
-                let end = rest[1..].find(|c: char| ('@'..='~').contains(&c) || c == '\n');
-                let is_cut = |end: usize| rest[end + 1..].starts_with('\n');
-                end.map_or(rest.len(), |end| end + if is_cut(end) { 1 } else { 2 })
-            }
-            Some(b']') => rest
-                .find(['\u{7}', '\u{1b}'])
-                .map_or(rest.len(), |end| end + usize::from(rest[end..].starts_with('\u{7}'))),
-            Some(b'(' | b')') => 2.min(rest.len()),
-            _ => 0,
+    let mut copied = 0;
+    for at in memchr::memchr2_iter(ESCAPE, b'#', bytes) {
+        if at < copied {
+            continue;
+        }
+        let length = match &bytes[at..] {
+            [ESCAPE, b'[', rest @ ..] => 2 + control_sequence_bytes(rest),
+            [ESCAPE, b']', rest @ ..] => 2 + system_command_bytes(rest),
+            // Selects a font, as `tput sgr0` does.
+            [ESCAPE, b'(' | b')', b'A' | b'B' | b'0', ..] => 3,
+            [ESCAPE, ..] => 1,
+            code => match code.strip_prefix(SYSLOG_CODE.as_bytes()) {
+                Some(rest) => SYSLOG_CODE.len() + control_sequence_bytes(rest),
+                None => continue,
+            },
         };
-        rest = rest.get(length..).unwrap_or("");
+        plain.push_str(&text[copied..at]);
+        copied = at + length;
     }
-    plain.push_str(rest);
+    plain.push_str(&text[copied..]);
     Cow::Owned(plain)
+}
+
+/// The length of what follows `ESC [`: parameters and a final letter (ECMA-48, 5.4). The first
+/// letter of a word behind a cut code is not taken for that letter.
+fn control_sequence_bytes(code: &[u8]) -> usize {
+    let parameters = code.iter().take_while(|byte| matches!(byte, b'0'..=b'?')).count();
+    let is_final = match &code[parameters..] {
+        // Colours, erasing, and the place of the cursor.
+        [b'm' | b'K' | b'J' | b'H', ..] => true,
+        [b'A'..=b'G', ..] if parameters > 0 => true,
+        [b'h' | b'l', ..] if code[0] == b'?' => true,
+        [b'@'..=b'~', rest @ ..] => !rest.first().is_some_and(u8::is_ascii_alphanumeric),
+        _ => false,
+    };
+    parameters + usize::from(is_final)
+}
+
+/// The length of what follows `ESC ]`: up to `BEL` or `ESC \` in the same line, else only the number
+/// of the command.
+fn system_command_bytes(code: &[u8]) -> usize {
+    const BELL: u8 = 0x07;
+    let end = memchr::memchr3(BELL, ESCAPE, b'\n', code).unwrap_or(code.len());
+    let digits = code.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    match &code[end..] {
+        [BELL, ..] => end + 1,
+        [ESCAPE, b'\\', ..] => end + 2,
+        _ if code.get(digits) == Some(&b';') => digits + 1,
+        _ => 0,
+    }
 }
 
 /// A text of an application without the codes for colours alone (`ESC [ 31 m`): what else it holds
@@ -128,48 +453,4 @@ pub(super) fn without_text_colours(text: &str) -> Cow<'_, str> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn text(body: &[u8]) -> String {
-        text_of(body, &ParseWarnings::default()).into_owned()
-    }
-
-    #[test]
-    fn bytes_become_text_by_what_the_whole_body_shows() {
-        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| {
-            text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
-        };
-        assert_eq!(text("naïve €".as_bytes()), "naïve €");
-        assert_eq!(text("\u{feff}one".as_bytes()), "one");
-        assert_eq!(text(b"na\xefve \x80 5"), "naïve € 5");
-        assert_eq!(text(b"na\xc3\xafve and bro\xefken"), "naïve and bro\u{fffd}ken");
-        assert_eq!(text(&utf16("\u{feff}Zoë", u16::to_le_bytes)), "Zoë");
-        assert_eq!(text(&utf16("\u{feff}Zoë", u16::to_be_bytes)), "Zoë");
-        assert_eq!(text(&utf16("ERROR Zoë", u16::to_le_bytes)), "ERROR Zoë");
-        assert_eq!(text(b"\0\0\0\0one\n\0\0two"), "one\ntwo");
-        assert_eq!(text(b"one\rtwo\r"), "one\ntwo\n");
-    }
-
-    #[test]
-    fn texts_of_applications_keep_all_but_colours() {
-        assert_eq!(without_text_colours("\u{1b}[1;31mno\u{1b}[0m \u{1b}[2J"), "no \u{1b}[2J");
-    }
-
-    #[test]
-    fn colours_are_cut_out_and_nothing_else() {
-        let cases = [
-            ("\u{1b}[31mERROR\u{1b}[0m gone", "ERROR gone"),
-            ("\u{1b}[2Kweb-1 | \u{1b}[1;38;5;12mx", "web-1 | x"),
-            ("\u{1b}]8;;http://a\u{7}link\u{1b}]8;;\u{7}", "link"),
-            ("#033[32minfo#033[0m", "info"),
-            ("plain [31m #033", "plain [31m #033"),
-            ("cut \u{1b}[3", "cut "),
-            ("cut \u{1b}[3\nnext", "cut \nnext"),
-            ("cut \u{1b}", "cut "),
-        ];
-        for (coloured, plain) in cases {
-            assert_eq!(without_colours(coloured), plain);
-        }
-    }
-}
+mod tests;

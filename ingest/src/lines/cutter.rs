@@ -3,7 +3,6 @@
 
 use std::borrow::Cow;
 
-use super::charset::windows_1252;
 use super::columns::{self, Header};
 use super::starts::{DOCKER_START, RecordStarts};
 use super::{join, journal};
@@ -12,9 +11,6 @@ use crate::timestamps::lacks_year;
 /// Finds the lines before which a file of log lines may be cut.
 #[derive(Debug, Default)]
 pub struct LineCutter {
-    /// A letter beyond ASCII was met in UTF-8.
-    has_utf8: bool,
-    has_windows_1252: bool,
     starts: RecordStarts,
     /// Whether times without a year were met.
     lacks_year: bool,
@@ -44,7 +40,7 @@ impl LineCutter {
 
     /// Takes the next line; `following` is what is known of the text behind it.
     pub fn next<'l>(&mut self, line: &'l [u8], following: &[u8]) -> CutLine<'l> {
-        let text = self.utf8(line);
+        let text = Cow::Borrowed(line);
         let shown = String::from_utf8_lossy(&text);
         let begins_record = self.begins_record(shown.trim_end_matches(['\r', '\n']));
         self.note_header(shown.trim_end_matches(['\r', '\n']), &String::from_utf8_lossy(following));
@@ -60,27 +56,6 @@ impl LineCutter {
     /// Whether times without a year were met: when the file was written tells which they are of.
     pub fn lacks_year(&self) -> bool {
         self.lacks_year
-    }
-
-    /// Whether text was taken for Windows-1252.
-    pub fn has_windows_1252(&self) -> bool {
-        self.has_windows_1252
-    }
-
-    fn utf8<'l>(&mut self, line: &'l [u8]) -> Cow<'l, [u8]> {
-        if line.is_ascii() {
-            return Cow::Borrowed(line);
-        }
-        if std::str::from_utf8(line).is_ok() {
-            self.has_utf8 = true;
-            return Cow::Borrowed(line);
-        }
-        if self.has_utf8 || line.utf8_chunks().any(|chunk| !chunk.valid().is_ascii()) {
-            return Cow::Borrowed(line);
-        }
-        self.has_windows_1252 = true;
-        let text: String = line.iter().map(|byte| windows_1252(*byte)).collect();
-        Cow::Owned(text.into_bytes())
     }
 
     fn begins_record(&mut self, text: &str) -> bool {
@@ -182,20 +157,9 @@ mod tests {
     }
 
     #[test]
-    fn the_header_of_columns_and_the_characters_of_the_file_are_kept() {
+    fn the_header_of_columns_is_kept() {
         let mut cutter = LineCutter::new();
         cutter.next(b"time,level,message\n", b"2026-12-18T01:12:03Z,info,x\n");
         assert_eq!(cutter.header(), b"time,level,message\n");
-        assert_eq!(
-            cutter.next(b"2026-12-18T01:12:03Z,info,caf\xe9\n", b"").text,
-            "2026-12-18T01:12:03Z,info,café\n".as_bytes()
-        );
-        assert!(cutter.has_windows_1252());
-        cutter.next("naïve\n".as_bytes(), b"");
-        assert_eq!(
-            cutter.next(b"caf\xe9\n", b"").text,
-            &b"caf\xe9\n"[..],
-            "the server marks what is damaged"
-        );
     }
 }

@@ -471,7 +471,7 @@ fn is_pod_of_deployment(pod: &str) -> bool {
 }
 
 /// The name of what a pod belongs to: `payments` of `payments-7d9f8b6c4-x2x8q` and of `payments-0`.
-pub(crate) fn workload_of(pod: &str) -> &str {
+pub fn workload_of(pod: &str) -> &str {
     const HASHES_MAX: usize = 2;
     let mut name = pod;
     for _ in 0..HASHES_MAX {

@@ -44,7 +44,9 @@ mod splitter;
 mod starts;
 mod text;
 
+pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
+pub use envelope::workload_of;
 pub use line_format::LineFormat;
 pub(crate) use line_format::{LineFormatCache, LineFormats};
 pub(crate) use options::options_of;

@@ -60,7 +60,7 @@ fn read(
     }
     let notices = budget.warnings.clone();
     let (options, formats) = (Options::of(request), decoder.line_formats.of(request)?);
-    let decoded = text_of(&request.body, &notices);
+    let decoded = text_of(request, &notices)?;
     let text = if options.is_raw { Cow::Borrowed(&*decoded) } else { without_colours(&decoded) };
     let times = TimestampParser::of(request)?.with_lines(&text);
     let rows = if !options.is_raw && text.trim_start().starts_with(['{', '[']) {
