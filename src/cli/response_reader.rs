@@ -534,7 +534,11 @@ fn yes() -> bool {
 #[serde(default)]
 pub(crate) struct Accepted {
     pub(crate) accepted: u64,
+    /// Records of `accepted` that had been stored before.
+    pub(crate) repeats: u64,
     pub(crate) rejected: Vec<Rejected>,
+    /// Rejected lines that are not listed.
+    pub(crate) rejected_more: u64,
     pub(crate) warning: Option<String>,
     /// Counts of the server's assumptions, by name.
     pub(crate) notices: std::collections::BTreeMap<String, u64>,

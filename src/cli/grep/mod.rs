@@ -78,6 +78,9 @@ pub(crate) struct GrepCommand {
     /// Search the log lines on stdin; needs no server.
     #[arg(long)]
     stdin: bool,
+    /// With --stdin: the character set of the text, such as gbk [default: detected].
+    #[arg(long, value_name = "LABEL", requires = "stdin")]
+    encoding: Option<needle_ingest::Charset>,
     /// Keep printing new matches, as needle tail does.
     #[arg(short, long, conflicts_with_all = ["stdin", "ids", "request", "count"])]
     follow: bool,

@@ -2,8 +2,10 @@
 
 use std::io::{BufRead, Cursor, Read};
 
-use super::input::{Reader, Unreadable};
-use super::protobuf;
+use needle_ingest::TextDecoder;
+
+use super::input::{Input, Reader, Unreadable};
+use super::{Format, SendCommand, protobuf};
 
 /// Bytes looked at.
 const HEAD_BYTES: usize = 64 << 10;
@@ -20,45 +22,100 @@ pub(super) enum DetectedFormat {
     OtlpProtobuf,
 }
 
-/// Looks at the begin of `reader`, and puts it back.
-pub(super) fn format(name: &str, reader: &mut Reader) -> anyhow::Result<DetectedFormat> {
-    let (head, whole) = head(reader).map_err(|error| Unreadable::new(name, error))?;
-    let found = of_head(&head, whole);
-    let rest = std::mem::replace(reader, Box::new(Cursor::new(Vec::new())));
-    *reader = Box::new(Cursor::new(head).chain(rest));
-    found.map_err(|reason| Unreadable::new(name, reason).into())
+/// The beginning of an input.
+pub(super) struct Head {
+    pub(super) bytes: Vec<u8>,
+    /// Whether that is all there is.
+    is_whole: bool,
+    /// Whether the text is UTF-16.
+    pub(super) is_wide: bool,
+    /// The bytes, as UTF-8 if they are UTF-16.
+    text: Vec<u8>,
 }
 
-/// The first line that is not empty, and what arrived with it; and whether that is all there is. Of
-/// an indented document more lines are needed.
-fn head(reader: &mut Reader) -> std::io::Result<(Vec<u8>, bool)> {
-    let mut head = Vec::new();
-    while head.len() < HEAD_BYTES && !tells_enough(&head) {
-        let arrived = reader.fill_buf()?;
-        if arrived.is_empty() {
-            return Ok((head, true));
+/// Looks at the begin of `reader`, and puts it back.
+pub(super) fn format(
+    command: &SendCommand,
+    input: &Input,
+    reader: &mut Reader,
+) -> anyhow::Result<(DetectedFormat, Head)> {
+    let name = input.name();
+    let head = Head::read(reader, command).map_err(|error| Unreadable::new(&name, error))?;
+    let rest = std::mem::replace(reader, Box::new(std::io::empty()));
+    *reader = Box::new(Cursor::new(head.bytes.clone()).chain(rest));
+    let format = head.format(command.format, input.is_in_folder);
+    Ok((format.map_err(|reason| Unreadable::new(&name, reason))?, head))
+}
+
+impl Head {
+    /// The first line that is not empty, and what arrived with it. Of an indented document more
+    /// lines are needed. Long runs of zeros before it are left out.
+    pub(super) fn read(reader: &mut dyn BufRead, command: &SendCommand) -> std::io::Result<Head> {
+        let mut head = Head { bytes: vec![], is_whole: false, is_wide: false, text: vec![] };
+        while head.bytes.len() < HEAD_BYTES && !head.tells_enough() && !head.is_whole {
+            let arrived = reader.fill_buf()?;
+            let taken = arrived.len().min(HEAD_BYTES);
+            head.is_whole = taken == 0;
+            head.bytes.extend_from_slice(&arrived[..taken]);
+            reader.consume(taken);
+            if head.bytes.len() >= HEAD_BYTES && head.bytes.iter().all(|byte| *byte == 0) {
+                head.bytes.clear();
+            }
+            let mut decoder = TextDecoder::new(&head.bytes, command.encoding);
+            head.is_wide = decoder.line_feed().len() > 1;
+            head.text = match head.is_wide {
+                true => decoder.whole(&head.bytes).into_owned().into_bytes(),
+                false => head.bytes.clone(),
+            };
+            if command.format != Format::Auto && !head.bytes.is_empty() {
+                break;
+            }
         }
-        let taken = arrived.len().min(HEAD_BYTES);
-        head.extend_from_slice(&arrived[..taken]);
-        reader.consume(taken);
+        Ok(head)
     }
-    let whole = head.len() < HEAD_BYTES && reader.fill_buf()?.is_empty();
-    Ok((head, whole))
+
+    /// Whether more bytes would change nothing.
+    pub(super) fn tells_enough(&self) -> bool {
+        self.bytes.len() >= HEAD_BYTES || tells_enough(&self.text)
+    }
+
+    /// What the input holds, or why it is refused. `--format` does not hold for the binary files
+    /// of a folder.
+    pub(super) fn format(
+        &self,
+        stated: Format,
+        is_in_folder: bool,
+    ) -> Result<DetectedFormat, String> {
+        let is_binary = self.bytes.iter().any(|byte| matches!(byte, 0..=8));
+        match stated {
+            Format::Auto
+                if is_binary && !self.is_wide && protobuf::looks_like_a_request(&self.bytes) =>
+            {
+                Ok(DetectedFormat::OtlpProtobuf)
+            }
+            Format::Auto => of_head(&self.text, self.is_whole),
+            Format::OtlpProto => Ok(DetectedFormat::OtlpProtobuf),
+            _ if is_in_folder && refused(&self.text).is_some() => of_head(&self.text, false),
+            Format::OtlpJson => Ok(DetectedFormat::OtlpJson),
+            Format::Json | Format::Text | Format::Raw => Ok(DetectedFormat::Lines),
+        }
+    }
 }
 
 fn tells_enough(head: &[u8]) -> bool {
     let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head).trim_ascii_start();
     let Some(end) = text.iter().position(|byte| *byte == b'\n') else { return false };
     let line = text[..end].trim_ascii_end();
-    !matches!(line.first(), Some(b'{' | b'['))
-        || matches!(line.last(), Some(b'}' | b']')) && line.len() > 1
+    let inner = line.strip_prefix(b"[").unwrap_or(line).trim_ascii_start();
+    let key = inner.strip_prefix(b"{").map(<[u8]>::trim_ascii_start);
+    let is_json = inner.is_empty() || key.is_some_and(|key| matches!(key, [] | [b'"', ..]));
+    !is_json
+        || matches!(line.last(), Some(b'}' | b']'))
+        || memchr::memmem::find(text, b"\n}").is_some()
 }
 
 fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
     let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head).trim_ascii_start();
-    if head.iter().any(|byte| matches!(byte, 0..=8)) && protobuf::looks_like_a_request(head) {
-        return Ok(DetectedFormat::OtlpProtobuf);
-    }
     if let Some((name, way)) = refused(head) {
         return Err(format!("is {name}: {way}"));
     }
@@ -95,12 +152,14 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
 
 /// What is neither text nor OTLP, and what to do with it.
 fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
-    const KINDS: [(&[u8], &str, &str); 8] = [
+    const KINDS: [(&[u8], &str, &str); 9] = [
         (b"\xfd7zXZ\0", "compressed with xz", "xz -dc FILE | needle send -"),
         (b"BZh", "compressed with bzip2", "bzip2 -dc FILE | needle send -"),
         (b"\x04\x22\x4d\x18", "compressed with lz4", "lz4 -dc FILE | needle send -"),
         (b"\xff\x06\0\0sNaPpY", "compressed with snappy", "decompress it first"),
         (b"PK\x03\x04", "a zip archive", "unzip -p FILE | needle send -"),
+        // systemd, "Journal File Format".
+        (b"LPKSHHRH", "a journal of systemd", "journalctl --file FILE -o json | needle send -"),
         (b"PAR1", "Parquet", "send the log or the OTLP that it was made of"),
         (b"SQLite format 3", "a SQLite database", "send a log file"),
         (b"\x7fELF", "a program", "send a log file"),
@@ -113,10 +172,13 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
     let known =
         known.or_else(|| is_tar.then_some(("a tar archive", "unpack it and send the folder")));
     known.or_else(|| {
-        // Zero bytes are left in logs by rotation and by power cuts.
+        // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
+        // as in wtmp and lastlog, have a run behind each field.
+        let runs = head.windows(2).filter(|pair| pair[0] != 0 && pair[1] == 0).count();
         let others = head.iter().filter(|byte| matches!(byte, 1..=6 | 14..=26 | 28..=31)).count();
-        (others * 20 > head.len())
-            .then_some(("binary, and no OTLP", "--format names what it holds"))
+        let filled = head.iter().filter(|byte| **byte != 0).count();
+        ((others + runs.saturating_sub(1)) * 20 > filled)
+            .then_some(("binary, and no OTLP", "name it by itself, with --format"))
     })
 }
 
@@ -139,6 +201,7 @@ mod tests {
             ("[\n {\"msg\":1},", DetectedFormat::Lines),
             ("{\"resourceSpans\":[{", DetectedFormat::OtlpJson),
             ("{\n  \"resourceLogs\": [", DetectedFormat::OtlpJson),
+            ("\0\0\0\0one\n\0\0\0\0two\n", DetectedFormat::Lines),
             ("\n\ntext after blank lines", DetectedFormat::Lines),
         ] {
             assert_eq!(of_head(head.as_bytes(), true), Ok(found), "{head}");
@@ -147,6 +210,7 @@ mod tests {
             (&b"\x7fELF\x02\x01\x01\0\0\0"[..], "a program"),
             (b"\xfd7zXZ\0\0", "xz -dc"),
             (b"\x01\x02\x03\x04", "binary"),
+            (b"\0\0\0\0abcd\0\0pts/0\0\0\0\0web1.example\0\0\0", "binary"),
             (b"[{\"traceId\":\"1\",\"localEndpoint\":{}}]", "Zipkin"),
         ] {
             let error = of_head(head, true).unwrap_err();
@@ -158,7 +222,9 @@ mod tests {
     fn what_was_looked_at_is_read_again() {
         let text = "2026-11-20 line\n".repeat(20_000);
         let mut reader: Reader = Box::new(Cursor::new(text.clone().into_bytes()));
-        assert_eq!(format("x", &mut reader).unwrap(), DetectedFormat::Lines);
+        let (found, _) =
+            format(&super::super::tests::command(&[]), &Input::default(), &mut reader).unwrap();
+        assert_eq!(found, DetectedFormat::Lines);
         let mut read = String::new();
         reader.read_to_string(&mut read).unwrap();
         assert!(read == text);

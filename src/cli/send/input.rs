@@ -1,22 +1,41 @@
 //! Files, folders and stdin, decompressed.
 
-use std::fs::{self, File};
+use std::collections::HashSet;
+use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use indicatif::ProgressBar;
 
+use super::pod::Pod;
+
 /// Where records come from.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Input {
     /// None for stdin.
     pub(super) path: Option<PathBuf>,
+    /// The absolute path without links; `None` for a pipe without a name.
+    pub(super) resolved: Option<PathBuf>,
     /// The service that its place suggests.
     pub(super) service: Option<String>,
-    /// Its size as stored; 0 if unknown.
-    pub(super) bytes: u64,
+    /// The pod whose log it is.
+    pub(super) pod: Option<Pod>,
+    /// Whether it was found in a folder and not named by itself.
+    pub(super) is_in_folder: bool,
+    pub(super) metadata: Option<Metadata>,
+}
+
+/// What the arguments name.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) inputs: Vec<Input>,
+    /// Links to files that do not exist. A log is missing for a moment while it is rotated.
+    pub(super) dangling: Vec<Input>,
+    /// Folders and files that could not be looked at.
+    pub(super) unreadable: Vec<Unreadable>,
 }
 
 /// A file that cannot be used, while others may.
@@ -38,77 +57,115 @@ impl Unreadable {
 pub(crate) type Reader = Box<dyn BufRead + Send>;
 
 const BUFFER_BYTES: usize = 128 << 10;
-const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
-const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
+pub(super) const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
+pub(super) const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 
-/// All inputs that the arguments name; folders with all that is below them, in order of name.
-pub(super) fn find(arguments: &[PathBuf]) -> anyhow::Result<Vec<Input>> {
-    let stdin = Input { path: None, service: None, bytes: 0 };
+/// All inputs that the arguments name; folders with all that is below them, in order of name. A
+/// file with several names is listed once.
+pub(super) fn find(arguments: &[PathBuf]) -> anyhow::Result<Listing> {
+    let mut listing = Listing::default();
     if arguments.is_empty() {
-        return Ok(vec![stdin]);
+        listing.inputs.push(Input::default());
     }
-    let mut inputs = Vec::new();
     for argument in arguments {
         if argument.as_os_str() == "-" {
-            inputs.push(Input { path: None, service: None, bytes: 0 });
-            continue;
-        }
-        let metadata = fs::metadata(argument)
-            .with_context(|| format!("{} cannot be read", argument.display()))?;
-        if metadata.is_dir() {
-            walk(argument, &mut Vec::new(), argument, &mut inputs)?;
+            listing.inputs.push(Input::default());
         } else {
-            let service = service_of_file(argument);
-            inputs.push(Input { path: Some(argument.clone()), service, bytes: metadata.len() });
+            listing
+                .add(argument)
+                .with_context(|| format!("{} cannot be read", argument.display()))?;
         }
     }
-    Ok(inputs)
+    let mut listed = HashSet::new();
+    listing.inputs.retain(|input| {
+        let file = input.metadata.as_ref().filter(|metadata| metadata.is_file());
+        file.is_none_or(|file| listed.insert((file.dev(), file.ino())))
+    });
+    Ok(listing)
 }
 
-/// Files below `folder`. Hidden ones and links to folders are passed over.
-fn walk(
-    folder: &Path,
-    below: &mut Vec<String>,
-    argument: &Path,
-    inputs: &mut Vec<Input>,
-) -> anyhow::Result<()> {
-    let context = || format!("the folder {} cannot be read", folder.display());
-    let mut entries = fs::read_dir(folder)
-        .with_context(context)?
-        .collect::<Result<Vec<_>, _>>()
-        .with_context(context)?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        if name.starts_with('.') {
-            continue;
-        }
-        if entry.file_type().with_context(context)?.is_dir() {
-            below.push(name);
-            walk(&path, below, argument, inputs)?;
-            below.pop();
-        } else if let Ok(metadata) = fs::metadata(&path)
-            && metadata.is_file()
-        {
-            let service = service_of_folder(argument, below).or_else(|| service_of_file(&path));
-            inputs.push(Input { path: Some(path), service, bytes: metadata.len() });
+impl Listing {
+    /// Adds a file, or the files below a folder.
+    pub(super) fn add(&mut self, argument: &Path) -> io::Result<()> {
+        let service = || service_of_file(argument);
+        let metadata = fs::metadata(argument).inspect_err(|_| {
+            self.dangling.push(Input::of_file(argument, target_of(argument), service(), None));
+        })?;
+        let resolved = argument.canonicalize().ok();
+        if metadata.is_dir() {
+            let resolved = resolved.unwrap_or_else(|| argument.to_owned());
+            self.walk(argument, &resolved, service_of_folder(&resolved).as_deref())
+        } else {
+            self.inputs.push(Input::of_file(argument, resolved, service(), Some(metadata)));
+            Ok(())
         }
     }
-    Ok(())
+
+    /// Adds the files below `folder`. Hidden ones and links to folders are passed over. `service`
+    /// is the name of the nearest folder that tells one.
+    fn walk(&mut self, folder: &Path, resolved: &Path, service: Option<&str>) -> io::Result<()> {
+        let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
+        entries.retain(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+        entries.sort_by_cached_key(fs::DirEntry::file_name);
+        // Entries keep their folder open.
+        let entries: Vec<_> =
+            entries.into_iter().map(|entry| (entry.file_name(), entry.file_type())).collect();
+        for (name, kind) in entries {
+            let (path, resolved) = (folder.join(&name), resolved.join(&name));
+            let added = kind.and_then(|kind| {
+                if kind.is_dir() {
+                    self.walk(&path, &resolved, service_of_folder(&path).as_deref().or(service))
+                } else {
+                    let resolved =
+                        if kind.is_symlink() { target_of(&path) } else { Some(resolved) };
+                    self.add_of_folder(&path, resolved, service)
+                }
+            });
+            // Files come and go while a folder is read.
+            if let Some(error) = added.err().filter(|error| error.kind() != io::ErrorKind::NotFound)
+            {
+                self.unreadable.push(Unreadable::new(&path.display().to_string(), error));
+            }
+        }
+        Ok(())
+    }
+
+    fn add_of_folder(
+        &mut self,
+        path: &Path,
+        resolved: Option<PathBuf>,
+        service: Option<&str>,
+    ) -> io::Result<()> {
+        let service = service.map(str::to_owned).or_else(|| service_of_file(path));
+        let input = Input { is_in_folder: true, ..Input::of_file(path, resolved, service, None) };
+        let metadata = fs::metadata(path).inspect_err(|_| self.dangling.push(input.clone()))?;
+        if metadata.is_file() {
+            self.inputs.push(Input { metadata: Some(metadata), ..input });
+        }
+        Ok(())
+    }
 }
 
-/// The nearest folder with a telling name: not `logs`, and not a date.
-fn service_of_folder(argument: &Path, below: &[String]) -> Option<String> {
-    let own = argument
-        .canonicalize()
-        .ok()
-        .and_then(|path| path.file_name().map(|name| name.to_string_lossy().into_owned()));
-    let telling = |name: &&String| {
-        let generic = ["log", "logs", "tmp", "var", "data", "archive"]
-            .contains(&name.to_ascii_lowercase().as_str());
-        !generic && name.chars().any(char::is_alphabetic)
-    };
-    below.iter().rev().chain(&own).find(telling).cloned()
+/// The absolute path without links, also of a file that is missing in its folder.
+fn target_of(path: &Path) -> Option<PathBuf> {
+    /// Linux follows as many (path_resolution(7)).
+    const LINKS_MAX: usize = 40;
+    let mut path = std::path::absolute(path).ok()?;
+    for _ in 0..LINKS_MAX {
+        match fs::read_link(&path) {
+            Ok(target) => path = path.parent()?.join(target),
+            Err(_) => return Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?)),
+        }
+    }
+    None
+}
+
+/// The name of a folder, if it is telling: not `logs`, and not a date.
+fn service_of_folder(folder: &Path) -> Option<String> {
+    let name = folder.file_name()?.to_string_lossy();
+    let generic = ["log", "logs", "tmp", "var", "data", "archive"]
+        .contains(&name.to_ascii_lowercase().as_str());
+    (!generic && name.chars().any(char::is_alphabetic)).then(|| name.into_owned())
 }
 
 /// The file's name up to its first dot.
@@ -119,6 +176,28 @@ fn service_of_file(path: &Path) -> Option<String> {
 }
 
 impl Input {
+    fn of_file(
+        path: &Path,
+        resolved: Option<PathBuf>,
+        service: Option<String>,
+        metadata: Option<Metadata>,
+    ) -> Input {
+        let pod = resolved.as_deref().and_then(Pod::of_path).or_else(|| Pod::of_path(path));
+        Input {
+            path: Some(path.to_owned()),
+            resolved,
+            service: pod.as_ref().map(Pod::service).or(service),
+            pod,
+            is_in_folder: false,
+            metadata,
+        }
+    }
+
+    /// Whether it is a file and no pipe.
+    pub(super) fn is_file(&self) -> bool {
+        self.metadata.as_ref().is_some_and(Metadata::is_file)
+    }
+
     /// As people call it.
     pub(super) fn name(&self) -> String {
         self.path.as_ref().map_or("stdin".to_owned(), |path| path.display().to_string())
@@ -126,12 +205,8 @@ impl Input {
 
     /// When the file was written, if that is more than a day ago: its lines are no later.
     pub(super) fn written(&self) -> Option<String> {
-        const DAY: Duration = Duration::from_secs(86_400);
-        let modified =
-            fs::metadata(self.path.as_ref()?).and_then(|metadata| metadata.modified()).ok()?;
-        modified.elapsed().ok().filter(|age| *age > DAY)?;
-        let time = jiff::Timestamp::try_from(modified).ok()?;
-        Some(time.strftime("%Y-%m-%d %H:%M:%SZ").to_string())
+        let modified = self.metadata.as_ref().filter(|file| file.is_file())?.modified().ok()?;
+        long_ago(modified.try_into().ok()?, jiff::Timestamp::now())
     }
 
     /// Opens it; what is read moves `progress`.
@@ -145,13 +220,24 @@ impl Input {
     }
 }
 
+/// A time as text, if it is more than a day before `now`.
+pub(super) fn long_ago(time: jiff::Timestamp, now: jiff::Timestamp) -> Option<String> {
+    const DAY: Duration = Duration::from_secs(86_400);
+    (time < now - DAY).then(|| time.strftime("%Y-%m-%d %H:%M:%SZ").to_string())
+}
+
+/// Whether a file that begins so is a row of messages that are each compressed.
+pub(super) fn has_compressed_messages(head: &[u8]) -> bool {
+    head.first() == Some(&0) && head.get(4..8) == Some(ZSTD_MAGIC)
+}
+
 /// Stdin, decompressed.
 pub(crate) fn stdin() -> anyhow::Result<Reader> {
     decompressed(Box::new(io::stdin())).context("stdin cannot be read")
 }
 
 /// Decompresses by the first bytes, whatever the name says.
-fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
+pub(super) fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     let mut raw = raw;
     let mut magic = Vec::new();
     raw.by_ref().take(4).read_to_end(&mut magic)?;
@@ -162,19 +248,12 @@ fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     if magic.first() == Some(&0) && magic.len() == 4 {
         raw.by_ref().take(4).read_to_end(&mut magic)?;
     }
-    let (utf16, framed) = (utf16_of(&magic), magic.get(4..) == Some(ZSTD_MAGIC));
+    let framed = has_compressed_messages(&magic);
     let whole = Cursor::new(magic).chain(raw);
     if framed {
         return Ok(Box::new(BufReader::with_capacity(
             BUFFER_BYTES,
             ZstdMessages { source: whole, message: Cursor::default() },
-        )));
-    }
-    if let Some(unit) = utf16 {
-        let source = BufReader::with_capacity(BUFFER_BYTES, whole);
-        return Ok(Box::new(BufReader::with_capacity(
-            BUFFER_BYTES,
-            Utf16 { source, unit, text: Cursor::default(), high: None },
         )));
     }
     if gzip {
@@ -229,56 +308,6 @@ impl<R: Read> Read for ZstdMessages<R> {
     }
 }
 
-/// How the bytes of UTF-16 are ordered, as the mark before it says, or the zero beside every Latin
-/// letter.
-fn utf16_of(head: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match head {
-        [0xff, 0xfe, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
-        [first, 0, third, 0, ..] if *first != 0 && *third != 0 => Some(u16::from_le_bytes),
-        _ => None,
-    }
-}
-
-/// UTF-16 as UTF-8.
-struct Utf16<R> {
-    source: R,
-    unit: fn([u8; 2]) -> u16,
-    text: Cursor<Vec<u8>>,
-    /// The first half of a character whose second is not read.
-    high: Option<u16>,
-}
-
-impl<R: BufRead> Read for Utf16<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.text.read(buffer)?;
-        if read > 0 || buffer.is_empty() {
-            return Ok(read);
-        }
-        let mut bytes = Vec::with_capacity(BUFFER_BYTES);
-        self.source.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut bytes)?;
-        if bytes.is_empty() && self.high.is_none() {
-            return Ok(0);
-        }
-        let is_end = bytes.len() < BUFFER_BYTES;
-        let unit = self.unit;
-        let mut units: Vec<u16> = self.high.take().into_iter().collect();
-        units.extend(
-            bytes
-                .chunks_exact(2)
-                .map(|pair| unit([pair[0], pair[1]]))
-                .filter(|unit| *unit != 0xfeff),
-        );
-        if !is_end && units.last().is_some_and(|last| (0xd800..0xdc00).contains(last)) {
-            self.high = units.pop();
-        }
-        let text: String =
-            char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
-        self.text = Cursor::new(text.into_bytes());
-        self.text.read(buffer)
-    }
-}
-
 /// Reads a line with its end into `line`, which is emptied first. False at the end of the input.
 pub(super) fn read_line(
     name: &str,
@@ -311,7 +340,7 @@ mod tests {
             fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
             fs::write(root.join(file), "x").unwrap();
         }
-        let inputs = find(std::slice::from_ref(&root)).unwrap();
+        let inputs = find(std::slice::from_ref(&root)).unwrap().inputs;
         let found: Vec<_> = inputs
             .iter()
             .map(|input| {
@@ -328,7 +357,7 @@ mod tests {
                 ("top.log", "round")
             ]
         );
-        let file = find(&[root.join("nova/nova-api.log")]).unwrap();
+        let file = find(&[root.join("nova/nova-api.log")]).unwrap().inputs;
         assert_eq!(file[0].service.as_deref(), Some("nova-api"));
     }
 
@@ -375,16 +404,17 @@ mod tests {
     }
 
     #[test]
-    fn utf16_becomes_utf8_also_where_a_character_is_cut() {
-        let text = "a\u{1f600}ë\r\n".repeat(BUFFER_BYTES / 5);
-        for (mark, bytes) in [
-            (&[0xff, 0xfe][..], u16::to_le_bytes as fn(u16) -> [u8; 2]),
-            (&[0xfe, 0xff], u16::to_be_bytes),
-        ] {
-            let stored = [mark, &text.encode_utf16().flat_map(bytes).collect::<Vec<_>>()].concat();
-            let mut read = String::new();
-            decompressed(Box::new(Cursor::new(stored))).unwrap().read_to_string(&mut read).unwrap();
-            assert!(read == text);
+    fn a_file_is_listed_once_and_a_bad_entry_keeps_no_other() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        fs::write(at("b.log"), "x").unwrap();
+        fs::hard_link(at("b.log"), at("c.log")).unwrap();
+        for (link, target) in [("a.log", "b.log"), ("gone.log", "nothing"), ("loop", "loop")] {
+            std::os::unix::fs::symlink(target, at(link)).unwrap();
         }
+        let listing = find(&[folder.path().to_owned(), at("b.log")]).unwrap();
+        let resolved: Vec<_> = listing.inputs.iter().map(|input| input.resolved.clone()).collect();
+        assert_eq!(resolved, [at("b.log").canonicalize().ok()]);
+        assert!(matches!(&listing.unreadable[..], [error] if error.file.ends_with("loop")));
     }
 }

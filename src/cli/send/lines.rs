@@ -1,21 +1,20 @@
 //! Log lines: text, JSON and columns. Batches end where a record ends; which form a line has is for
 //! the server to tell.
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 use std::ops::ControlFlow;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::time::{Duration, Instant};
 
-use needle_ingest::LineCutter;
+use needle_ingest::TextNotice;
 
+use super::bodies::{BodyCutter, LineBody, LineOptions, Piece};
 use super::input::{Reader, Unreadable};
-use super::{BATCH_BYTES, Batch, Sink, Target};
+use super::{BATCH_BYTES, Batch, Sink};
+use crate::terminal::note;
 
-/// How far a body may grow beyond its size in search of a place to cut: one record may be that
-/// large.
-const RECORD_BYTES_MAX: usize = 16 << 20;
-/// Lines that are read ahead.
-const LINES_AHEAD: usize = 1024;
+/// Buffers that are read ahead.
+const CHUNKS_AHEAD: usize = 8;
 
 /// When the lines that have arrived are passed on.
 #[derive(Clone, Copy, Debug)]
@@ -28,183 +27,152 @@ pub(crate) struct Pace {
     pub(crate) delay_max: Duration,
 }
 
-/// The pace of an import.
-const IMPORT: Pace =
-    Pace { bytes: BATCH_BYTES, silence: Duration::from_secs(1), delay_max: Duration::from_secs(5) };
-
-/// Lines that can be decoded without those before and behind them.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct LineBody {
-    /// What the lines before these say about them, such as the names of columns.
-    pub(crate) head: Vec<u8>,
-    pub(crate) lines: Vec<u8>,
-    /// The number of the first line, counted from 1.
-    pub(crate) first_line: u64,
-    /// Whether the first line begins a record. It may go on with the last one if the input was
-    /// silent.
-    pub(crate) begins_record: bool,
+impl Pace {
+    /// The clock does not cut a file: sent again, it must have the same batches.
+    pub(super) const FILE: Pace =
+        Pace { bytes: BATCH_BYTES, silence: Duration::MAX, delay_max: Duration::MAX };
+    pub(super) const PIPE: Pace = Pace {
+        bytes: BATCH_BYTES,
+        silence: Duration::from_secs(1),
+        delay_max: Duration::from_secs(5),
+    };
 }
 
-impl LineBody {
-    /// The whole body, and how many lines of it are its head.
-    pub(crate) fn joined(self) -> (Vec<u8>, u64) {
-        let head_lines = self.head.iter().filter(|byte| **byte == b'\n').count() as u64;
-        let body = if self.head.is_empty() { self.lines } else { [self.head, self.lines].concat() };
-        (body, head_lines)
-    }
-}
-
-/// Sends what `reader` holds. `until` is the time that no line can be after, as `2026-12-18
-/// 01:12:03`.
+/// Sends what `reader` holds; `send` passes a body on to the sink.
 pub(super) fn read(
     name: &str,
-    reader: &mut Reader,
-    until: Option<&str>,
+    reader: Reader,
+    (options, pace): (LineOptions, Pace),
     sink: &mut dyn Sink,
+    send: &dyn Fn(LineBody, &mut dyn Sink) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let reader = std::mem::replace(reader, Box::new(std::io::empty()));
-    for_each_body(name, reader, until, IMPORT, &mut |body| {
-        let first_line = body.first_line;
-        let (body, head_lines) = body.joined();
-        sink.batch(Batch { head_lines, ..Batch::of_lines(Target::Lines, body, first_line) })?;
+    for_each_piece(name, reader, options, pace, &mut |piece| {
+        match piece {
+            Piece::Body(body) => send(body, sink)?,
+            Piece::Rejected(line, reason) => sink.reject(line, &reason),
+            Piece::Notice(notice) => sink.notice(name, notice),
+        }
         Ok(ControlFlow::Continue(()))
     })
 }
 
+/// Passes a body on as log lines.
+pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
+    sink.batch(Batch::of_lines(body))
+}
+
 /// Cuts the lines of `reader` between records and passes them on, until the input ends or `take`
-/// breaks.
+/// breaks. Lines that are too long and guesses of the character set are reported.
 pub(crate) fn for_each_body(
     name: &str,
-    mut reader: Reader,
-    until: Option<&str>,
+    reader: Reader,
+    options: LineOptions,
     pace: Pace,
-    take: &mut TakeBody<'_>,
+    take: &mut Take<'_, LineBody>,
 ) -> anyhow::Result<()> {
-    let (sender, lines) = mpsc::sync_channel(LINES_AHEAD);
+    for_each_piece(name, reader, options, pace, &mut |piece| {
+        match piece {
+            Piece::Body(body) => return take(body),
+            Piece::Rejected(line, reason) => note(&format!("{name}:{line}: {reason}")),
+            Piece::Notice(notice) => note(&sentence(notice, name)),
+        }
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+/// A notice about the text of some files.
+pub(super) fn sentence(notice: TextNotice, files: &str) -> String {
+    match notice {
+        TextNotice::Guessed(charset) => format!(
+            "text in {files} that is not UTF-8 was read as {} (change with --encoding)",
+            charset.name()
+        ),
+        TextNotice::Damaged(charset) => format!(
+            "bytes in {files} that are not {} were replaced by \u{fffd} (name another character \
+             set with --encoding)",
+            charset.name()
+        ),
+    }
+}
+
+type Take<'t, T> = dyn FnMut(T) -> anyhow::Result<ControlFlow<()>> + 't;
+
+fn for_each_piece(
+    name: &str,
+    mut reader: Reader,
+    options: LineOptions,
+    pace: Pace,
+    take: &mut Take<'_, Piece>,
+) -> anyhow::Result<()> {
+    let (sender, chunks) = mpsc::sync_channel(CHUNKS_AHEAD);
     // A pipe that is silent keeps only this thread waiting.
     std::thread::spawn(move || pass_on(&mut reader, &sender));
-    let mut bodies = BodyCutter {
-        take,
-        cutter: LineCutter::new(),
-        until,
-        pace,
-        lines: Vec::new(),
-        begun: Instant::now(),
-        first_line: 1,
-        begins_record: true,
-        number: 0,
-    };
-    let mut next = lines.recv().ok();
-    while let Some(line) = next {
-        let line = line.map_err(|error| Unreadable::new(name, error))?;
-        let mut flow = ControlFlow::Continue(());
-        next = match lines.recv_timeout(pace.silence) {
-            Ok(following) => {
-                flow = bodies.add(&line, following.as_deref().unwrap_or_default())?;
-                Some(following)
+    let mut bodies = BodyCutter::new(options, pace.bytes);
+    // When the first of the lines came that wait for a cut.
+    let mut begun = Instant::now();
+    loop {
+        let had_lines = bodies.has_lines();
+        let mut end = None;
+        match chunks.recv_timeout(if had_lines { pace.silence } else { Duration::MAX }) {
+            Ok(Ok(chunk)) => bodies.push(&chunk),
+            // The lines before an error are sent.
+            Ok(Err(error)) => {
+                bodies.cut_lines();
+                end = Some(Err(Unreadable::new(name, error).into()));
             }
+            Err(RecvTimeoutError::Timeout) => bodies.cut_lines(),
             Err(RecvTimeoutError::Disconnected) => {
-                flow = bodies.add(&line, &[])?;
-                None
+                bodies.cut_all();
+                end = Some(Ok(()));
             }
-            Err(RecvTimeoutError::Timeout) => {
-                if bodies.add(&line, &[])?.is_break() || bodies.pass_on()?.is_break() {
-                    return Ok(());
-                }
-                lines.recv().ok()
+        }
+        if !had_lines {
+            begun = Instant::now();
+        } else if begun.elapsed() >= pace.delay_max {
+            bodies.cut_records();
+        }
+        while let Some(piece) = bodies.pop() {
+            if take(piece)?.is_break() {
+                return Ok(());
             }
-        };
-        if flow.is_break() {
-            return Ok(());
+            begun = Instant::now();
+        }
+        if let Some(end) = end {
+            return end;
         }
     }
-    bodies.pass_on().map(|_| ())
 }
 
-type Line = std::io::Result<Vec<u8>>;
-type TakeBody<'t> = dyn FnMut(LineBody) -> anyhow::Result<ControlFlow<()>> + 't;
-
-fn pass_on(source: &mut dyn BufRead, sender: &SyncSender<Line>) {
+fn pass_on(source: &mut dyn BufRead, sender: &SyncSender<io::Result<Vec<u8>>>) {
     loop {
-        let mut line = Vec::new();
-        let read = match source.read_until(b'\n', &mut line) {
-            Ok(0) => return,
-            Ok(_) => Ok(line),
+        let chunk = match source.fill_buf() {
+            Ok([]) => return,
+            Ok(chunk) => Ok(chunk.to_vec()),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(error) => Err(error),
         };
-        let failed = read.is_err();
-        if sender.send(read).is_err() || failed {
+        let length = chunk.as_ref().map_or(0, Vec::len);
+        if sender.send(chunk).is_err() || length == 0 {
             return;
         }
-    }
-}
-
-struct BodyCutter<'s, 't> {
-    take: &'s mut TakeBody<'t>,
-    cutter: LineCutter,
-    until: Option<&'s str>,
-    pace: Pace,
-    lines: Vec<u8>,
-    /// When the first of the lines came.
-    begun: Instant,
-    first_line: u64,
-    begins_record: bool,
-    number: u64,
-}
-
-impl BodyCutter<'_, '_> {
-    fn add(&mut self, line: &[u8], following: &[u8]) -> anyhow::Result<ControlFlow<()>> {
-        let cut = self.cutter.next(line, following);
-        let is_due = self.lines.len() >= self.pace.bytes
-            || !self.lines.is_empty() && self.begun.elapsed() >= self.pace.delay_max;
-        let mut flow = ControlFlow::Continue(());
-        if cut.begins_record && is_due || self.lines.len() >= RECORD_BYTES_MAX {
-            flow = self.pass_on()?;
-        }
-        self.number += 1;
-        if self.lines.is_empty() {
-            (self.first_line, self.begins_record) = (self.number, cut.begins_record);
-            self.begun = Instant::now();
-        }
-        self.lines.extend_from_slice(&cut.text);
-        Ok(flow)
-    }
-
-    fn head(&self) -> Vec<u8> {
-        let until = self.until.filter(|_| self.cutter.lacks_year());
-        let mut head =
-            until.map_or_else(Vec::new, |until| format!("#End-Date: {until}\n").into_bytes());
-        if self.first_line > 1 {
-            head.extend_from_slice(self.cutter.header());
-        }
-        head
-    }
-
-    fn pass_on(&mut self) -> anyhow::Result<ControlFlow<()>> {
-        let lines = std::mem::take(&mut self.lines);
-        if lines.is_empty() {
-            return Ok(ControlFlow::Continue(()));
-        }
-        let body = LineBody {
-            head: self.head(),
-            lines,
-            first_line: self.first_line,
-            begins_record: self.begins_record,
-        };
-        (self.take)(body)
+        source.consume(length);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::Collected;
+    use super::super::tests::{Collected, ConcatBodies};
     use super::*;
 
-    fn batches(text: &str) -> Vec<Batch> {
+    fn collected(file: Vec<u8>, options: LineOptions) -> Collected {
         let mut sink = Collected::default();
-        let mut reader: Reader = Box::new(std::io::Cursor::new(text.to_owned().into_bytes()));
-        read("x", &mut reader, None, &mut sink).unwrap();
-        sink.batches
+        let reader = Box::new(io::Cursor::new(file));
+        read("x", reader, (options, Pace::FILE), &mut sink, &send).unwrap();
+        sink
+    }
+
+    fn batches(text: &str) -> Vec<Batch> {
+        collected(text.into(), LineOptions::default()).batches
     }
 
     #[test]
@@ -247,8 +215,9 @@ mod tests {
         let batches = batches(&text);
         assert!(
             batches.len() > 1
-                && batches.iter().all(|batch| batch.body.ends_with(b"\n")
-                    && batch.body.len() <= RECORD_BYTES_MAX + 100)
+                && batches.iter().all(
+                    |batch| batch.body.ends_with(b"\n") && batch.body.len() <= (16 << 20) + 100
+                )
         );
     }
 
@@ -262,6 +231,32 @@ mod tests {
                 && batches.iter().all(|batch| batch.body.starts_with(b"time,level,message\n2026"))
         );
         assert_eq!((batches[0].head_lines, batches[1].head_lines), (0, 1));
+    }
+
+    #[test]
+    fn raw_lines_have_no_header() {
+        let text = format!("time,level,message\n{}", "2026-11-20,info,hello\n".repeat(100_000));
+        let options = LineOptions { is_raw: true, ..LineOptions::default() };
+        let batches = collected(text.clone().into(), options).batches;
+        assert!(batches.len() > 1 && batches.concat_bodies() == text.as_bytes());
+    }
+
+    #[test]
+    fn a_large_line_costs_no_other() {
+        let (large, too_large) = ("x".repeat(17 << 20), "x".repeat(65 << 20));
+        let text = format!("one\n {large}\n three\n{too_large}\nfive\n");
+        let sink = collected(text.into(), LineOptions::default());
+        let lines: Vec<u64> = sink.batches.iter().map(|batch| batch.first_line).collect();
+        assert_eq!(lines, [1, 2, 3, 5]);
+        assert!(matches!(&sink.rejected[..], [(4, reason)] if reason.contains("66 MiB")));
+    }
+
+    #[test]
+    fn the_objects_of_a_long_line_have_its_number() {
+        let object = format!("{{\"msg\":\"{}\"}}", "x".repeat(1000));
+        let batches = batches(&format!("one\n[{}]\nthree\n", vec![object; 3000].join(",")));
+        let lines: Vec<u64> = batches.iter().map(|batch| batch.line_in_file(1)).collect();
+        assert_eq!((lines, batches[1].line_in_file(7)), (vec![1, 2, 2, 2, 3], 2));
     }
 
     #[test]
@@ -287,10 +282,10 @@ mod tests {
         }
         let (sender, receiver) = mpsc::channel();
         sender.send("hello\n").unwrap();
-        let mut reader: Reader = Box::new(std::io::BufReader::new(Pipe(receiver)));
+        let reader = Box::new(io::BufReader::new(Pipe(receiver)));
         // The pipe is closed by what is sent: if that waited for its end, this would never return.
         let mut sink = Closing(Some(sender), Vec::new());
-        read("x", &mut reader, None, &mut sink).unwrap();
+        read("x", reader, (LineOptions::default(), Pace::PIPE), &mut sink, &send).unwrap();
         assert_eq!(sink.1, [b"hello\n"]);
     }
 }

@@ -4,13 +4,16 @@
 //! again until the server has taken it, with the same `Idempotency-Key`, so that nothing is stored
 //! twice.
 
+mod bodies;
 mod detect;
 mod follow;
 mod input;
 mod lines;
 mod otlp;
+mod pod;
 mod preview;
 mod protobuf;
+mod splitter;
 mod upload;
 
 use std::path::PathBuf;
@@ -18,16 +21,19 @@ use std::time::Instant;
 
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
+use needle_ingest::{Charset, LineCutter, TextNotice};
 
 use super::arguments::ServerArguments;
-use super::client::Client;
+use super::client::{Client, Parameters};
 use super::output::{commas, plural, shown};
 use super::time::{self, human_duration};
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, note};
+pub(crate) use bodies::{LineBody, LineOptions};
 pub(crate) use input::{Reader, stdin};
-pub(crate) use lines::{LineBody, Pace, for_each_body};
+pub(crate) use lines::{Pace, for_each_body};
 
+use detect::DetectedFormat;
 use input::Input;
 use preview::Preview;
 use upload::Uploader;
@@ -44,8 +50,8 @@ behind what Docker, Kubernetes, syslog and the like put before them. OTLP reques
 Collector's file exporter writes them. Files compressed with gzip or zstd are read as they are. --dry-run shows what is understood.
 
 Lines of a stack trace belong to the record before them.
-The service of records that name none is --service; else, for a folder, the name of the folder that the file lies in (folders named logs or
-like a date are passed over); else the file's name up to its first dot.
+The service of records that name none is --service; else, for the log of a Kubernetes pod, its workload; else, for a folder, the name of the
+folder that the file lies in (folders named logs or like a date are passed over); else the file's name up to its first dot.
 
 The same file sent again within the server's window of exactly-once (15 minutes) is not stored twice.
 
@@ -63,6 +69,9 @@ pub(crate) struct SendCommand {
     /// What the files hold.
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     format: Format,
+    /// The character set of the text, such as gbk, shift_jis or windows-1251 [default: detected].
+    #[arg(long, value_name = "LABEL")]
+    encoding: Option<Charset>,
     /// The service of records that name none.
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
@@ -99,6 +108,8 @@ enum Format {
     Json,
     /// Plain text lines.
     Text,
+    /// Each line is one record, stored as it is; only ids are found.
+    Raw,
     /// OTLP requests as JSON.
     OtlpJson,
     /// OTLP requests as protobuf.
@@ -114,6 +125,8 @@ struct Batch {
     first_line: u64,
     /// Lines before that, which the file has further above.
     head_lines: u64,
+    /// Whether its lines are objects that stand in one line of the file.
+    is_one_line: bool,
     /// Records in it, where only we know.
     records: u64,
     /// The resources that an OTLP request was joined from: what can be sent again apart from the
@@ -131,8 +144,48 @@ struct ResourceChunk {
 
 impl Batch {
     /// Lines, as they are.
-    fn of_lines(target: Target, body: Vec<u8>, first_line: u64) -> Batch {
-        Batch { target, body, first_line, head_lines: 0, records: 0, pieces: Vec::new() }
+    fn of_lines(lines: LineBody) -> Batch {
+        let LineBody { first_line, is_one_line, .. } = lines;
+        let (body, head_lines) = lines.joined();
+        let (target, pieces) = (Target::Lines, Vec::new());
+        Batch { target, body, first_line, head_lines, is_one_line, records: 0, pieces }
+    }
+
+    /// The line of the input that a line of the body is, both counted from 1.
+    fn line_in_file(&self, line: u64) -> u64 {
+        let behind = if self.is_one_line { 0 } else { line.saturating_sub(1 + self.head_lines) };
+        self.first_line + behind
+    }
+
+    /// Two batches with the same records; `None` for one line or resource.
+    fn halves(&self) -> Option<[Batch; 2]> {
+        if self.target != Target::Lines {
+            let (first, second) = self.pieces.split_at(self.pieces.len() / 2);
+            let half = |pieces: &[ResourceChunk]| Batch::of_pieces(self.target, pieces.to_vec());
+            return (!first.is_empty()).then(|| [half(first), half(second)]);
+        }
+        let all: Vec<&[u8]> = self.body.split_inclusive(|byte| *byte == b'\n').collect();
+        let (head, lines) = all.split_at_checked(usize::try_from(self.head_lines).ok()?)?;
+        let mut cutter = LineCutter::new();
+        let begins = lines.iter().map(|line| cutter.next(line, &[]).begins_record);
+        let cuts = begins.enumerate().skip(1);
+        let (at, _) = cuts.min_by_key(|(at, begins)| (!begins, at.abs_diff(lines.len() / 2)))?;
+        // The header may be among the lines of the first half.
+        let mut cutter = LineCutter::new();
+        all.windows(2).take(head.len() + at).for_each(|pair| drop(cutter.next(pair[0], pair[1])));
+        let is_known = head.concat().ends_with(cutter.header());
+        let header = if is_known { &[] } else { cutter.header() };
+        let half = |header: &[u8], lines: &[&[u8]], first_line| {
+            Batch::of_lines(LineBody {
+                head: [&head.concat(), header].concat(),
+                lines: lines.concat(),
+                first_line,
+                is_one_line: self.is_one_line,
+                begins_record: true,
+            })
+        };
+        let second = self.line_in_file(self.head_lines + at as u64 + 1);
+        Some([half(&[], &lines[..at], self.first_line), half(header, &lines[at..], second)])
     }
 
     /// A request of these resources.
@@ -155,6 +208,7 @@ impl Batch {
             body,
             first_line,
             head_lines: 0,
+            is_one_line: false,
             records: pieces.iter().map(|piece| piece.records).sum(),
             pieces,
         }
@@ -204,6 +258,38 @@ trait Sink {
     fn batch(&mut self, batch: Batch) -> anyhow::Result<()>;
     /// A line that cannot be sent.
     fn reject(&mut self, line: u64, reason: &str);
+    /// What was guessed or replaced in the text of a file.
+    fn notice(&mut self, file: &str, notice: TextNotice) {
+        note(&lines::sentence(notice, file));
+    }
+}
+
+/// The query parameters of `POST /api/v1/logs` for the lines of an input. The lines are sent as
+/// UTF-8, whatever `--encoding` says.
+fn parameters(command: &SendCommand, input: &Input) -> Parameters {
+    let service = command.service.clone().map(|service| ("service", service));
+    let derived = || input.service.clone().map(|service| ("default_service", service));
+    let mut parameters: Parameters = service.or_else(derived).into_iter().collect();
+    parameters.extend(command.timezone.clone().map(|zone| ("timezone", zone)));
+    if command.format == Format::Raw {
+        parameters.push(("format", "raw".to_owned()));
+    }
+    // The names are those of OpenTelemetry's semantic conventions.
+    let path = input.resolved.as_ref().map(|path| path.to_string_lossy().into_owned());
+    parameters.extend(path.map(|path| ("attr.log.file.path", path)));
+    if let Some(pod) = input.pod.clone() {
+        parameters.push(("resource.k8s.namespace.name", pod.namespace));
+        parameters.push(("resource.k8s.pod.name", pod.name));
+        parameters.push(("resource.k8s.container.name", pod.container));
+    }
+    parameters
+}
+
+impl SendCommand {
+    /// How the lines of a file are read; `until` is the time that none of them can be after.
+    fn line_options(&self, until: Option<String>) -> LineOptions {
+        LineOptions { is_raw: self.format == Format::Raw, charset: self.encoding, until }
+    }
 }
 
 /// Runs it.
@@ -216,7 +302,8 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     }
     let begun = Instant::now();
     let client = Client::new(&command.server)?;
-    let inputs = input::find(&command.files)?;
+    let input::Listing { inputs, unreadable, .. } = input::find(&command.files)?;
+    unreadable.iter().for_each(|error| note(&error.to_string()));
     let progress = progress(command, &inputs);
     let mut delivery = Uploader::new(&client, &progress, command);
     let mut failed = 0;
@@ -237,8 +324,12 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     if !command.quiet {
         let mut output = Output::stdout(Color::Never);
         let took = human_duration(i64::try_from(begun.elapsed().as_nanos()).unwrap_or(i64::MAX));
+        let repeats = match delivery.repeats {
+            0 => String::new(),
+            repeats => format!(" ({} stored before)", commas(repeats)),
+        };
         output.line(&format!(
-            "accepted {} from {} in {took}, rejected {}",
+            "accepted {}{repeats} from {} in {took}, rejected {}",
             plural(delivery.accepted, "record"),
             plural((inputs.len() - failed) as u64, "file"),
             commas(delivery.rejected),
@@ -246,13 +337,17 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         output.flush()?;
         delivery.notices().iter().for_each(|text| note(text));
     }
-    Ok(if delivery.rejected > 0 || failed > 0 { ExitStatus::Partial } else { ExitStatus::Found })
+    delivery.text_notices().iter().for_each(|text| note(text));
+    let is_whole = delivery.rejected == 0 && failed == 0 && unreadable.is_empty();
+    Ok(if is_whole { ExitStatus::Found } else { ExitStatus::Partial })
 }
 
 fn dry_run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     let mut preview = Preview::new(command)?;
-    let mut all_read = true;
-    for input in input::find(&command.files)? {
+    let input::Listing { inputs, unreadable, .. } = input::find(&command.files)?;
+    unreadable.iter().for_each(|error| note(&error.to_string()));
+    let mut all_read = unreadable.is_empty();
+    for input in inputs {
         preview.begin(&input);
         if let Err(error) = read(command, &input, &ProgressBar::hidden(), &mut preview) {
             note(&format!("{error:#}"));
@@ -287,20 +382,18 @@ fn read(
     sink: &mut dyn Sink,
 ) -> anyhow::Result<()> {
     let mut reader = input.open(progress)?;
-    let format = match command.format {
-        Format::Auto => detect::format(&input.name(), &mut reader)?,
-        Format::Json | Format::Text => detect::DetectedFormat::Lines,
-        Format::OtlpJson => detect::DetectedFormat::OtlpJson,
-        Format::OtlpProto => detect::DetectedFormat::OtlpProtobuf,
-    };
+    let (format, head) = detect::format(command, input, &mut reader)?;
     let name = input.name();
+    let pace = if input.is_file() { Pace::FILE } else { Pace::PIPE };
+    let how = (command.line_options(input.written()), pace);
     match format {
-        detect::DetectedFormat::Empty => Ok(()),
-        detect::DetectedFormat::Lines => {
-            lines::read(&name, &mut reader, input.written().as_deref(), sink)
+        DetectedFormat::Empty => Ok(()),
+        DetectedFormat::Lines => lines::read(&name, reader, how, sink, &lines::send),
+        DetectedFormat::OtlpJson if head.is_wide || command.encoding.is_some() => {
+            lines::read(&name, reader, how, sink, &otlp::send)
         }
-        detect::DetectedFormat::OtlpJson => otlp::read(&name, &mut reader, sink),
-        detect::DetectedFormat::OtlpProtobuf => protobuf::read(&name, &mut reader, sink),
+        DetectedFormat::OtlpJson => otlp::read(&name, &mut reader, 1, sink),
+        DetectedFormat::OtlpProtobuf => protobuf::read(&name, &mut reader, sink),
     }
 }
 
@@ -309,7 +402,8 @@ fn progress(command: &SendCommand, inputs: &[Input]) -> ProgressBar {
     if command.quiet {
         return ProgressBar::hidden();
     }
-    let bytes = inputs.iter().map(|input| input.bytes).sum();
+    let bytes =
+        inputs.iter().filter_map(|input| input.metadata.as_ref()).map(|file| file.len()).sum();
     let (bar, template) = if bytes > 0 {
         (ProgressBar::new(bytes), "{bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta} {wide_msg}")
     } else {

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::input::{Reader, Unreadable, read_line};
-use super::{Batch, BatchBuilder, ResourceChunk, Signal, Sink, Target};
+use super::{Batch, BatchBuilder, LineBody, ResourceChunk, Signal, Sink, Target};
 
 #[derive(Deserialize)]
 struct Request {
@@ -39,11 +39,16 @@ struct Scope {
     records: Option<Vec<IgnoredAny>>,
 }
 
-/// Reads requests into batches per signal.
-pub(super) fn read(name: &str, reader: &mut Reader, sink: &mut dyn Sink) -> anyhow::Result<()> {
+/// Reads requests into batches per signal. `reader` begins at this line of the file.
+pub(super) fn read(
+    name: &str,
+    reader: &mut Reader,
+    first_line: u64,
+    sink: &mut dyn Sink,
+) -> anyhow::Result<()> {
     let mut joined = OtlpBatch { sink, pending: BTreeMap::new() };
     let mut line = Vec::new();
-    let mut number = 0;
+    let mut number = first_line - 1;
     while read_line(name, reader, &mut line)? {
         number += 1;
         let text = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&line).trim_ascii();
@@ -65,6 +70,12 @@ pub(super) fn read(name: &str, reader: &mut Reader, sink: &mut dyn Sink) -> anyh
         }
     }
     joined.send_all()
+}
+
+/// Reads the requests in some lines of a file.
+pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
+    let mut reader: Reader = Box::new(std::io::Cursor::new(body.lines));
+    read("", &mut reader, body.first_line, sink)
 }
 
 /// A request, or an array of them.
@@ -169,7 +180,7 @@ mod tests {
     fn collected(text: &str) -> Collected {
         let mut sink = Collected::default();
         let mut reader: Reader = Box::new(std::io::Cursor::new(text.to_owned().into_bytes()));
-        read("x", &mut reader, &mut sink).unwrap();
+        read("x", &mut reader, 1, &mut sink).unwrap();
         sink
     }
 

@@ -68,6 +68,31 @@ pub(super) fn read(
     if batches.pending.pieces.is_empty() { Ok(()) } else { batches.send() }
 }
 
+/// How many bytes at the beginning of `bytes` are whole messages with their lengths, or whole
+/// resources. `None` if what follows them cannot become one.
+pub(super) fn whole_bytes(bytes: &[u8]) -> Option<usize> {
+    let mut whole = 0;
+    loop {
+        let rest = &bytes[whole..];
+        let (before, length) = if head_is_bare(rest) {
+            let Some(last) = rest[1..].iter().position(|byte| *byte < 0x80) else { break };
+            let digits = rest[1..=last + 1].iter().rev().map(|byte| u64::from(byte & 0x7f));
+            (last + 2, digits.fold(0_u64, |length, digit| length.saturating_mul(128) | digit))
+        } else {
+            let Some(length) = rest.first_chunk() else { break };
+            (4, u32::from_be_bytes(*length).into())
+        };
+        if length > RESOURCE_BYTES_MAX {
+            return (whole > 0).then_some(whole);
+        }
+        match usize::try_from(length).ok()? + before {
+            length if length <= rest.len() => whole += length,
+            _ => break,
+        }
+    }
+    Some(whole)
+}
+
 /// Whether a message begins at once; a length of 0x0a...... would be too large to be one.
 fn head_is_bare(head: &[u8]) -> bool {
     head.first() == Some(&RESOURCE_TAG)

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use indicatif::ProgressBar;
+use needle_ingest::TextNotice;
 use serde::Deserialize;
 use ureq::http::StatusCode;
 
@@ -12,7 +13,9 @@ use super::super::client::{Client, Parameters, Response};
 use super::super::output::{commas, plural};
 use super::super::response_reader::Accepted;
 use super::input::Input;
-use super::{Batch, SendCommand, Signal, Sink, Target, protobuf};
+use super::{
+    BATCH_BYTES, Batch, Format, SendCommand, Signal, Sink, Target, lines, parameters, protobuf,
+};
 use crate::exit::TimedOut;
 use crate::terminal::note;
 
@@ -28,23 +31,25 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 pub(super) struct Uploader<'a> {
     client: &'a Client,
     progress: &'a ProgressBar,
-    service_given: Option<&'a str>,
-    /// Of times that carry none.
-    timezone: Option<&'a str>,
+    command: &'a SendCommand,
+    /// Of the lines of this input.
+    parameters: Parameters,
     service: Option<String>,
     name: String,
     /// What batches of this input are told apart from others by.
     origin: blake3::Hasher,
     ordinal: u64,
     reached: bool,
-    /// What the server assumed of the records is not said.
-    quiet: bool,
-    /// It was said for this input.
+    /// What an older server assumed was said for this input.
     warned: bool,
     /// What the server had to assume, how often, and of which files.
     notices: BTreeMap<String, (u64, BTreeSet<String>)>,
+    /// What was guessed or replaced in the text of which files.
+    text_notices: Vec<(TextNotice, BTreeSet<String>)>,
     /// Records taken.
     pub(super) accepted: u64,
+    /// Those of them that the server had stored before.
+    pub(super) repeats: u64,
     /// Records refused, by the server or before.
     pub(super) rejected: u64,
 }
@@ -73,9 +78,8 @@ impl<'a> Uploader<'a> {
         Uploader {
             client,
             progress,
-            service_given: command.service.as_deref(),
-            timezone: command.timezone.as_deref(),
-            quiet: command.quiet,
+            command,
+            parameters: Vec::new(),
             service: None,
             name: String::new(),
             origin: blake3::Hasher::new(),
@@ -83,21 +87,24 @@ impl<'a> Uploader<'a> {
             reached: false,
             warned: false,
             notices: BTreeMap::new(),
+            text_notices: Vec::new(),
             accepted: 0,
+            repeats: 0,
             rejected: 0,
         }
     }
 
     /// What follows comes from `input`.
     pub(super) fn begin(&mut self, input: &Input) {
-        self.service = self.service_given.map(str::to_owned).or_else(|| input.service.clone());
+        self.service = self.command.service.clone().or_else(|| input.service.clone());
+        self.parameters = parameters(self.command, input);
         self.name = input.name();
         self.ordinal = 0;
         self.warned = false;
         self.origin = blake3::Hasher::new();
         // The same batch of the same file is the same, also in another run; what comes through a
         // pipe never is.
-        match input.path.as_ref().and_then(|path| path.canonicalize().ok()) {
+        match &input.resolved {
             Some(path) => self.origin.update(path.as_os_str().as_encoded_bytes()),
             None => self.origin.update(uuid::Uuid::new_v4().as_bytes()),
         };
@@ -129,10 +136,7 @@ impl<'a> Uploader<'a> {
     /// What the server had to assume, a sentence each.
     pub(super) fn notices(&self) -> Vec<String> {
         let sentence = |notice: &str, count: u64, files: &BTreeSet<String>| {
-            let whose = match (files.first(), files.len()) {
-                (Some(file), 1) => format!(" in {file}"),
-                (_, files) => format!(" in {files} files"),
-            };
+            let whose = format!(" in {}", names(files));
             Some(match notice {
                 "record_without_time" => {
                     let (have, stand) =
@@ -148,10 +152,6 @@ impl<'a> Uploader<'a> {
                         plural(count, "timestamp")
                     )
                 }
-                "windows_1252" => format!("text{whose} that is not UTF-8 was read as Windows-1252"),
-                "damaged_text" => {
-                    format!("bytes{whose} that are not UTF-8 were replaced by \u{fffd}")
-                }
                 _ => return None,
             })
         };
@@ -161,15 +161,23 @@ impl<'a> Uploader<'a> {
             .collect()
     }
 
+    /// What was guessed or replaced in the text of the files, a sentence each.
+    pub(super) fn text_notices(&self) -> Vec<String> {
+        let notices = self.text_notices.iter();
+        notices.map(|(notice, files)| lines::sentence(*notice, &names(files))).collect()
+    }
+
     fn deliver(&mut self, batch: &Batch) -> anyhow::Result<Response> {
         let (path, content_type) = batch.target.route();
-        let mut parameters: Parameters = Vec::new();
-        if batch.target == Target::Lines {
-            parameters.extend(self.service.clone().map(|service| ("service", service)));
-            parameters.extend(self.timezone.map(|zone| ("timezone", zone.to_owned())));
+        let parameters =
+            if batch.target == Target::Lines { self.parameters.clone() } else { Vec::new() };
+        let mut headers =
+            vec![("content-type", content_type.to_owned()), ("idempotency-key", self.key(batch))];
+        // A server that refuses a body by its length closes the connection, and its answer is lost
+        // if the body is still being written (RFC 9110, 10.1.1).
+        if batch.body.len() > 2 * BATCH_BYTES {
+            headers.push(("expect", "100-continue".to_owned()));
         }
-        let headers =
-            [("content-type", content_type.to_owned()), ("idempotency-key", self.key(batch))];
         let begun = Instant::now();
         let mut pause = PAUSE_MIN;
         loop {
@@ -205,18 +213,12 @@ impl<'a> Uploader<'a> {
         let mut hasher = self.origin.clone();
         hasher.update(&self.ordinal.to_le_bytes());
         hasher.update(self.service.as_deref().unwrap_or_default().as_bytes());
-        hasher.update(self.timezone.unwrap_or_default().as_bytes());
+        hasher.update(self.command.timezone.as_deref().unwrap_or_default().as_bytes());
+        if self.command.format == Format::Raw {
+            hasher.update(b"\0raw");
+        }
         hasher.update(&batch.body);
         hasher.finalize().to_hex()[..32].to_owned()
-    }
-
-    /// Sends the halves of a refused request: what one resource is refused for says nothing about
-    /// the others.
-    fn apart(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let mut first = batch.pieces;
-        let second = first.split_off(first.len() / 2);
-        self.batch(Batch::of_pieces(batch.target, first))?;
-        self.batch(Batch::of_pieces(batch.target, second))
     }
 
     fn taken(&mut self, batch: &Batch, mut response: Response) -> anyhow::Result<()> {
@@ -224,26 +226,27 @@ impl<'a> Uploader<'a> {
             Target::Lines => {
                 let answer: Accepted = self.client.parse("/api/v1/logs", response)?;
                 self.accepted += answer.accepted;
+                self.repeats += answer.repeats;
                 // An older server says it in words.
                 if let Some(warning) = answer.warning.filter(|_| {
                     answer.notices.is_empty()
-                        && !self.quiet
+                        && !self.command.quiet
                         && !std::mem::replace(&mut self.warned, true)
                 }) {
                     let text =
                         format!("{}: from line {} on: {warning}", self.name, batch.first_line);
                     self.progress.suspend(|| note(&text));
                 }
-                for (notice, count) in answer.notices {
+                // A follower prints no summary.
+                for (notice, count) in answer.notices.into_iter().filter(|_| !self.command.follow) {
                     let (counted, files) = self.notices.entry(notice).or_default();
                     *counted += count;
                     files.insert(self.name.clone());
                 }
                 for rejected in &answer.rejected {
-                    let line =
-                        batch.first_line + rejected.line.saturating_sub(1 + batch.head_lines);
-                    self.reject(line, &rejected.reason);
+                    self.reject(batch.line_in_file(rejected.line), &rejected.reason);
                 }
+                self.rejected += answer.rejected_more;
             }
             Target::OtlpJson(_) => {
                 let answer: OtlpAnswer = self.client.parse("/v1", response)?;
@@ -292,8 +295,13 @@ impl Sink for Uploader<'_> {
             self.progress.set_message(self.name.clone());
             return Ok(());
         }
-        if status == StatusCode::BAD_REQUEST && batch.pieces.len() > 1 {
-            return self.apart(batch);
+        // What one resource is refused for says nothing about the others, and a batch that is too
+        // large may have only one large line.
+        let may_be_in_part = status == StatusCode::PAYLOAD_TOO_LARGE
+            || status == StatusCode::BAD_REQUEST && batch.target != Target::Lines;
+        if let Some(halves) = may_be_in_part.then(|| batch.halves()).flatten() {
+            drop(batch);
+            return halves.into_iter().try_for_each(|half| self.batch(half));
         }
         let (_, error) = self.client.refusal(response);
         // These speak about this batch; all else (no permission, no such route) speaks about every
@@ -304,14 +312,16 @@ impl Sink for Uploader<'_> {
                 | StatusCode::PAYLOAD_TOO_LARGE
                 | StatusCode::UNPROCESSABLE_ENTITY
         ) {
-            let lines = batch.body.iter().filter(|byte| **byte == b'\n').count() as u64;
+            let lines = batch.body.split_inclusive(|byte| *byte == b'\n').count() as u64;
+            let lines = lines.saturating_sub(batch.head_lines);
             let records = if batch.pieces.is_empty() { lines } else { batch.records }.max(1);
             // One of them is counted where it is named.
             self.rejected += records - 1;
-            self.reject(
-                batch.first_line,
-                &format!("{} from here on refused: {error:#}", plural(records, "record")),
-            );
+            let which = match records {
+                1 => String::new(),
+                _ => format!("{} from here on ", plural(records, "record")),
+            };
+            self.reject(batch.first_line, &format!("{which}refused: {error:#}"));
             return Ok(());
         }
         bail!(error)
@@ -320,6 +330,21 @@ impl Sink for Uploader<'_> {
     fn reject(&mut self, line: u64, reason: &str) {
         self.rejected += 1;
         self.progress.suspend(|| note(&format!("{}:{line}: {reason}", self.name)));
+    }
+
+    fn notice(&mut self, file: &str, notice: TextNotice) {
+        match self.text_notices.iter_mut().find(|(known, _)| *known == notice) {
+            Some((_, files)) => files.extend([file.to_owned()]),
+            None => self.text_notices.push((notice, BTreeSet::from([file.to_owned()]))),
+        }
+    }
+}
+
+/// The name of one file, or the number of several.
+fn names(files: &BTreeSet<String>) -> String {
+    match (files.first(), files.len()) {
+        (Some(file), 1) => file.clone(),
+        (_, files) => format!("{files} files"),
     }
 }
 

@@ -14,7 +14,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use serde_json::value::RawValue;
 
 use super::super::super::arguments::TimeRange;
-use super::super::super::send::{LineBody, Reader, for_each_body};
+use super::super::super::send::{LineBody, LineOptions, Reader, for_each_body};
 use super::super::GrepCommand;
 use super::PACE;
 use crate::terminal::note;
@@ -37,6 +37,7 @@ pub(super) struct RecordReader {
     previewer: Previewer,
     prints_lines: bool,
     needs_ids: bool,
+    options: LineOptions,
 }
 
 /// Takes each record, and `None` when all that have arrived were passed on.
@@ -60,13 +61,14 @@ impl RecordReader {
             previewer: Previewer::new(IngestSettings::default()),
             prints_lines,
             needs_ids: command.ids || command.request,
+            options: LineOptions { charset: command.encoding, ..LineOptions::default() },
         })
     }
 
     /// Passes on all records of `input`, until it ends or `take` breaks.
     pub(super) fn for_each(&self, input: Reader, take: &mut TakeRecord<'_>) -> anyhow::Result<()> {
         let mut last_matched = false;
-        for_each_body("stdin", input, None, PACE, &mut |mut body| {
+        for_each_body("stdin", input, self.options.clone(), PACE, &mut |mut body| {
             if last_matched && self.prints_lines {
                 // The end of a record that was printed when the pipe fell silent.
                 let lines = continuation(&mut body);

@@ -24,7 +24,7 @@ use tower::ServiceExt;
 use super::super::super::client::{Parameters, path_segment};
 use super::super::super::patterns;
 use super::super::super::response_reader::Patterns;
-use super::super::super::send::{self, LineBody, Pace, for_each_body};
+use super::super::super::send::{self, LineBody, LineOptions, Pace, for_each_body};
 use super::super::super::table::Table;
 use super::super::aggregate::refuse_flags_of_records;
 use super::super::{GrepCommand, whole_query};
@@ -48,8 +48,11 @@ pub(super) fn run(command: &GrepCommand, query: &str) -> anyhow::Result<ExitStat
         refuse_flags_of_records(command)?;
     }
     let server = TemporaryServer::start()?;
-    for_each_body("stdin", send::stdin()?, None, PACE, &mut |body| {
-        server.import(body).map(|()| ControlFlow::Continue(()))
+    let options = LineOptions { charset: command.encoding, ..LineOptions::default() };
+    let mut count = 0;
+    for_each_body("stdin", send::stdin()?, options, PACE, &mut |body| {
+        count += 1;
+        server.import(body, count).map(|()| ControlFlow::Continue(()))
     })?;
     let Some(selection) = selection else {
         parameters.push(("q", query.to_owned()));
@@ -101,15 +104,15 @@ impl TemporaryServer {
         Ok(TemporaryServer { runtime, store, routes, _folder: folder })
     }
 
-    fn import(&self, body: LineBody) -> anyhow::Result<()> {
-        // The number keeps equal bodies from being taken for repetitions.
+    /// The count keeps equal bodies from being taken for repetitions.
+    fn import(&self, body: LineBody, count: u64) -> anyhow::Result<()> {
         let number = body.first_line;
         let (body, _) = body.joined();
         let body = axum::body::Bytes::from(body);
         loop {
             let request = Request::post("/api/v1/logs")
                 .header("content-type", "text/plain")
-                .header("idempotency-key", number.to_string())
+                .header("idempotency-key", count.to_string())
                 .body(Body::from(body.clone()))?;
             match self.answer(request)? {
                 (status, _) if status.is_success() => return Ok(()),

@@ -1,267 +1,297 @@
-//! An open log file: reads what is appended to it, and cuts it into batches of whole records.
+//! A content that is followed: reads what is appended to it, and cuts it into batches of whole
+//! records.
 
-use std::fs::{self, File, Metadata};
-use std::io::{self, Read, Seek, SeekFrom};
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
 
-use anyhow::Context;
-use indicatif::ProgressBar;
-use needle_ingest::LineCutter;
+use jiff::Timestamp;
 
-use super::super::BATCH_BYTES;
-use super::super::input::Input;
-use super::journal::{LineBatch, Position};
+use super::super::bodies::{BodyCutter, Mark, Piece};
+use super::super::detect::{DetectedFormat, Head};
+use super::super::splitter::Place;
+use super::super::{BATCH_BYTES, LineBody, SendCommand, input, lines, protobuf};
+use super::content::Content;
+use super::outbox::{BatchKind, Outbox};
+use super::position::{Position, Stamp};
 
 /// After so long without a new line, the last record is taken for complete.
-const SILENCE: Duration = Duration::from_secs(1);
-/// A renamed log is closed after so long without a new line: a program may write to it until it is
-/// told to open the new one.
-const ROTATED_SILENCE: Duration = Duration::from_secs(60);
-/// A record that grows beyond this is cut at a line, and a line at this length.
-const RECORD_BYTES_MAX: usize = 16 << 20;
-/// Bytes before a position by which its file is recognized.
-const TAIL_BYTES: u64 = 256;
-/// Lines at the beginning of a file that may name its columns.
-const HEADER_LINES_MAX: usize = 16;
+const RECORD_SILENCE: Duration = Duration::from_secs(1);
+/// After so long, a line without its line break is taken for complete. A record that keeps growing
+/// is cut after as long.
+pub(super) const LINE_SILENCE: Duration = Duration::from_secs(10);
+/// A program that fills a buffer of this size, or a multiple, stops within a line and writes its
+/// rest with the next buffer.
+const BLOCK_BYTES: u64 = 4096;
+/// The rest of such a line is waited for so long.
+const BLOCK_SILENCE: Duration = Duration::from_secs(300);
+/// A file that was deleted or moved away is closed after so long without a new line: a program may
+/// write to it until it is told to open the new one.
+pub(super) const CLOSE_SILENCE: Duration = Duration::from_secs(60);
+/// What was read of a lost content is sent after so long, unless its copy is found.
+const LOST_SILENCE: Duration = Duration::from_secs(3);
+/// So many bytes at the beginning of a file are read again to continue in it.
+const RESUME_BYTES: usize = 64 << 10;
 
-/// A file that is being followed.
 pub(super) struct FollowedFile {
-    /// Behind the lines that were sent.
     pub(super) position: Position,
-    file: File,
-    /// Device and inode.
-    pub(super) identity: (u64, u64),
-    /// When the file was last written, as far as it was read.
-    pub(super) modified: SystemTime,
-    /// Whether the last attempt to read it found nothing new.
-    is_at_end: bool,
-    is_compressed: bool,
-    /// The same as text, for a file that is older than a day.
-    written: Option<String>,
-    /// Bytes that were read and not sent.
-    unsent: Vec<u8>,
-    /// The lines among them that the cutter has seen, as the server gets them.
-    text: Vec<u8>,
-    /// The length of these lines in `unsent`.
-    cut_bytes: usize,
-    /// Where the last record begins in `unsent` and in `text`.
-    record: (usize, usize),
-    cutter: LineCutter,
+    /// Where the last search found its file, and in which state.
+    pub(super) place: Option<(PathBuf, Stamp)>,
+    pub(super) content: Option<Content>,
+    /// `None` until there is something to read.
+    reading: Option<Reading>,
+    /// When the file was last seen to change.
+    active: Timestamp,
+}
+
+struct Reading {
+    frames: Frames,
+    /// Behind the bytes that it has got.
+    offset: u64,
+    /// Since when bytes wait and none were sent.
+    waiting: Timestamp,
+}
+
+enum Frames {
+    Lines(Box<BodyCutter>, BatchKind),
+    /// The bytes behind the last whole message.
+    Messages(Vec<u8>),
+}
+
+/// How much of what was read is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cut {
+    Batches,
+    Records,
+    Lines,
+    All,
 }
 
 impl FollowedFile {
-    /// Opens a file at its beginning; `None` if it is gone. `position` names its log. A compressed
-    /// file is read as what it contains.
-    pub(super) fn open(path: &Path, position: Position) -> anyhow::Result<Option<FollowedFile>> {
-        match FollowedFile::try_open(path, position) {
-            Ok(file) => Ok(Some(file)),
-            // Logs are renamed at any time.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
-        }
+    pub(super) fn new(position: Position, now: Timestamp) -> FollowedFile {
+        FollowedFile { position, place: None, content: None, reading: None, active: now }
     }
 
-    fn try_open(path: &Path, position: Position) -> io::Result<FollowedFile> {
-        let mut file = File::open(path)?;
-        let metadata = file.metadata()?;
-        let input = Input { path: Some(path.to_owned()), service: None, bytes: 0 };
-        let is_compressed = is_compressed(&mut file)?;
-        if is_compressed {
-            file = tempfile::tempfile()?;
-            let mut reader = input.open(&ProgressBar::hidden()).map_err(io::Error::other)?;
-            io::copy(&mut reader, &mut file)?;
-        }
-        Ok(FollowedFile {
-            position,
-            file,
-            identity: identity(&metadata),
-            modified: metadata.modified()?,
-            is_at_end: false,
-            is_compressed,
-            written: input.written(),
-            unsent: Vec::new(),
-            text: Vec::new(),
-            cut_bytes: 0,
-            record: (0, 0),
-            cutter: LineCutter::new(),
-        })
+    /// Whether the file has not changed for so long.
+    pub(super) fn is_silent_for(&self, duration: Duration, now: Timestamp) -> bool {
+        has_passed(duration, self.active, now)
     }
 
-    /// Whether it is this file, under whatever name it was opened.
-    pub(super) fn is_same(&self, metadata: &Metadata) -> bool {
-        identity(metadata) == self.identity
+    /// Whether the last search found its file in another state than the position has.
+    pub(super) fn has_changed(&self) -> bool {
+        self.place.as_ref().is_some_and(|(_, stamp)| Some(*stamp) != self.position.stamp)
     }
 
-    /// Whether it is no longer in the place of its log.
-    pub(super) fn is_rotated(&self) -> bool {
-        !fs::metadata(&self.position.path).is_ok_and(|metadata| self.is_same(&metadata))
-    }
-
-    /// Whether its log is `path` or in this folder.
-    pub(super) fn is_below(&self, path: &Path) -> bool {
-        std::path::absolute(path).is_ok_and(|path| self.position.path.starts_with(path))
-    }
-
-    /// Whether the bytes before a position are in this file at the same place.
-    pub(super) fn has_read(&mut self, position: &Position) -> bool {
-        let tail = self.bytes_before(position.offset, position.tail.len() as u64);
-        position.offset > 0 && tail.is_ok_and(|tail| tail == position.tail)
-    }
-
-    fn bytes_before(&mut self, offset: u64, count: u64) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.file.seek(SeekFrom::Start(offset.saturating_sub(count)))?;
-        self.file.by_ref().take(count.min(offset)).read_to_end(&mut bytes)?;
-        Ok(bytes)
-    }
-
-    /// Continues behind lines that were sent.
-    pub(super) fn continue_at(&mut self, position: Position) {
-        // The first lines may name the columns of all others.
-        let head = self.bytes_before(BATCH_BYTES as u64, BATCH_BYTES as u64).unwrap_or_default();
-        let lines: Vec<&[u8]> =
-            head.split_inclusive(|byte| *byte == b'\n').take(HEADER_LINES_MAX).collect();
-        for (index, line) in lines.iter().enumerate() {
-            self.cutter.next(line, lines.get(index + 1).copied().unwrap_or_default());
-            if !line.starts_with(b"#") {
-                break;
-            }
-        }
-        self.position = position;
-    }
-
-    /// Whether the file has lost what was already read from it.
-    pub(super) fn is_truncated(&mut self) -> io::Result<bool> {
-        let length = self.file.metadata()?.len();
-        let read = self.position.offset + self.unsent.len() as u64;
-        let position = self.position.clone();
-        Ok(length < read || length > read && position.offset > 0 && !self.has_read(&position))
-    }
-
-    /// Reads the file from its beginning again.
-    pub(super) fn start_again(&mut self) {
-        self.position = Position::begin(self.position.path.clone(), self.position.service.clone());
-        self.cutter = LineCutter::new();
-        self.unsent.clear();
-        self.text.clear();
-        (self.cut_bytes, self.record) = (0, (0, 0));
-    }
-
-    /// Reads what was appended, up to the size of a batch.
-    pub(super) fn read(&mut self) -> io::Result<()> {
-        let read = self.position.offset + self.unsent.len() as u64;
-        self.file.seek(SeekFrom::Start(read))?;
-        let count = self.file.by_ref().take(BATCH_BYTES as u64).read_to_end(&mut self.unsent)?;
-        self.is_at_end = count == 0;
-        if count > 0 && !self.is_compressed {
-            self.modified = self.file.metadata()?.modified()?;
-        }
-        Ok(())
-    }
-
-    /// The records that are complete, if there are any.
-    pub(super) fn next_batch(&mut self) -> Option<LineBatch> {
-        let is_silent = self.is_silent_for(SILENCE);
-        self.cut_lines(is_silent);
-        if self.is_finished() || self.unsent.len() - self.cut_bytes >= RECORD_BYTES_MAX {
-            return self.rest();
-        }
-        let is_complete = is_silent || self.cut_bytes >= RECORD_BYTES_MAX;
-        let (bytes, text) =
-            if is_complete { (self.cut_bytes, self.text.len()) } else { self.record };
-        self.take(bytes, text)
-    }
-
-    /// All that was read, also a last line without its end.
-    pub(super) fn rest(&mut self) -> Option<LineBatch> {
-        self.cut_lines(true);
-        let line = self.unsent[self.cut_bytes..].to_vec();
-        if !line.is_empty() {
-            self.text.extend_from_slice(&self.cutter.next(&line, &[]).text);
-            self.cut_bytes = self.unsent.len();
-        }
-        self.take(self.cut_bytes, self.text.len())
-    }
-
-    /// Cuts the lines whose following line is known, or all if nothing follows.
-    fn cut_lines(&mut self, is_silent: bool) {
-        let end = |bytes: &[u8]| memchr::memchr(b'\n', bytes).map(|at| at + 1);
-        while let Some(length) = end(&self.unsent[self.cut_bytes..]) {
-            let (line, rest) = self.unsent[self.cut_bytes..].split_at(length);
-            let following = match end(rest) {
-                Some(length) => &rest[..length],
-                None if is_silent => rest,
-                None => return,
-            };
-            let cut = self.cutter.next(line, following);
-            if cut.begins_record {
-                self.record = (self.cut_bytes, self.text.len());
-            }
-            self.text.extend_from_slice(&cut.text);
-            self.cut_bytes += length;
-        }
-    }
-
-    /// A batch of the first bytes; `text` is their length as the server gets them.
-    fn take(&mut self, bytes: usize, text: usize) -> Option<LineBatch> {
-        if bytes == 0 {
-            return None;
-        }
-        let sent: Vec<u8> = self.unsent.drain(..bytes).collect();
-        let lines = self.text.drain(..text).collect::<Vec<u8>>();
-        self.cut_bytes -= bytes;
-        self.record = (0, 0);
-        let head = self.head();
-        let mut tail = [&self.position.tail[..], &sent].concat();
-        tail.drain(..tail.len().saturating_sub(TAIL_BYTES as usize));
-        let end = Position {
-            offset: self.position.offset + bytes as u64,
-            lines: self.position.lines + count_lines(&sent),
-            tail,
-            ..self.position.clone()
+    /// Opens the file and looks whether it still has the content. If not, the content is lost.
+    pub(super) fn refresh(&mut self, now: Timestamp) -> io::Result<Option<&mut Content>> {
+        let content = match (self.content.take(), &self.place) {
+            (Some(mut content), _) => content.refresh().map(|()| content),
+            (None, Some((path, stamp))) => Content::open(path, *stamp),
+            (None, None) => Err(io::ErrorKind::NotFound.into()),
         };
-        Some(LineBatch { end, head_lines: count_lines(&head), body: [head, lines].concat() })
-    }
-
-    /// What the lines before a batch say about the following ones.
-    fn head(&self) -> Vec<u8> {
-        let written = self.written.as_ref().filter(|_| self.cutter.lacks_year());
-        let mut head =
-            written.map_or_else(Vec::new, |time| format!("#End-Date: {time}\n").into_bytes());
-        if self.position.offset > 0 {
-            head.extend_from_slice(self.cutter.header());
+        let mut content = content?;
+        if Some(content.stamp) != self.position.stamp {
+            if !content.holds(&self.position)? {
+                self.lose(now);
+                return Ok(None);
+            }
+            (self.position.stamp, self.position.is_complete) = (Some(content.stamp), false);
+            self.active = now;
         }
-        head
+        if let Some((_, stamp)) = &mut self.place {
+            *stamp = content.stamp;
+        }
+        Ok(Some(self.content.insert(content)))
     }
 
-    /// Whether nobody has written to it for this long. A time in the future says nothing.
-    fn is_silent_for(&self, duration: Duration) -> bool {
-        self.modified.elapsed().is_ok_and(|elapsed| elapsed >= duration)
-            || self.is_at_end && self.modified.elapsed().is_err()
+    /// No file has the content any more.
+    pub(super) fn lose(&mut self, now: Timestamp) {
+        (self.place, self.content) = (None, None);
+        self.position.lost.get_or_insert(now);
     }
 
-    /// Whether it was rotated, nobody writes to it any more, and all of it was read.
-    pub(super) fn is_finished(&self) -> bool {
-        self.is_at_end && self.is_silent_for(ROTATED_SILENCE) && self.is_rotated()
+    /// Continues in another file, which holds the position.
+    pub(super) fn continue_in(&mut self, path: PathBuf, stamp: Stamp, now: Timestamp) {
+        (self.place, self.content, self.active) = (Some((path, stamp)), None, now);
+        let position = &mut self.position;
+        (position.stamp, position.lost, position.is_complete) = (Some(stamp), None, false);
+    }
+
+    /// Sends all that was read, and forgets how it was cut.
+    pub(super) fn finish(&mut self, outbox: &mut Outbox) {
+        self.cut(Cut::All, outbox);
+        self.reading = None;
+    }
+
+    /// Reads up to a batch, and sends what is complete. Returns whether the file has more.
+    pub(super) fn read(
+        &mut self,
+        command: &SendCommand,
+        now: Timestamp,
+        outbox: &mut Outbox,
+    ) -> io::Result<bool> {
+        if let Some(lost) = self.position.lost {
+            if has_passed(LOST_SILENCE, lost, now) {
+                self.finish(outbox);
+            }
+            return Ok(false);
+        }
+        // An open file is asked; of a closed one the last search tells.
+        let must_look = self.content.is_some() || self.has_changed() || !self.position.is_complete;
+        if self.position.is_skipped || must_look && self.refresh(now)?.is_none() {
+            return Ok(false);
+        }
+        if !self.position.is_complete {
+            if self.reading.is_none() && !self.begin(command, now, outbox)? {
+                return Ok(false);
+            }
+            if self.read_bytes(now)? {
+                self.cut(Cut::Batches, outbox);
+                return Ok(true);
+            }
+        }
+        self.cut_at_end(now, outbox);
+        Ok(false)
+    }
+
+    /// Finds the format and prepares to read from the position on. False if that must wait.
+    fn begin(
+        &mut self,
+        command: &SendCommand,
+        now: Timestamp,
+        outbox: &mut Outbox,
+    ) -> io::Result<bool> {
+        let is_silent = self.is_silent_for(LINE_SILENCE, now);
+        let (Some(content), position) = (&mut self.content, &mut self.position) else {
+            return Ok(false);
+        };
+        let head = Head::read(&mut content.reader(), command)?;
+        let first = content.read_at(0, RESUME_BYTES)?;
+        let lines = |kind| {
+            let until = input::long_ago(content.stamp.modified, now);
+            let mut cutter = BodyCutter::new(command.line_options(until), BATCH_BYTES);
+            if position.offset > 0 {
+                let place = Place { offset: position.offset, lines: position.lines };
+                cutter.resume(&first, Mark { place, header: position.header[..].into() });
+            }
+            Frames::Lines(Box::new(cutter), kind)
+        };
+        let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
+        let frames = match head.format(command.format, false) {
+            _ if input::has_compressed_messages(&first) => Frames::Messages(Vec::new()),
+            Ok(DetectedFormat::OtlpProtobuf) => Frames::Messages(Vec::new()),
+            Ok(DetectedFormat::OtlpJson) => lines(BatchKind::OtlpJson),
+            _ if may_change && position.offset == 0 => return Ok(false),
+            Ok(DetectedFormat::Lines | DetectedFormat::Empty) => lines(BatchKind::Lines),
+            Err(reason) => {
+                outbox.say(format!("{}: {reason}", position.log.path.display()));
+                position.is_skipped = true;
+                return Ok(false);
+            }
+        };
+        self.reading = Some(Reading { frames, offset: position.offset, waiting: now });
+        Ok(true)
+    }
+
+    /// Returns whether a whole batch was read, so that there may be more.
+    fn read_bytes(&mut self, now: Timestamp) -> io::Result<bool> {
+        let (Some(content), Some(reading)) = (&mut self.content, &mut self.reading) else {
+            return Ok(false);
+        };
+        let bytes = content.read_at(reading.offset, BATCH_BYTES)?;
+        if bytes.is_empty() {
+            return Ok(false);
+        }
+        // The file may have been truncated and written again since it was last looked at.
+        if !content.is_compressed && !content.holds(&self.position)? {
+            self.lose(now);
+            return Ok(true);
+        }
+        if reading.offset == self.position.offset || bytes.len() == BATCH_BYTES {
+            reading.waiting = now;
+        }
+        self.position.note_read(reading.offset, &bytes);
+        reading.offset += bytes.len() as u64;
+        match &mut reading.frames {
+            Frames::Lines(cutter, _) => cutter.push(&bytes),
+            Frames::Messages(rest) => rest.extend_from_slice(&bytes),
+        }
+        Ok(bytes.len() == BATCH_BYTES)
+    }
+
+    /// Sends as much as the silence of the file shows to be complete.
+    fn cut_at_end(&mut self, now: Timestamp, outbox: &mut Outbox) {
+        let is_compressed = self.content.as_ref().is_some_and(|content| content.is_compressed);
+        let is_gone = self.place.is_none() && self.is_silent_for(CLOSE_SILENCE, now);
+        if is_compressed || is_gone {
+            self.finish(outbox);
+            (self.position.is_complete, self.content) = (true, None);
+            return;
+        }
+        let Some(reading) = &self.reading else { return };
+        let is_silent_for = |duration| self.is_silent_for(duration, now);
+        let is_block = reading.offset.is_multiple_of(BLOCK_BYTES);
+        let line_silence = if is_block { BLOCK_SILENCE } else { LINE_SILENCE };
+        let cut = match &reading.frames {
+            Frames::Lines(cutter, _) if cutter.is_within_line() && is_silent_for(line_silence) => {
+                Cut::All
+            }
+            Frames::Lines(..) if has_passed(LINE_SILENCE, reading.waiting, now) => Cut::Lines,
+            Frames::Lines(cutter, _) if cutter.is_within_record() => Cut::Records,
+            _ if is_silent_for(RECORD_SILENCE) => Cut::Lines,
+            _ => Cut::Records,
+        };
+        let offset = self.position.offset;
+        self.cut(cut, outbox);
+        let Some(reading) = &mut self.reading else { return };
+        if self.position.offset > offset || cut != Cut::Records {
+            reading.waiting = now;
+        }
+        self.position.is_complete = match &reading.frames {
+            Frames::Lines(cutter, _) => !cutter.has_lines() && !cutter.is_within_line(),
+            Frames::Messages(rest) => rest.is_empty(),
+        };
+    }
+
+    /// Puts batches into the outbox and moves the position behind them.
+    fn cut(&mut self, cut: Cut, outbox: &mut Outbox) {
+        let (Some(reading), position) = (&mut self.reading, &mut self.position) else { return };
+        let name = position.log.path.display();
+        match &mut reading.frames {
+            Frames::Lines(cutter, kind) => {
+                match cut {
+                    Cut::Batches => {}
+                    Cut::Records => cutter.cut_records(),
+                    Cut::Lines => cutter.cut_lines(),
+                    Cut::All => cutter.cut_all(),
+                }
+                while let Some(piece) = cutter.pop() {
+                    match piece {
+                        Piece::Body(body) => outbox.push(&position.log, *kind, body),
+                        Piece::Rejected(line, why) => outbox.say(format!("{name}:{line}: {why}")),
+                        Piece::Notice(it) => outbox.say(lines::sentence(it, &name.to_string())),
+                    }
+                }
+                let Mark { place, header } = cutter.mark();
+                (position.offset, position.lines) = (place.offset, place.lines);
+                position.header = header.to_vec();
+            }
+            Frames::Messages(rest) => {
+                let whole = protobuf::whole_bytes(rest);
+                let lines: Vec<u8> = rest.drain(..whole.unwrap_or(rest.len())).collect();
+                position.offset += lines.len() as u64;
+                if whole.is_none() {
+                    outbox.say(format!("{name}: bytes that are no OTLP protobuf are not sent"));
+                } else if !lines.is_empty() {
+                    let body = LineBody { lines, first_line: 1, ..LineBody::default() };
+                    outbox.push(&position.log, BatchKind::Messages, body);
+                }
+            }
+        }
     }
 }
 
-fn identity(metadata: &Metadata) -> (u64, u64) {
-    (metadata.dev(), metadata.ino())
+/// Whether so much time has passed. A clock that was set back ends every wait.
+pub(super) fn has_passed(duration: Duration, since: Timestamp, now: Timestamp) -> bool {
+    now.duration_since(since).unsigned_abs() >= duration
 }
-
-fn count_lines(text: &[u8]) -> u64 {
-    memchr::memchr_iter(b'\n', text).count() as u64
-}
-
-/// Whether the file begins like gzip or zstd.
-fn is_compressed(file: &mut File) -> io::Result<bool> {
-    let mut magic = Vec::new();
-    file.take(4).read_to_end(&mut magic)?;
-    Ok(magic.starts_with(b"\x1f\x8b") || magic == b"\x28\xb5\x2f\xfd")
-}
-
-#[cfg(test)]
-mod tests;

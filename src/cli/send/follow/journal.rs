@@ -1,68 +1,85 @@
-//! The file that says how far each log was sent, and which batch is on its way.
+//! The file that says how far each log was sent, and which batches are on their way.
+//!
+//! Each line is a JSON object. The first has the whole state, and the others have what changed, so
+//! that a batch costs the same with many files as with one. The file is rewritten when it has
+//! grown. In its first format it has one line, with `positions` and `pending`.
 
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use etcetera::BaseStrategy;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
-/// How far a log was sent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Position {
-    /// Where the log is written, also after this file was renamed.
-    pub(super) path: PathBuf,
-    /// The service of records that name none.
-    pub(super) service: Option<String>,
-    /// Bytes of the file that were sent.
-    pub(super) offset: u64,
-    /// Lines that were sent.
-    pub(super) lines: u64,
-    /// The last of these bytes. They tell the file from others with the same name, and find it
-    /// under another one.
+use super::outbox::{BatchKind, PendingBatch};
+use super::position::{Position, Stamp, base64_text};
+
+/// The file is rewritten when so much, and as much as its first line, was appended.
+const APPENDED_BYTES_MAX: usize = 8 << 20;
+
+/// For each argument of the command, since when it is followed.
+pub(super) type Arguments = BTreeMap<String, Timestamp>;
+
+/// What the last run saved.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct State {
+    pub(super) arguments: Arguments,
+    /// In the order of their ids.
+    pub(super) positions: Vec<Position>,
+    pub(super) batches: Vec<PendingBatch>,
+    /// When a journal in the first format was written.
+    pub(super) upgraded: Option<Timestamp>,
+}
+
+/// A line of the file.
+#[derive(Default, Serialize, Deserialize)]
+struct Entry<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    arguments: Option<Cow<'a, Arguments>>,
+    /// New and changed ones.
+    positions: Vec<Cow<'a, Position>>,
+    /// Ids of positions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    forgotten: Vec<u64>,
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    batches: Cow<'a, [PendingBatch]>,
+    /// The id of a batch that the server has stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sent: Option<Cow<'a, str>>,
+    #[serde(skip_serializing)]
+    pending: Option<FirstPending>,
+}
+
+/// A pending batch in the first format.
+#[derive(Deserialize)]
+struct FirstPending {
+    id: String,
+    begin: Position,
+    batch: FirstBatch,
+}
+
+#[derive(Deserialize)]
+struct FirstBatch {
+    end: Position,
+    head_lines: u64,
     #[serde(with = "base64_text")]
-    pub(super) tail: Vec<u8>,
-}
-
-impl Position {
-    /// The beginning of a log.
-    pub(super) fn begin(path: PathBuf, service: Option<String>) -> Position {
-        Position { path, service, offset: 0, lines: 0, tail: Vec::new() }
-    }
-}
-
-/// Lines for the server, and the position behind them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LineBatch {
-    pub(super) end: Position,
-    /// Lines at the beginning of the body that name the columns of the others.
-    pub(super) head_lines: u64,
-    #[serde(with = "base64_text")]
-    pub(super) body: Vec<u8>,
-}
-
-/// A batch that the server may or may not have stored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct PendingBatch {
-    /// Unique; the server stores a batch with the same id once.
-    pub(super) id: String,
-    /// The position before the batch.
-    pub(super) begin: Position,
-    pub(super) batch: LineBatch,
-}
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Content {
-    positions: Vec<Position>,
-    pending: Option<PendingBatch>,
+    body: Vec<u8>,
 }
 
 /// The open journal. Only one process can have it open.
 pub(super) struct Journal {
     path: PathBuf,
+    /// `None` until this run has written its first line.
+    file: Option<File>,
+    /// Bytes that may still be appended.
+    room: usize,
+    /// The positions in the file, by id.
+    saved: HashMap<u64, Position>,
     _lock: File,
 }
 
@@ -87,46 +104,146 @@ impl Journal {
             ),
             Err(fs::TryLockError::Error(error)) => return Err(error).with_context(context),
         }
-        Ok(Journal { path, _lock: lock })
+        Ok(Journal { path, file: None, room: 0, saved: HashMap::new(), _lock: lock })
     }
 
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// What the last run saved.
-    pub(super) fn read(&self) -> anyhow::Result<(Vec<Position>, Option<PendingBatch>)> {
-        let file = self.path.display();
-        let content: Content = match fs::read(&self.path) {
-            Ok(json) => serde_json::from_slice(&json).with_context(|| {
-                format!("{file} has no positions: choose another file with --state, or delete it")
-            })?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Content::default(),
-            Err(error) => return Err(error).with_context(|| format!("cannot read {file}")),
-        };
-        Ok((content.positions, content.pending))
+    /// Its files, without links. They are no logs, also if they lie among some.
+    pub(super) fn files(&self) -> Vec<PathBuf> {
+        let lock = self.path.with_added_extension("lock");
+        let path = lock.canonicalize().unwrap_or(lock).with_extension("");
+        vec![path.with_added_extension("lock"), path.with_added_extension("new"), path]
     }
 
-    /// Replaces the content. After a crash, the file has either the old or the new one.
-    pub(super) fn save(
-        &self,
-        positions: &[Position],
-        pending: Option<&PendingBatch>,
-    ) -> anyhow::Result<()> {
-        #[derive(Serialize)]
-        struct Saved<'a> {
-            positions: &'a [Position],
-            pending: Option<&'a PendingBatch>,
-        }
-        let json = serde_json::to_vec(&Saved { positions, pending })?;
-        let new = self.path.with_added_extension("new");
-        let write = || -> io::Result<()> {
-            let mut file = File::create(&new)?;
-            file.write_all(&json)?;
-            file.sync_data()?;
-            fs::rename(&new, &self.path)
+    /// What the last run saved.
+    pub(super) fn read(&mut self) -> anyhow::Result<State> {
+        let file = self.path.display();
+        let json = match fs::read(&self.path) {
+            Ok(json) => json,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(State::default()),
+            Err(error) => return Err(error).with_context(|| format!("cannot read {file}")),
         };
-        write().with_context(|| format!("cannot write the positions to {}", self.path.display()))
+        let mut entries = serde_json::Deserializer::from_slice(&json).into_iter::<Entry<'_>>();
+        let first = entries.next().transpose().with_context(|| {
+            format!("{file} has no positions: choose another file with --state, or delete it")
+        })?;
+        let Some(first) = first else { return Ok(State::default()) };
+        if first.arguments.is_none() {
+            let written =
+                fs::metadata(&self.path).with_context(|| format!("cannot read {file}"))?;
+            return Ok(State::of_first_format(first, Stamp::of(&written).modified));
+        }
+        let (mut state, mut positions) = (State::default(), BTreeMap::new());
+        // A crash may have cut the last line. Its batches were not sent.
+        for entry in std::iter::once(first).chain(entries.map_while(Result::ok)) {
+            state.arguments.extend(entry.arguments.into_iter().flat_map(Cow::into_owned));
+            positions.extend(entry.positions.into_iter().map(|new| (new.id, new.into_owned())));
+            entry.forgotten.iter().for_each(|id| drop(positions.remove(id)));
+            state.batches.extend(entry.batches.into_owned());
+            state.batches.retain(|batch| Some(&*batch.id) != entry.sent.as_deref());
+        }
+        Ok(State { positions: positions.into_values().collect(), ..state })
+    }
+
+    /// Saves the positions behind `batches`; all earlier batches were sent. After a crash, the file
+    /// has either both or neither.
+    pub(super) fn save<'p>(
+        &mut self,
+        arguments: &Arguments,
+        positions: impl Iterator<Item = &'p Position> + Clone,
+        batches: &[PendingBatch],
+    ) -> anyhow::Result<()> {
+        let is_whole = self.file.is_none() || self.room == 0;
+        if is_whole {
+            self.saved.clear();
+        }
+        let mut entry = Entry { batches: Cow::Borrowed(batches), ..Entry::default() };
+        for position in positions.clone() {
+            if self.saved.get(&position.id) != Some(position) {
+                self.saved.insert(position.id, position.clone());
+                entry.positions.push(Cow::Borrowed(position));
+            }
+        }
+        if self.saved.len() > positions.clone().count() {
+            let ids: HashSet<u64> = positions.map(|position| position.id).collect();
+            entry.forgotten = self.saved.keys().filter(|id| !ids.contains(id)).copied().collect();
+            self.saved.retain(|id, _| ids.contains(id));
+        }
+        let written = if is_whole {
+            self.rewrite(&Entry { arguments: Some(Cow::Borrowed(arguments)), ..entry })
+        } else if entry.positions.is_empty() && entry.forgotten.is_empty() && batches.is_empty() {
+            Ok(())
+        } else {
+            self.append(&entry)
+        };
+        written.with_context(|| self.failure())
+    }
+
+    /// Notes that the server has stored a batch.
+    pub(super) fn mark_sent(&mut self, id: &str) -> anyhow::Result<()> {
+        let entry = Entry { sent: Some(Cow::Borrowed(id)), ..Entry::default() };
+        self.append(&entry).with_context(|| self.failure())
+    }
+
+    fn rewrite(&mut self, entry: &Entry<'_>) -> io::Result<()> {
+        let (new, line) = (self.path.with_added_extension("new"), entry.line()?);
+        // It has lines of logs that others may not read.
+        let mut file =
+            File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+        file.write_all(&line)?;
+        file.sync_data()?;
+        fs::rename(&new, &self.path)?;
+        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()?;
+        (self.file, self.room) = (Some(file), APPENDED_BYTES_MAX.max(line.len()));
+        Ok(())
+    }
+
+    fn append(&mut self, entry: &Entry<'_>) -> io::Result<()> {
+        let (file, line) = (self.file.as_mut().expect("the first save rewrites"), entry.line()?);
+        file.write_all(&line)?;
+        self.room = self.room.saturating_sub(line.len());
+        if entry.batches.is_empty() { Ok(()) } else { file.sync_data() }
+    }
+
+    fn failure(&self) -> String {
+        format!("cannot write the positions to {}", self.path.display())
+    }
+}
+
+impl Entry<'_> {
+    fn line(&self) -> io::Result<Vec<u8>> {
+        let mut line = serde_json::to_vec(self)?;
+        line.push(b'\n');
+        Ok(line)
+    }
+}
+
+impl State {
+    /// The first format has the position before the pending batch, and tails that end at `offset`.
+    fn of_first_format(entry: Entry<'_>, written: Timestamp) -> State {
+        let mut state = State { upgraded: Some(written), ..State::default() };
+        state.positions = entry.positions.into_iter().map(Cow::into_owned).collect();
+        if let Some(FirstPending { id, begin, batch }) = entry.pending {
+            state.positions.retain(|position| *position != begin);
+            state.positions.push(batch.end);
+            state.batches.push(PendingBatch {
+                id,
+                log: begin.log,
+                kind: BatchKind::Lines,
+                first_line: begin.lines + 1,
+                head_lines: batch.head_lines,
+                is_one_line: false,
+                body: batch.body,
+            });
+        }
+        for (position, id) in state.positions.iter_mut().zip(1..) {
+            (position.id, position.read) = (id, position.offset);
+        }
+        state
     }
 }
 
@@ -143,38 +260,44 @@ fn default_path(url: &str) -> anyhow::Result<PathBuf> {
     Ok(folder.join("needle").join(format!("follow-{name}.json")))
 }
 
-/// Bytes as base64.
-mod base64_text {
-    use super::*;
-
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&BASE64.encode(bytes))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Vec<u8>, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        BASE64.decode(text).map_err(serde::de::Error::custom)
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::os::unix::ffi::OsStringExt;
+
+    use super::super::outbox::Outbox;
+    use super::super::position::Log;
     use super::*;
+    use crate::cli::send::LineBody;
 
     #[test]
     fn what_was_saved_is_read_and_only_one_process_writes() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("new/positions.json");
-        let journal = Journal::open(Some(&path), "").unwrap();
-        assert_eq!(journal.read().unwrap(), (Vec::new(), None));
-        let position =
-            Position { offset: 7, tail: vec![0, 255], ..Position::begin("/a".into(), None) };
-        let batch = LineBatch { end: position.clone(), head_lines: 0, body: b"caf\xe9".to_vec() };
-        let pending = PendingBatch { id: "1".to_owned(), begin: position.clone(), batch };
-        journal.save(std::slice::from_ref(&position), Some(&pending)).unwrap();
-        assert_eq!(journal.read().unwrap(), (vec![position], Some(pending)));
+        let mut journal = Journal::open(Some(&path), "").unwrap();
+        assert_eq!(journal.read().unwrap(), State::default());
+        let name = std::ffi::OsString::from_vec(b"/caf\xe9".to_vec());
+        let log = Log { path: name.into(), ..Log::default() };
+        let position = |id, offset| Position { id, offset, log: log.clone(), ..Default::default() };
+        let arguments = Arguments::from([("/".to_owned(), Timestamp::MAX)]);
+        // Several of these rewrite the file.
+        for offset in 0..10 {
+            let mut outbox = Outbox::default();
+            for lines in [vec![b'x'; 1 << 20], b"caf\xe9".to_vec()] {
+                outbox.push(&log, BatchKind::Lines, LineBody { lines, ..LineBody::default() });
+            }
+            let mut batches = outbox.take().1;
+            let positions = vec![position(1, offset), position(offset + 2, 0)];
+            journal.save(&arguments, positions.iter(), &batches).unwrap();
+            journal.mark_sent(&batches.remove(0).id).unwrap();
+            let expected =
+                State { arguments: arguments.clone(), positions, batches, upgraded: None };
+            assert_eq!(journal.read().unwrap(), expected);
+            journal.mark_sent(&expected.batches[0].id).unwrap();
+        }
+        assert!(fs::metadata(&path).unwrap().len() < 10 << 20);
+        let whole = journal.read().unwrap();
+        journal.file.as_mut().unwrap().write_all(b"{\"positions\":[{\"id\":1,").unwrap();
+        assert_eq!(journal.read().unwrap(), whole, "a line that a crash cut");
         let error = Journal::open(Some(&path), "").map(|_| ()).unwrap_err().to_string();
         assert!(error.contains("--state"), "{error}");
     }

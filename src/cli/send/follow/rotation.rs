@@ -1,83 +1,109 @@
-//! Finds the files that a log was rotated into: `app.log.1`, `app.log-20261223.gz`,
-//! `app-20261223.log`.
+//! Reads from the name of a file which log may have been rotated into it: `app.log.1`,
+//! `app.log-20261223.gz`, `app-20261223.log`, `app.1.log`.
+//!
+//! A name is only a hint. It says where to look for a content, and whether equal content is a copy.
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 /// Digits of a date.
 const DATE_DIGITS: usize = 8;
-
 /// Extensions of compressed files.
-const COMPRESSED: [&str; 4] = [".gz", ".zst", ".xz", ".bz2"];
+const COMPRESSED: [&[u8]; 5] = [b".gz", b".zst", b".xz", b".bz2", b".zip"];
+/// Other extensions that are added. The kubelet compresses into `.tmp` and renames that
+/// (`compressLog` in Kubernetes, `pkg/kubelet/logs`).
+const KEPT: [&[u8]; 4] = [b".old", b".bak", b".backup", b".tmp"];
 
-/// Whether nobody appends to this file of a folder, by its name and those of the other files.
-pub(super) fn is_closed(path: &Path, logs: &[PathBuf]) -> bool {
-    let name = path.to_string_lossy();
-    // `app.log.1` is a rotated file also while `app.log` is missing.
-    let is_number = |text: &str| {
-        (1..=3).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+/// What was added to the name of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Addition {
+    /// A number, a date or an extension at its end.
+    Suffix,
+    /// A date before its extension. Some programs write to such a file.
+    Date,
+    /// A dot and a number before its extension.
+    Number,
+    /// Another number before its extension, as in `worker-1.log`: mostly another log.
+    Doubtful,
+}
+
+/// The logs in the same folder whose rotated file `path` may be.
+pub(super) fn logs_of(path: &Path) -> Vec<(PathBuf, Addition)> {
+    let name = name_of(path);
+    let plain = without(&KEPT, without(&COMPRESSED, name));
+    let mut logs = Vec::new();
+    let mut add = |name: &[u8], addition| {
+        logs.push((path.with_file_name(OsStr::from_bytes(name)), addition));
     };
-    let is_numbered = name.rsplit_once('.').is_some_and(|(_, extension)| is_number(extension));
-    let is_compressed = COMPRESSED.iter().any(|extension| name.ends_with(extension));
-    is_compressed || is_numbered || is_rotated(path, logs)
-}
-
-/// Whether `path` is a rotated file of one of `logs`.
-fn is_rotated(path: &Path, logs: &[PathBuf]) -> bool {
-    let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
-    let Some(file) = name(path) else { return false };
-    let mut siblings = logs.iter().filter(|log| log.parent() == path.parent());
-    siblings.any(|log| name(log).is_some_and(|log| is_rotated_name(&file, &log)))
-}
-
-/// Whether a name is that of the log with a number, a date or `old` added to it.
-fn is_rotated_name(name: &str, log: &str) -> bool {
-    let plain = COMPRESSED.iter().find_map(|extension| name.strip_suffix(extension));
-    let name = plain.unwrap_or(name);
-    let is_mark = |text: &str| text.chars().all(|c| c.is_ascii_digit() || "-_.T".contains(c));
-    let begins_apart = |text: &str| text.starts_with(['.', '-', '_']);
-    if let Some(added) = name.strip_prefix(log) {
-        let added = added.strip_suffix(".old").or(added.strip_suffix(".bak")).unwrap_or(added);
-        // A log that is compressed in place has only the extension added.
-        let is_added = begins_apart(added) && is_mark(added);
-        return is_added || added.is_empty() && (plain.is_some() || name != log);
+    if plain.len() < name.len() {
+        add(plain, Addition::Suffix);
     }
-    // Only a whole date, because `worker-1.log` is another log than `worker.log`.
-    let Some((stem, extension)) = log.rsplit_once('.') else { return false };
-    let added = name
-        .strip_prefix(stem)
-        .and_then(|rest| rest.strip_suffix(extension)?.strip_suffix('.'))
-        .unwrap_or_default();
-    let digits = added.chars().filter(char::is_ascii_digit).count();
-    begins_apart(added) && is_mark(added) && digits >= DATE_DIGITS
+    marks(plain).for_each(|at| add(&plain[..at], Addition::Suffix));
+    let (stem, extension) = plain.split_at(memchr::memrchr(b'.', plain).unwrap_or(0));
+    for at in marks(stem) {
+        let digits = stem[at..].iter().filter(|byte| byte.is_ascii_digit()).count();
+        let addition = match stem[at] {
+            _ if plain.len() < name.len() => Addition::Suffix,
+            _ if digits >= DATE_DIGITS => Addition::Date,
+            b'.' => Addition::Number,
+            _ => Addition::Doubtful,
+        };
+        add(&[&stem[..at], extension].concat(), addition);
+    }
+    logs
 }
 
-/// The rotated files of a log, the latest first.
-pub(super) fn rotated_files(log: &Path) -> Vec<PathBuf> {
-    let entries = log.parent().and_then(|folder| std::fs::read_dir(folder).ok());
-    let log = [log.to_owned()];
-    let mut files: Vec<(SystemTime, PathBuf)> = entries
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| {
-            let entry = entry.ok()?;
-            let modified = entry.metadata().ok()?.modified().ok()?;
-            is_rotated(&entry.path(), &log).then(|| (modified, entry.path()))
-        })
-        .collect();
-    files.sort();
-    files.into_iter().rev().map(|(_, path)| path).collect()
-}
-
-/// The rotated files of a log that were written at `time` or later, the earliest first.
-pub(super) fn rotated_since(log: &Path, time: SystemTime) -> Vec<PathBuf> {
-    let is_later = |path: &PathBuf| {
-        path.metadata().and_then(|file| file.modified()).is_ok_and(|modified| modified >= time)
+/// Whether `path` has the name of a rotated file of `log`, in whatever folder.
+pub(super) fn is_rotated(path: &Path, log: &Path) -> bool {
+    let is_log = |(name, addition): &(PathBuf, Addition)| {
+        name.file_name() == log.file_name() && *addition != Addition::Doubtful
     };
-    let mut files = rotated_files(log);
-    files.retain(is_later);
-    files.reverse();
-    files
+    logs_of(path).iter().any(is_log)
+}
+
+/// Whether two files may be of the same log.
+pub(super) fn are_related(one: &Path, other: &Path) -> bool {
+    let logs = |path: &Path| {
+        let logs = logs_of(path).into_iter().map(|(log, _)| log);
+        logs.chain([path.to_owned()]).collect::<Vec<_>>()
+    };
+    let others = logs(other);
+    is_rotated(one, other) || logs(one).iter().any(|log| others.contains(log))
+}
+
+/// Whether the name alone shows a rotated file, as `app.log.1` and `app.gz` do. `java.util.logging`
+/// writes to `app.log.0`, and the log of a host may be named `10.0.0.1`.
+pub(super) fn is_closed(path: &Path) -> bool {
+    let name = name_of(path);
+    let (stem, number) = name.split_at(memchr::memrchr(b'.', name).map_or(0, |dot| dot + 1));
+    let is_numbered = (1..=3).contains(&number.len())
+        && number.iter().all(u8::is_ascii_digit)
+        && number != b"0"
+        && stem.iter().any(u8::is_ascii_alphabetic);
+    is_numbered || is_compressed(path)
+}
+
+/// Whether the name is that of a compressed file.
+pub(super) fn is_compressed(path: &Path) -> bool {
+    COMPRESSED.iter().any(|extension| name_of(path).ends_with(extension))
+}
+
+fn name_of(path: &Path) -> &[u8] {
+    path.file_name().unwrap_or_default().as_bytes()
+}
+
+fn without<'n>(extensions: &[&[u8]], name: &'n [u8]) -> &'n [u8] {
+    let stem = extensions.iter().find_map(|extension| name.strip_suffix(*extension));
+    stem.filter(|stem| !stem.is_empty()).unwrap_or(name)
+}
+
+/// Where a number or a date may begin that ends the name, with the separator before it.
+fn marks(name: &[u8]) -> impl Iterator<Item = usize> {
+    let is_of_mark = |byte: &&u8| byte.is_ascii_digit() || b"-_.:TZ".contains(byte);
+    let first = name.len() - name.iter().rev().take_while(is_of_mark).count();
+    (first.max(1)..name.len())
+        .filter(|at| matches!(name[*at..], [b'.' | b'-' | b'_', b'0'..=b'9', ..]))
 }
 
 #[cfg(test)]
@@ -92,16 +118,23 @@ mod tests {
             ("app.log-20261223", "app.log", true),
             ("app.log-2026-12-23T10.gz", "app.log", true),
             ("app.log.old", "app.log", true),
+            ("app.log.gz", "app.log", true),
             ("app-20261223.log", "app.log", true),
             ("app-2026-12-23.1.log.gz", "app.log", true),
+            ("app.1.log", "app.log", true),
+            ("app-1.log.gz", "app.log", true),
+            ("0.log.20261201-100000.tmp", "0.log", true),
             ("app.log", "app.log", false),
             ("app.log.err", "app.log", false),
             ("app-1.log", "app.log", false),
             ("app2.log", "app.log", false),
+            ("1.log", "0.log", false),
             ("nova-api.log", "nova.log", false),
             ("app-2026-12-22.log", "app-2026-12-23.log", false),
         ] {
-            assert_eq!(is_rotated_name(name, log), is_rotation, "{name}");
+            assert_eq!(is_rotated(Path::new(name), Path::new(log)), is_rotation, "{name}");
         }
+        assert!(are_related(Path::new("a/app.log.2.gz"), Path::new("a/app.log.1")));
+        assert!(!are_related(Path::new("a/app.log"), Path::new("b/app.log")));
     }
 }

@@ -1,0 +1,93 @@
+//! Batches that were cut from the files and are not sent yet, and messages for the user.
+
+use std::collections::HashSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::super::{BATCH_BYTES, LineBody};
+use super::position::{Log, base64_text};
+
+/// The outbox is sent when it has so many bytes.
+const OUTBOX_BYTES_MAX: usize = 4 * BATCH_BYTES;
+/// So many messages are remembered, in order not to repeat them.
+const SAID_MAX: usize = 100_000;
+
+/// A batch that the server may or may not have stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct PendingBatch {
+    /// Unique; the server stores a batch with the same id once.
+    pub(super) id: String,
+    pub(super) log: Log,
+    pub(super) kind: BatchKind,
+    pub(super) first_line: u64,
+    /// Lines at the beginning of the body that name the columns of the others.
+    pub(super) head_lines: u64,
+    pub(super) is_one_line: bool,
+    #[serde(with = "base64_text")]
+    pub(super) body: Vec<u8>,
+}
+
+/// What a body holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum BatchKind {
+    Lines,
+    OtlpJson,
+    /// OTLP as protobuf, or compressed message by message.
+    Messages,
+}
+
+#[derive(Default)]
+pub(super) struct Outbox {
+    batches: Vec<PendingBatch>,
+    bytes: usize,
+    notes: Vec<String>,
+    said: HashSet<String>,
+}
+
+impl Outbox {
+    /// An outbox with the batches that the last run left.
+    pub(super) fn of(batches: Vec<PendingBatch>) -> Outbox {
+        Outbox { batches, ..Outbox::default() }
+    }
+
+    pub(super) fn push(&mut self, log: &Log, kind: BatchKind, body: LineBody) {
+        // The line break behind a line that was sent without it.
+        if kind != BatchKind::Messages && body.lines.trim_ascii().is_empty() {
+            return;
+        }
+        let LineBody { first_line, is_one_line, .. } = body;
+        let (body, head_lines) = body.joined();
+        let (id, log) = (uuid::Uuid::new_v4().to_string(), log.clone());
+        self.bytes += body.len();
+        self.batches.push(PendingBatch {
+            id,
+            log,
+            kind,
+            first_line,
+            head_lines,
+            is_one_line,
+            body,
+        });
+    }
+
+    /// Tells the user, unless the same was said before.
+    pub(super) fn say(&mut self, text: String) {
+        if self.said.len() >= SAID_MAX {
+            self.said.clear();
+        }
+        if self.said.insert(text.clone()) {
+            self.notes.push(text);
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= OUTBOX_BYTES_MAX
+    }
+
+    /// Empties it.
+    pub(super) fn take(&mut self) -> (Vec<String>, Vec<PendingBatch>) {
+        self.bytes = 0;
+        (std::mem::take(&mut self.notes), std::mem::take(&mut self.batches))
+    }
+}
