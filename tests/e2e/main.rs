@@ -50,6 +50,7 @@ mod retention;
 mod routes;
 mod sdk;
 mod search;
+mod send;
 mod systemd;
 mod tail;
 mod tenants;

@@ -26,6 +26,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// More is not waited at once, whatever `Retry-After` says.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
+/// A body of this size fits into the buffer of a socket.
+const SOCKET_BYTES: usize = 16 << 10;
 
 /// Sends batches and counts what became of them.
 pub(super) struct Uploader<'a> {
@@ -40,6 +42,10 @@ pub(super) struct Uploader<'a> {
     origin: blake3::Hasher,
     ordinal: u64,
     reached: bool,
+    /// A larger body is sent when the server has agreed to its length (RFC 9110, 10.1.1). A server
+    /// that refuses the length closes the connection, and its answer is lost if the body is still
+    /// being written.
+    unasked_bytes_max: usize,
     /// What an older server assumed was said for this input.
     warned: bool,
     /// What the server had to assume, how often, and of which files.
@@ -85,6 +91,7 @@ impl<'a> Uploader<'a> {
             origin: blake3::Hasher::new(),
             ordinal: 0,
             reached: false,
+            unasked_bytes_max: 2 * BATCH_BYTES,
             warned: false,
             notices: BTreeMap::new(),
             text_notices: Vec::new(),
@@ -171,17 +178,17 @@ impl<'a> Uploader<'a> {
         let (path, content_type) = batch.target.route();
         let parameters =
             if batch.target == Target::Lines { self.parameters.clone() } else { Vec::new() };
-        let mut headers =
-            vec![("content-type", content_type.to_owned()), ("idempotency-key", self.key(batch))];
-        // A server that refuses a body by its length closes the connection, and its answer is lost
-        // if the body is still being written (RFC 9110, 10.1.1).
-        if batch.body.len() > 2 * BATCH_BYTES {
-            headers.push(("expect", "100-continue".to_owned()));
-        }
+        let headers = [
+            ("content-type", content_type.to_owned()),
+            ("idempotency-key", self.key(batch)),
+            ("expect", "100-continue".to_owned()),
+        ];
         let begun = Instant::now();
         let mut pause = PAUSE_MIN;
         loop {
-            let (trouble, wait) = match self.client.post(path, &parameters, &headers, &batch.body) {
+            let asks_first = batch.body.len() > self.unasked_bytes_max;
+            let headers = &headers[..2 + usize::from(asks_first)];
+            let (trouble, wait) = match self.client.post(path, &parameters, headers, &batch.body) {
                 Ok(response) if is_retryable(response.status()) => {
                     let wait = retry_after(&response);
                     (self.client.refusal(response).1, wait)
@@ -189,6 +196,10 @@ impl<'a> Uploader<'a> {
                 Ok(response) => {
                     self.reached = true;
                     return Ok(response);
+                }
+                Err(_) if !asks_first && batch.body.len() > SOCKET_BYTES => {
+                    self.unasked_bytes_max = SOCKET_BYTES;
+                    continue;
                 }
                 // A server that was never reached is a wrong address.
                 Err(error) if !self.reached || error.is::<TimedOut>() => return Err(error),

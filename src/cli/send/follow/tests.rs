@@ -197,6 +197,7 @@ pub(super) fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 fn records(sink: Collected) -> Vec<String> {
     assert_eq!(sink.rejected, []);
+    let previewer = needle_ingest::Previewer::new(needle_ingest::IngestSettings::default());
     let mut records = Vec::new();
     for batch in sink.batches {
         let request = RawRequest {
@@ -212,7 +213,7 @@ fn records(sink: Collected) -> Vec<String> {
             options: Vec::new(),
             body: batch.body.into(),
         };
-        let decoded = needle_ingest::preview(&request).unwrap().decoded;
+        let decoded = previewer.preview(request).unwrap().decoded;
         let view = needle_storage::model::RecordsView::new(decoded.signal, &decoded.records);
         records.extend((0..view.len()).map(|row| match view.record(row) {
             needle_storage::model::Record::Log(log) => {
