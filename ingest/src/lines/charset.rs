@@ -420,8 +420,8 @@ fn control_sequence_bytes(code: &[u8]) -> usize {
     parameters + usize::from(is_final)
 }
 
-/// The length of what follows `ESC ]`: up to `BEL` or `ESC \` in the same line, else only the number
-/// of the command.
+/// The length of what follows `ESC ]`: up to `BEL` or `ESC \` in the same line, else only the
+/// number of the command.
 fn system_command_bytes(code: &[u8]) -> usize {
     const BELL: u8 = 0x07;
     let end = memchr::memchr3(BELL, ESCAPE, b'\n', code).unwrap_or(code.len());

@@ -151,8 +151,8 @@ impl Splitter {
         self.decoder.as_ref().map(TextDecoder::line_feed)
     }
 
-    /// A program that keeps its offset in a truncated log leaves zeros before its next line, as many
-    /// as the log was long.
+    /// A program that keeps its offset in a truncated log leaves zeros before its next line, as
+    /// many as the log was long.
     fn skip_zeros(&mut self, width: usize) {
         let rest = &self.bytes[self.begin..];
         // A position may stand within the line feed of UTF-16.

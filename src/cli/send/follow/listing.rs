@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
+use std::os::unix::fs::DirEntryExt;
 use std::path::{Path, PathBuf};
 
 use super::super::input::{Input, Listing};
@@ -44,9 +45,12 @@ pub(super) fn list<'p>(
 ) -> Vec<Candidate> {
     let mut found = Found::default();
     let mut logs_by_argument: HashMap<&str, Vec<&Log>> = HashMap::new();
+    let mut inodes = HashMap::new();
     for position in positions {
         let argument = position.argument.as_deref().unwrap_or_default();
         logs_by_argument.entry(argument).or_default().push(&position.log);
+        let stamp = position.stamp.filter(|_| position.lost.is_none());
+        inodes.extend(stamp.map(|stamp| (stamp.identity.inode, &*position.log.path)));
     }
     // The logs whose folders are not listed, by folder and path.
     let mut outside: BTreeMap<PathBuf, HashMap<PathBuf, (Log, String)>> = BTreeMap::new();
@@ -79,7 +83,7 @@ pub(super) fn list<'p>(
             found.add(Candidate { path, stamp, log, argument, reason });
         }
     }
-    outside.iter().for_each(|(folder, logs)| found.add_rotated(folder, logs));
+    outside.iter().for_each(|(folder, logs)| found.add_rotated(folder, logs, &inodes));
     found.candidates
 }
 
@@ -101,11 +105,19 @@ impl Found {
         }
     }
 
-    /// Adds these logs of a folder, and the files that have their names with an addition.
-    fn add_rotated(&mut self, folder: &Path, logs: &HashMap<PathBuf, (Log, String)>) {
-        for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
+    /// Adds these logs of a folder, the files that have their names with an addition, and those
+    /// that had their names. `inodes` has the log of each known file.
+    fn add_rotated(
+        &mut self,
+        folder: &Path,
+        logs: &HashMap<PathBuf, (Log, String)>,
+        inodes: &HashMap<u64, &Path>,
+    ) {
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let path = entry.path();
             let names = rotation::logs_of(&path).into_iter().map(|(log, _)| log);
             let log = std::iter::once(path.clone()).chain(names).find_map(|name| logs.get(&name));
+            let log = log.or_else(|| logs.get(*inodes.get(&entry.ino())?));
             if let Some((log, argument)) = log.cloned()
                 && let Some(file) = fs::metadata(&path).ok().filter(fs::Metadata::is_file)
             {

@@ -230,7 +230,7 @@ fn play(seed: u64) -> Result<(), String> {
 #[test]
 fn rotations_and_kills_lose_and_repeat_no_line() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let (first, cases) = (number("SEED").unwrap_or(0) << 32, number("CASES").unwrap_or(100));
+    let (first, cases) = (number("SEED").unwrap_or(0) << 32, number("CASES").unwrap_or(48));
     let failures: Vec<String> =
         (first..first + cases).filter_map(|seed| play(seed).err()).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));

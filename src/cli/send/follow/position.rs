@@ -90,7 +90,7 @@ impl Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Identity {
     device: u64,
-    inode: u64,
+    pub(super) inode: u64,
     /// A file system may give the inode of a deleted file to the next one.
     created: Option<Timestamp>,
 }

@@ -370,6 +370,29 @@ fn equal_logs_are_both_sent_and_a_copy_is_not() {
 }
 
 #[test]
+fn long_equal_files_are_both_sent_only_if_they_appear_together() {
+    let (mut world, line) = (World::new(&["logs"]), "x".repeat(2000));
+    for name in ["logs/web1/app.log", "logs/web2/app.log"] {
+        world.append(name, format!("{line}\n"));
+    }
+    world.run(2);
+    world.append("logs/saved.txt", format!("{line}\n"));
+    world.expect(&[&line, &line]);
+}
+
+#[test]
+fn a_named_log_is_found_under_any_name_in_its_folder() {
+    let mut world = World::new(&["logs/app.log"]);
+    world.append("logs/app.log", "one\n");
+    world.run(2);
+    world.kill();
+    world.append("logs/app.log", "two\n");
+    world.rename("logs/app.log", "logs/yesterday");
+    world.append("logs/app.log", "three\n");
+    world.expect(&["one", "two", "three"]);
+}
+
+#[test]
 fn a_file_that_is_replaced_by_a_longer_copy_goes_on() {
     let mut world = World::new(&["logs"]);
     world.append("logs/app.log", "one\n");

@@ -48,6 +48,7 @@ pub(super) struct Tracker<'a> {
     journal_files: Vec<PathBuf>,
     files: Vec<FollowedFile>,
     next_id: u64,
+    has_searched: bool,
     /// Files that have no position, and are not judged again until they change.
     passed: HashMap<(PathBuf, Reason), (Stamp, Passed)>,
     open_max: usize,
@@ -99,6 +100,7 @@ impl<'a> Tracker<'a> {
             journal_files,
             next_id: positions.last().map_or(0, |position| position.id) + 1,
             files: positions.into_iter().map(|position| FollowedFile::new(position, now)).collect(),
+            has_searched: false,
             passed: HashMap::new(),
             open_max,
             open: (0, 0),
@@ -186,6 +188,21 @@ impl<'a> Tracker<'a> {
         }
         self.files[known..].sort_by_key(|file| file.position.stamp.map(|stamp| stamp.modified));
         self.forget(now, outbox);
+        if !std::mem::replace(&mut self.has_searched, true) {
+            self.report_replaced(known, now, outbox);
+        }
+    }
+
+    /// Reports the logs whose content of the last run is in no file any more.
+    fn report_replaced(&self, known: usize, now: Timestamp, outbox: &mut Outbox) {
+        let sent = self.positions().take(known).filter(|position| !position.is_skipped);
+        let newest: HashMap<&Path, &Position> = sent.map(|it| (&*it.log.path, it)).collect();
+        for (log, position) in newest {
+            if position.lost == Some(now) && log.exists() {
+                let log = log.display();
+                outbox.say(format!("{log} was replaced since the last run: lines may be missing"));
+            }
+        }
     }
 
     /// Gives each content the file that it had, if that still holds it. Returns the other files.
@@ -317,7 +334,7 @@ impl<'a> Tracker<'a> {
             if content.is_compressed { Verdict::Pass(Passed::Archive) } else { Verdict::Skip }
         } else if is_being_written(&mut content, now)? {
             Verdict::Later
-        } else if let Some(verdict) = self.judge_copy(candidate, &mut content, &head, now)? {
+        } else if let Some(verdict) = self.judge_copy(candidate, &mut content, known, now)? {
             verdict
         } else if !self.is_asked_for(candidate, known)
             || !self.is_log(candidate, &mut content, outbox)?
@@ -421,14 +438,14 @@ impl<'a> Tracker<'a> {
         &mut self,
         candidate: &Candidate,
         content: &mut Content,
-        head: &[u8],
+        known: usize,
         now: Timestamp,
     ) -> io::Result<Option<Verdict>> {
-        let length = content.length()?;
+        let (head, length) = (content.head()?, content.length()?);
         for index in 0..self.files.len() {
             let file = &self.files[index];
             let is_open = file.place.is_some() || file.content.is_some();
-            if !is_open || !begin_alike(&file.position.head, head) {
+            if !is_open || !begin_alike(&file.position.head, &head) {
                 continue;
             }
             let (log, place) = (&file.position.log, file.place.as_ref().map(|(path, _)| path));
@@ -437,7 +454,9 @@ impl<'a> Tracker<'a> {
                     || content.is_compressed && rotation::are_related(&candidate.path, original)
             });
             let is_other_log = candidate.path == log.path || candidate.log.is_of_other_pod(log);
-            if is_other_log || !is_rotated && length < DISTINCT_BYTES_MIN {
+            // Equal files that appear together are sent as an import sends them.
+            let is_later = length >= DISTINCT_BYTES_MIN && index < known;
+            if is_other_log || !is_rotated && !is_later {
                 continue;
             }
             let is_copy = self.with_file(index, |file| {
