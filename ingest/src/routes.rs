@@ -1,7 +1,7 @@
 //! Defines the routes that receive records, and their error responses.
 
-use ::http::StatusCode;
 use ::http::request::Parts;
+use ::http::{Method, StatusCode};
 use axum::response::Response;
 
 use crate::error::IngestError;
@@ -9,6 +9,13 @@ use crate::otlp::{grpc, grpc_health, http};
 use crate::service::{Ingest, Transport};
 
 impl Ingest {
+    /// Whether a request brings records to store, on any listener and below any path prefix.
+    pub fn is_write(method: &Method, path: &str) -> bool {
+        let path = path.strip_suffix('/').unwrap_or(path);
+        let ends = ["/v1/logs", "/v1/traces", grpc::LOGS_EXPORT, grpc::TRACES_EXPORT];
+        method == Method::POST && ends.iter().any(|end| path.ends_with(end))
+    }
+
     /// The routes of the OTLP/gRPC listener. Clients that do not speak gRPC get an explanation.
     pub fn grpc_routes(&self) -> axum::Router {
         grpc::routes(self)

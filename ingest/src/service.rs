@@ -167,6 +167,8 @@ impl Transport {
 #[derive(Debug)]
 pub(crate) struct ExportResult {
     pub(crate) accepted: usize,
+    /// How many of the accepted records an equal request had stored before.
+    pub(crate) repeats: usize,
     pub(crate) rejections: Rejections,
     /// A warning for the client although its records were stored, or an empty string.
     pub(crate) warning: String,
@@ -245,7 +247,7 @@ impl Ingest {
     }
 
     /// Runs `work`, which handles `bytes` bytes, on the CPU pool. A panic in it fails only this
-    /// request. Work that has not started when the client disconnects is cancelled.
+    /// request. Work that has not started when the request is aborted is cancelled.
     pub(crate) async fn spawn_cpu<T: Send + 'static>(
         &self,
         bytes: usize,
@@ -284,17 +286,15 @@ impl Ingest {
         }
         let account = AccountLabels::new(signal, transport.label());
         let entry = self.inner.accounting.receive(account, received, rejections.count, usable);
-        let accepted = match ready {
-            Some(ready) => {
-                let stored = self.inner.target.append(ready, entry).await?;
-                stored.stored + stored.deduplicated
-            }
+        let WriteResult { stored, deduplicated: repeats } = match ready {
+            Some(ready) => self.inner.target.append(ready, entry).await?,
             None => {
                 reject_unusable(format, &rejections)?;
-                0
+                WriteResult { stored: 0, deduplicated: 0 }
             }
         };
-        Ok(ExportResult { accepted, rejections, warning: warnings.warning(), forms })
+        let accepted = stored + repeats;
+        Ok(ExportResult { accepted, repeats, rejections, warning: warnings.warning(), forms })
     }
 
     /// Decodes a request and prepares it for the store. If decoding panics, the request is kept as
@@ -319,7 +319,7 @@ impl Ingest {
         if matches!(decoded, Err(IngestError::Fault)) {
             self.inner.metrics.dead_letters.inc();
             let inner = self.inner.clone();
-            // The letter is written even if the client disconnects.
+            // The letter is written even if the request is aborted.
             let kept = self
                 .inner
                 .cpu_pool

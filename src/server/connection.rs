@@ -11,10 +11,12 @@ use axum::body::Body;
 use axum::http::header::CONNECTION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
+use futures::future::{Either, FutureExt as _};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulConnection;
+use needle_ingest::Ingest;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -22,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::body::{DrainedBody, MinRateBody, TrackedBody};
+use super::client_end::{ArrivedBody, ClientEnd, HeldStream, Uncancelled};
 use super::connection_limit::Peer;
 use super::idle::{ConnectionActivity, IdleState, RequestGuard};
 use super::limits::{
@@ -51,11 +54,14 @@ pub(super) struct Connection {
     pub(super) peer: Peer,
     pub(super) activity: Arc<ConnectionActivity>,
     pub(super) shutdown: CancellationToken,
+    pub(super) cut: CancellationToken,
 }
 
 impl Connection {
     /// Serves requests until the client disconnects or a timeout ends the connection.
     pub(super) async fn run<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(self, stream: S) {
+        let end = Arc::<ClientEnd>::default();
+        let stream = HeldStream::new(stream, Arc::clone(&end));
         let opening =
             tokio::time::timeout(self.limits.header_timeout(), ValidatedStream::open(stream));
         let opened = tokio::select! {
@@ -64,9 +70,11 @@ impl Connection {
             () = self.shutdown.cancelled() => return,
         };
         let Ok(Ok((stream, version))) = opened else { return };
+        // An HTTP/2 server sends its settings before it reads the first request.
+        end.set_reads_on(version == Version::Http2);
         let service = hyper::service::service_fn({
             let connection = self.clone();
-            move |request| connection.clone().respond(request)
+            move |request| connection.begin(request, version, &end)
         });
         let io = TokioIo::new(stream);
         match version {
@@ -105,11 +113,34 @@ impl Connection {
         }
     }
 
+    /// Begins a request. A query stops when its client leaves; a write goes on.
+    fn begin(
+        &self,
+        request: hyper::Request<Incoming>,
+        version: Version,
+        end: &Arc<ClientEnd>,
+    ) -> impl Future<Output = Result<Response<TrackedBody>, Infallible>> + use<> {
+        let guard = RequestGuard::begin(&self.activity, Instant::now());
+        let is_write = Ingest::is_write(request.method(), request.uri().path());
+        // More writes may wait behind one whose response cannot be sent. Over HTTP/1, a failed send
+        // may be the only sign that the client of a query has left.
+        end.set_reads_on(is_write || version == Version::Http2);
+        let write = end.begin(is_write);
+        let response = self.clone().respond(request.map(|body| ArrivedBody::new(body, end)), guard);
+        match write {
+            Some(write) => {
+                let response = response.inspect(move |_| drop(write)).boxed();
+                Either::Left(Uncancelled::new(response, self.cut.clone()))
+            }
+            None => Either::Right(response),
+        }
+    }
+
     async fn respond(
         self,
-        request: hyper::Request<Incoming>,
+        request: hyper::Request<ArrivedBody<Incoming>>,
+        guard: RequestGuard,
     ) -> Result<Response<TrackedBody>, Infallible> {
-        let guard = RequestGuard::begin(&self.activity, Instant::now());
         let (parts, body) = request.into_parts();
         let body =
             DrainedBody::new(MinRateBody::new(body, self.limits.body_timeout()), &parts.headers);

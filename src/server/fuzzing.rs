@@ -17,5 +17,6 @@ pub async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         connection_limit::Peer::of(IpAddr::V4(Ipv4Addr::LOCALHOST)),
         idle::ConnectionActivity::begin(Instant::now()),
     );
-    connection::Connection { router, limits, peer, activity, shutdown }.run(stream).await;
+    let cut = CancellationToken::new();
+    connection::Connection { router, limits, peer, activity, shutdown, cut }.run(stream).await;
 }

@@ -3,12 +3,14 @@
 //! `validated_stream` checks the bytes of a connection (with `http1_validator` and `http2_flood`).
 //! `connection` passes them to hyper and handles the requests, whose bodies are in `body`. `idle`
 //! tracks the activity of a connection, and `connection_limit` decides whether it may stay open.
+//! `client_end` finishes the requests that bring records when their client has left.
 //! `auth` authenticates requests; `tls` encrypts connections.
 
 mod auth;
 mod auth_throttle;
 mod body;
 mod cert_expiry;
+mod client_end;
 mod connection;
 mod connection_limit;
 mod cors;
@@ -88,9 +90,9 @@ impl ListenerConfig {
                 accepted = acceptor.accept(&listener) => accepted,
             };
             if let Some((stream, peer, slot, activity)) = accepted {
-                let ListenerConfig { limits, shutdown, tls, .. } = acceptor.serving.clone();
+                let ListenerConfig { limits, shutdown, cut, tls, .. } = acceptor.serving.clone();
                 let connection =
-                    Connection { router: router.clone(), limits, peer, activity, shutdown };
+                    Connection { router: router.clone(), limits, peer, activity, shutdown, cut };
                 let open = acceptor
                     .serving
                     .metrics

@@ -28,6 +28,44 @@ fn objects_arrays_and_lines_are_accepted() {
 }
 
 #[test]
+fn the_response_says_how_many_records_were_repeats() {
+    let server = Server::start();
+    let body = "2026-01-01T10:00:00Z INFO one\n2026-01-01T10:00:00Z INFO two\n";
+    let send = || server.post("/api/v1/logs?service=twice", "text/plain", body).expect(200);
+    assert_eq!(send(), json!({"accepted": 2, "rejected": []}));
+    assert_eq!(send(), json!({"accepted": 2, "repeats": 2, "rejected": []}));
+    assert_eq!(server.search("service:twice").len(), 2);
+}
+
+#[test]
+fn a_search_finds_the_ids_that_a_listing_has_beyond_those_it_keeps() {
+    let server = Server::start();
+    let request = |n: usize| format!("7b0d58aa-0fd6-4a52-9d20-{n:012x}");
+    let trace = |n: usize| format!("4bf92f3577b34da6a3ce{n:012x}");
+    let pairs = (1..=100).map(|n| format!("request_id={} trace_id={} ", request(n), trace(n)));
+    let jobs: Vec<String> = (1..=100).map(|n| format!("job-{n}x")).collect();
+    server.send_lines(&[
+        json!({"level": "info", "msg": pairs.collect::<String>()}),
+        json!({"level": "info", "msg": "batch", "request_id": jobs}),
+    ]);
+    for is_flushed in [false, true] {
+        for (query, records) in [
+            (format!("id:{}", request(64)), 1),
+            (format!("id:{}", trace(64)), 1),
+            (format!("id:{}", request(65)), 0),
+            (format!("id:{}", trace(65)), 0),
+            (request(100), 1),
+            (trace(100), 1),
+            ("id:job-64x".to_owned(), 1),
+            ("attr.request_id:job-100x".to_owned(), 1),
+        ] {
+            assert_eq!(server.search(&query).len(), records, "{query}, flushed: {is_flushed}");
+        }
+        server.flush();
+    }
+}
+
+#[test]
 fn known_keys_become_fields_and_others_attributes() {
     let server = Server::start();
     server.send_lines(&[json!({

@@ -12,6 +12,7 @@ mod after_flush;
 mod aggregation;
 mod bad_input;
 mod check;
+mod closing_senders;
 mod command_line;
 mod compare;
 mod compat;

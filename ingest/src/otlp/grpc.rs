@@ -23,8 +23,9 @@ use crate::service::{Ingest, Transport, now, tenant_of};
 use crate::settings::MetricsPolicy;
 use crate::tenant_limits::ByteReservation;
 
-const LOGS_EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
-const TRACES_EXPORT: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
+pub(crate) const LOGS_EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
+pub(crate) const TRACES_EXPORT: &str =
+    "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 const METRICS_EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
 /// The header of a gRPC message: one byte of flags and four of length.

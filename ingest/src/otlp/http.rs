@@ -226,13 +226,16 @@ async fn json_logs(State(ingest): State<Ingest>, request: Request) -> Response {
         (Err(error), _) | (_, Err(error)) => Err(error),
     };
     match result {
-        Ok(ExportResult { accepted, rejections, warning, forms }) => {
+        Ok(ExportResult { accepted, repeats, rejections, warning, forms }) => {
             let listed = rejections.first.iter().take(REJECTED_LISTED_MAX);
             let rejected: Vec<_> = listed
                 .map(|rejection| json!({"line": rejection.place, "reason": rejection.reason}))
                 .collect();
             let more = rejections.count - rejected.len();
             let mut body = json!({"accepted": accepted, "rejected": rejected});
+            if repeats > 0 {
+                body["repeats"] = json!(repeats);
+            }
             if more > 0 {
                 body["rejected_more"] = json!(more);
             }

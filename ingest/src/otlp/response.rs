@@ -47,6 +47,9 @@ pub(crate) fn json(signal: Signal, acknowledgement: &ExportResult) -> Vec<u8> {
 
 /// Returns the text of a partial success: `3 spans rejected: number 0: trace_id is all zero, ...`.
 /// It has only a warning if all records were stored, and is `None` for full success.
+///
+/// Repeats are not mentioned. They follow ordinary retries, and the exporters of opentelemetry-go
+/// report every partial success that has a text as an error, even if nothing was rejected.
 fn explain(signal: Signal, acknowledgement: &ExportResult) -> Option<String> {
     let ExportResult { rejections, warning, .. } = acknowledgement;
     let rejected = (rejections.count > 0).then(|| {
@@ -76,7 +79,13 @@ mod tests {
     }
 
     fn result(rejections: Rejections, warning: &str) -> ExportResult {
-        ExportResult { accepted: 1, rejections, warning: warning.to_owned(), forms: Vec::new() }
+        ExportResult {
+            accepted: 1,
+            repeats: 1,
+            rejections,
+            warning: warning.to_owned(),
+            forms: Vec::new(),
+        }
     }
 
     #[test]

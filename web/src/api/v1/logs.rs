@@ -32,6 +32,9 @@ pub(crate) struct ImportParameters {
 pub(crate) struct ImportAnswer {
     /// Number of stored records.
     accepted: usize,
+    /// How many of them an equal request had stored before; they are not stored again. Absent if
+    /// there are none.
+    repeats: Option<usize>,
     /// The lines that were not stored.
     rejected: Vec<RejectedLine>,
     /// Assumptions about the stored records. Absent if there are none.
