@@ -80,7 +80,9 @@ impl<'t> Entry<'t> {
             // No second time within the line moves the record again.
             let is_refined = self.time.is_some() && grounds.time == Evidence::Envelope;
             grounds.time = if is_refined { Evidence::Stated } else { evidence };
-            (self.time, grounds.is_zone_assumed) = (Some(time), false);
+            // A time that the envelope has confirmed rests on the zone of the envelope.
+            grounds.is_zone_assumed &= self.time.is_some_and(|known| agrees(known, time));
+            self.time = Some(time);
         }
         is_taken
     }

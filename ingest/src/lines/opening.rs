@@ -87,7 +87,7 @@ fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampPar
 /// What the first lines of a body show of its envelopes.
 #[derive(Debug, Default)]
 pub(super) struct EnvelopeVotes<'t> {
-    /// Lines that begin with the time of a logger, and have no envelope.
+    /// Lines that begin with the head of a logger, and have no envelope.
     bare: usize,
     kinds: Vec<KindVotes>,
     /// The hosts of the lines that are syslog.
@@ -99,25 +99,25 @@ struct KindVotes {
     name: &'static str,
     /// Whether a line has this kind at least likely.
     is_seen: bool,
-    /// Those of them that have a time, within or without.
-    timed: usize,
+    /// Those of them that have a time, or the head of a logger within.
+    records: usize,
 }
 
 impl<'t> EnvelopeVotes<'t> {
     pub(super) fn of(text: &'t str, times: &TimestampParser<'_>) -> EnvelopeVotes<'t> {
         let mut votes = EnvelopeVotes::default();
         let (mut hosts, mut doubtful_hosts) = (Vec::new(), Vec::new());
-        let is_timed = |text| {
+        let has_head = |text| {
             let head = head::guess(text, times);
-            head.time.is_some() && !head.is_time_doubtful
+            head.time.is_some() && !head.is_time_doubtful || head.shape.has_level_and_logger()
         };
         for line in text.lines().take(SAMPLE_LINES_MAX).filter(|it| !it.starts_with('\t')) {
             match envelope::open(line, times) {
                 Some(envelope) if envelope.sign > Sign::Possible => {
                     let kind = votes.kind(envelope.name);
                     kind.is_seen = true;
-                    kind.timed +=
-                        usize::from(envelope.time.is_some() || is_timed(&line[envelope.inner..]));
+                    kind.records +=
+                        usize::from(envelope.time.is_some() || has_head(&line[envelope.inner..]));
                     hosts.push((envelope.host, envelope.sign, envelope.name));
                 }
                 Some(envelope) if !envelope.host.is_empty() => {
@@ -125,7 +125,7 @@ impl<'t> EnvelopeVotes<'t> {
                         envelope.time.is_some_and(|it| it.starts_with(char::is_alphabetic));
                     doubtful_hosts.push((envelope.host, has_month || !envelope.stream.is_empty()));
                 }
-                _ => votes.bare += usize::from(is_timed(line)),
+                _ => votes.bare += usize::from(has_head(line)),
             }
         }
         let is_known = |host: &str| hosts.iter().any(|(known, ..)| *known == host);
@@ -163,7 +163,7 @@ impl<'t> EnvelopeVotes<'t> {
     /// Whether such records outnumber those of this kind. Then its lines are text within records.
     fn is_outvoted(&self, name: &str) -> bool {
         let kind = self.kinds.iter().find(|kind| kind.name == name);
-        self.bare > 0 && kind.is_none_or(|kind| kind.timed <= self.bare)
+        self.bare > 0 && kind.is_none_or(|kind| kind.records <= self.bare)
     }
 
     /// Whether a line of this body has an envelope that is not certain.

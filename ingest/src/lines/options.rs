@@ -62,10 +62,17 @@ impl<'r> Options<'r> {
             Value::Map(members.into_iter().map(member).collect()).write_json(&mut json);
             json
         });
+        let default_service = request.option("default_service");
+        // The name of a pod's file is an envelope, and no mere default.
+        let of_pod = default_service.filter(|_| request.option("resource.k8s.pod.name").is_some());
         Options {
             is_raw: request.option("format") == Some("raw"),
-            service: request.service.as_deref().or(request.option("resource.service.name")),
-            default_service: request.option("default_service"),
+            service: request
+                .service
+                .as_deref()
+                .or(request.option("resource.service.name"))
+                .or(of_pod),
+            default_service,
             attributes: with_prefix("attr.").map(|(key, value)| Field::text(key, value)).collect(),
             resource,
         }

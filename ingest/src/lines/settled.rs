@@ -52,6 +52,11 @@ impl Shape {
         &self.tokens[..usize::from(self.length)]
     }
 
+    /// `INFO:shop.cart:`
+    pub(super) fn has_level_and_logger(&self) -> bool {
+        self.tokens().starts_with(&[Token::Level, Token::Name])
+    }
+
     /// The tokens up to and with the first of this kind.
     fn up_to(&self, kind: Token) -> Option<&[Token]> {
         self.tokens().iter().position(|token| *token == kind).map(|at| &self.tokens[..=at])
@@ -209,7 +214,7 @@ impl Votes {
             let votes = self.services.iter().filter(|other| other == name).count();
             votes >= 2 && 2 * votes > voters
         };
-        let has_loggers = head.shape.tokens().starts_with(&[Token::Level, Token::Name])
+        let has_loggers = head.shape.has_level_and_logger()
             && head.votes >= 3
             && self.plain <= LINES_PER_RECORD_MAX * head.votes;
         SourceForm {

@@ -277,8 +277,9 @@ fn details(record: &Record, with_ids: bool) -> String {
     let attributes = record
         .attributes
         .iter()
-        // The original line says the same as the text.
-        .filter(|(key, value)| !is_id(value) && *key != "log.record.original")
+        // The original line says the same as the text, and the path is the same in every line.
+        .filter(|(key, _)| !matches!(key.as_str(), "log.record.original" | "log.file.path"))
+        .filter(|(_, value)| !is_id(value))
         .map(|(key, value)| (key.as_str(), plain(value)));
     // An id in the text is not repeated.
     let text = record.text();

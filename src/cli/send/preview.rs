@@ -8,6 +8,7 @@ use needle_ingest::{IngestSettings, Previewer};
 use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos, Value};
 use needle_storage::{BodyFormat, RawRequest};
 
+use super::super::client::Parameters;
 use super::super::output::{commas, shown};
 use super::input::Input;
 use super::{Batch, SendCommand, Signal, Sink, Target};
@@ -23,7 +24,8 @@ const SERVICES_MAX: usize = 3;
 pub(super) struct Preview<'a> {
     command: &'a SendCommand,
     previewer: Previewer,
-    service: Option<String>,
+    /// Those of the file that is read.
+    parameters: Parameters,
     files: Vec<FileReport>,
 }
 
@@ -51,14 +53,14 @@ impl<'a> Preview<'a> {
         Ok(Preview {
             command,
             previewer: Previewer::new(settings),
-            service: None,
+            parameters: Vec::new(),
             files: Vec::new(),
         })
     }
 
     /// What follows comes from `input`.
     pub(super) fn begin(&mut self, input: &Input) {
-        self.service = self.command.service.clone().or_else(|| input.service.clone());
+        self.parameters = super::parameters(self.command, input);
         self.files.push(FileReport { name: input.name(), ..FileReport::default() });
     }
 
@@ -156,7 +158,9 @@ impl FileReport {
         let ids =
             ids.chain(common.request_ids.iter().map(|id| ("request_id".to_owned(), id.clone())));
         let fields = common.attributes.iter().map(|(key, value)| (key.clone(), value.text()));
-        for (key, value) in ids.chain(fields.filter(|(key, _)| key != "request_id")) {
+        for (key, value) in
+            ids.chain(fields.filter(|(key, _)| key != "request_id" && key != "log.file.path"))
+        {
             self.shown.push(format!("    {}: {}", visible(&key), visible(&value)));
         }
     }
@@ -164,6 +168,12 @@ impl FileReport {
 
 impl Sink for Preview<'_> {
     fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
+        let parameters = self.parameters.iter().filter(|_| batch.target == Target::Lines);
+        let (own, options): (Vec<_>, Vec<_>) = parameters
+            .map(|(name, value)| ((*name).to_owned(), value.clone()))
+            .partition(|(name, _)| name == "service" || name == "timezone");
+        let own =
+            |name: &str| own.iter().find(|(it, _)| it == name).map(|(_, value)| value.clone());
         let request = RawRequest {
             tenant: Tenant::default(),
             format: match batch.target {
@@ -174,9 +184,9 @@ impl Sink for Preview<'_> {
                 Target::OtlpProtobuf(Signal::Traces) => BodyFormat::OtlpTracesProtobuf,
             },
             arrival: UnixNanos(u64::try_from(Timestamp::now().as_nanosecond())?),
-            service: self.service.clone(),
-            timezone: self.command.timezone.clone(),
-            options: Vec::new(),
+            service: own("service"),
+            timezone: own("timezone"),
+            options,
             body: batch.body.into(),
         };
         let Some(file) = self.files.last_mut() else { return Ok(()) };
