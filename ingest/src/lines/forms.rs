@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
-use needle_storage::model::ValueKind;
+use needle_storage::model::{UnixNanos, ValueKind};
 
 use super::entry::{Entry, Level};
 use super::fields::{Field, FieldValue};
@@ -12,12 +12,14 @@ use super::pairs;
 use crate::timestamps::TimestampParser;
 
 /// A line of columns.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Form {
     pub(super) name: &'static str,
     /// The place in [`NEEDED`] of a text that every such line has.
     needs: usize,
     parts: Vec<Part>,
+    /// Whether its time is the start of a request whose duration it gives.
+    is_time_start: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -29,19 +31,32 @@ enum Part {
     },
     /// All that is left.
     Rest,
+    /// The line may end, or go on differently, anywhere behind this.
+    Optional,
 }
+
+/// The attribute with the start of a request, named as in Envoy's JSON lines. The time of the
+/// record may come from an envelope or a shipper, which sees a line after the request has ended.
+const START_TIME: &str = "start_time";
+
+/// In the place of a unit: the column has a value for each attempt.
+const LIST: &str = "list";
+
+/// The name, the unit and the text of a column.
+type Column<'t> = (&'static str, &'static str, &'t str);
 
 pub(super) static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
     let mut forms: Vec<Form> = Vec::new();
     for line in SOURCE.lines() {
         let value = line.get(5..).unwrap_or_default().trim_start();
         match (line.get(..4), forms.last_mut()) {
-            (Some("form"), _) => forms.push(Form { name: value, needs: 0, parts: Vec::new() }),
+            (Some("form"), _) => forms.push(Form { name: value, ..Form::default() }),
             (Some("has "), Some(form)) => {
                 let is_it = |needed: &Finder<'_>| needed.needle() == value.as_bytes();
                 form.needs = NEEDED.iter().position(is_it).unwrap_or(0);
             }
             (Some("as  "), Some(form)) => form.parts = parts_of(value),
+            (Some("time"), Some(form)) => form.is_time_start = value.starts_with("start:"),
             _ => {}
         }
     }
@@ -71,7 +86,11 @@ fn parts_of(pattern: &'static str) -> Vec<Part> {
             parts.push(Part::Text(before));
         }
         let (name, unit) = name.split_once(':').unwrap_or((name, ""));
-        parts.push(if name == "..." { Part::Rest } else { Part::Column { name, unit } });
+        parts.push(match name {
+            "..." => Part::Rest,
+            "?" => Part::Optional,
+            _ => Part::Column { name, unit },
+        });
         rest = after;
     }
     if !rest.is_empty() {
@@ -126,11 +145,13 @@ impl Form {
                     let kind = columns.first().map_or("", |(_, _, text)| text);
                     entry.body = Some((ValueKind::String, Cow::Owned(format!("{kind} {text}"))));
                 }
+                "..." => {
+                    entry.fields.extend(pairs::trailing(text).into_iter().flat_map(|(_, all)| all));
+                }
                 name => {
                     let value = value_of(text, unit);
                     request.note(name, &value);
-                    if name.ends_with("status_code") && !matches!(value, FieldValue::Int(100..=599))
-                    {
+                    if name.ends_with("status_code") && !is_status(&value, &columns) {
                         return None;
                     }
                     entry.fields.push(Field { key: Cow::Borrowed(name), value });
@@ -138,7 +159,9 @@ impl Form {
             }
         }
         if let Some((_, _, text)) = columns.iter().find(|(name, ..)| *name == "time") {
-            entry.time = Some(times.leading(text).filter(|time| time.end == text.len())?.time);
+            let time = times.leading(text).filter(|time| time.end == text.len())?.time;
+            entry.time = Some(time);
+            entry.fields.extend(self.is_time_start.then(|| start_field(time)).flatten());
         }
         entry.body =
             entry.body.or_else(|| request.text().map(|text| (ValueKind::String, Cow::Owned(text))));
@@ -146,28 +169,36 @@ impl Form {
     }
 
     /// The columns of a line with their names and units; without those that are empty.
-    fn columns<'t>(&self, line: &'t str) -> Option<Vec<(&'static str, &'static str, &'t str)>> {
+    fn columns<'t>(&self, line: &'t str) -> Option<Vec<Column<'t>>> {
         let mut columns = Vec::with_capacity(self.parts.len() / 2);
         let mut rest = line.trim_end();
         let mut before = "";
+        let mut is_optional = false;
         let mut parts = self.parts.iter().peekable();
         while let Some(part) = parts.next() {
             match part {
                 Part::Text(text) => {
-                    rest = rest.strip_prefix(text)?;
-                    before = text;
+                    let Some(after) = rest.strip_prefix(text) else {
+                        return is_optional.then_some(columns);
+                    };
+                    (rest, before) = (after, text);
                 }
-                Part::Rest => rest = "",
+                Part::Rest => columns.push(("...", "", std::mem::take(&mut rest))),
+                Part::Optional => is_optional = true,
                 Part::Column { name, unit } => {
                     rest = rest.trim_start_matches(' ');
                     let end = match parts.peek() {
-                        Some(Part::Text(text)) => end_of_column(rest, text)?,
+                        _ if *unit == LIST => end_of_list(rest),
+                        Some(Part::Text(text)) => {
+                            end_of_column(rest, text).or(is_optional.then_some(rest.len()))?
+                        }
                         _ if matches!(*name, "text" | "pairs" | "time") => rest.len(),
                         _ => rest.find([' ', '"']).unwrap_or(rest.len()),
                     };
                     // Between blanks a column is one word.
                     let is_enclosed = before.ends_with(['"', '[', '(', '{'])
-                        || matches!(*name, "duration" | "time");
+                        || matches!(*name, "duration" | "time")
+                        || *unit == LIST;
                     let text = &rest[..end];
                     let text = if is_enclosed { text } else { text.trim_end_matches(' ') };
                     if text.contains(' ')
@@ -178,13 +209,40 @@ impl Form {
                     }
                     rest = &rest[end..];
                     if *name != "_" && !text.trim_matches('-').is_empty() {
-                        columns.push((*name, *unit, text));
+                        columns.push((*name, if *unit == LIST { "" } else { *unit }, text));
                     }
                 }
             }
         }
         rest.is_empty().then_some(columns)
     }
+}
+
+/// Whether a value is the status of a response. For a request that got none, Envoy writes 0 and
+/// HAProxy -1.
+fn is_status(value: &FieldValue<'_>, columns: &[Column<'_>]) -> bool {
+    let has = |wanted: &str| columns.iter().any(|(name, ..)| *name == wanted);
+    match value {
+        FieldValue::Int(100..=599) => true,
+        FieldValue::Int(-1 | 0) => has("request") && has("duration"),
+        _ => false,
+    }
+}
+
+/// In UTC, whatever the line's zone and way to write a time.
+fn start_field(time: UnixNanos) -> Option<Field<'static>> {
+    let start = jiff::Timestamp::from_nanosecond(i128::from(time.0)).ok()?;
+    Some(Field::text(START_TIME, start.to_string()))
+}
+
+/// Where a list ends. nginx writes `, ` between the servers that it tried, and ` : ` between groups
+/// of servers (ngx_http_upstream_module, `$upstream_addr`).
+fn end_of_list(rest: &str) -> usize {
+    let is_within = |at: usize| {
+        let (before, after) = rest.split_at(at);
+        before.ends_with(',') || before.ends_with(" :") || after.starts_with(" : ")
+    };
+    rest.match_indices(' ').map(|(at, _)| at).find(|at| !is_within(*at)).unwrap_or(rest.len())
 }
 
 /// Where a column ends before `text`; a quote that is escaped is part of it.
@@ -295,7 +353,7 @@ mod tests {
     #[test]
     fn every_form_reads_its_example() {
         let times = TimestampParser::at(crate::service::now());
-        let (mut name, mut line, mut read_back) = ("", "", 0);
+        let (mut name, mut line, mut read_back) = ("", "", std::collections::BTreeSet::new());
         for source in SOURCE.lines() {
             let value = source.get(5..).unwrap_or_default().trim();
             match source.get(..4) {
@@ -305,12 +363,24 @@ mod tests {
                     let (entry, form) = read(line, 0, &times)
                         .unwrap_or_else(|| panic!("no form reads the example of {name}"));
                     assert_eq!((shown(&entry).as_str(), FORMS[form].name), (value, name), "{line}");
-                    read_back += 1;
+                    read_back.insert(form);
                 }
                 _ => {}
             }
         }
-        assert!(read_back == FORMS.len() && read_back > 10, "a form without an example");
+        assert!(read_back.len() == FORMS.len() && FORMS.len() > 10, "a form without an example");
+    }
+
+    #[test]
+    fn a_form_with_a_time_and_a_duration_says_what_its_time_is() {
+        for form in SOURCE.split("\nform ").skip(1) {
+            let pattern = form.lines().find(|line| line.starts_with("as ")).unwrap();
+            let says = form.contains("\ntime start: ") || form.contains("\ntime end: ");
+            assert!(
+                says || !(pattern.contains("{time}") && pattern.contains("{duration")),
+                "{form}"
+            );
+        }
     }
 
     #[test]
