@@ -240,11 +240,11 @@ mod tests {
                 .of_trace(n);
             }
         }
-        shop.span("web", SpanKind::SERVER, 99, 0, 50, 60).of_trace(9).request("r-1");
+        shop.span("web", SpanKind::SERVER, 99, 0, 50, 60).of_trace(9).request("r-7f3a9c1e");
         shop.log("auth", 500, "")
-            .request("r-1")
+            .request("r-7f3a9c1e")
             .log("cart", 501, "")
-            .request("r-1")
+            .request("r-7f3a9c1e")
             .of_trace(3)
             .log("cron", 502, "nothing");
         shop

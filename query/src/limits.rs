@@ -107,6 +107,12 @@ pub(crate) const CLOSE_RECORDS_MAX: usize = 2_000_000;
 /// session, a load test, a batch job. A retried request has a handful of traces, a fan-out by
 /// messages about a dozen.
 pub(crate) const HUB_IDS_MAX: usize = 50;
+/// The longest silence within one request that has only a counter as its id: before another process
+/// writes, and within a process. The first allows for clocks that are off, and for a short queue.
+pub(crate) const WEAK_ID_GAP_NS: i64 = 10_000_000_000;
+pub(crate) const WEAK_ID_GAP_IN_PROCESS_NS: i64 = 3_600_000_000_000;
+/// The latest requests with the same counter that a record is compared with.
+pub(crate) const WEAK_ID_USES_OPEN_MAX: usize = 256;
 
 /// Age of the last record up to which more records of a journey may arrive. SDKs export spans every
 /// 5 s, and a collector in between adds another batch delay.
@@ -132,6 +138,11 @@ pub(crate) const UNNAMED_CLOCK_ERROR_MAX_NS: i64 = 250_000_000;
 /// Calls that are compared with one inferred span that no call names: the last ones that started
 /// before it.
 pub(crate) const UNNAMED_CALLS_MAX: usize = 64;
+/// Lines and spans that are compared with an access line: so many before it and after it, of those
+/// with its name, those that name its service, and others.
+pub(crate) const ACCESS_NEARBY_MAX: usize = 32;
+/// The likeliest of them, among which its parent is chosen.
+pub(crate) const ACCESS_LINKS_MAX: usize = 32;
 /// How many traces with a lost context can follow each other.
 pub(crate) const LOST_CONTEXT_ROUNDS_MAX: usize = 8;
 

@@ -135,7 +135,7 @@ pub struct TimeSpentStep {
     pub calls: u64,
     /// In how many journeys.
     pub journeys: u64,
-    /// Time that no step below it covers, nanoseconds, over all journeys.
+    /// The self times of its nodes, in nanoseconds, over all journeys.
     pub self_time_ns: i64,
 }
 

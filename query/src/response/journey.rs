@@ -81,7 +81,7 @@ pub struct JourneyService {
     pub logs: usize,
     /// Number of spans with status error, plus logs of severity error and above.
     pub errors: usize,
-    /// The time in its spans that is not covered by their children, in nanoseconds. For a service
+    /// The self times of its nodes together, in nanoseconds. For a service
     /// that only logs, it is estimated from the times of its lines.
     pub self_time_ns: i64,
     /// Whether the service sent no span, so that its position in the tree is inferred.
@@ -154,7 +154,7 @@ pub struct Node {
     pub corrected_by_ns: i64,
     /// The duration in nanoseconds.
     pub duration_ns: i64,
-    /// The part of the duration that is not covered by children, in nanoseconds.
+    /// Its share of the journey's time, without waiting for children and calls, in nanoseconds.
     pub self_time_ns: i64,
     /// The status that the service set. If it set none, this is `error` if an error was recorded in
     /// the span.

@@ -7,6 +7,8 @@
 //! - **Orphan**: log records, or the first span of a trace, whose parent no record names.
 //! - **Inferred span**: a node for one call to a service that sent log records but no spans. It is
 //!   made of these log records.
+//! - **Access line**: a log record about one HTTP request, as proxies write them. In a service
+//!   without spans it takes the place of a span ([`infer::access`]).
 //! - **Clock offset**: what must be added to the times of one clock so that they agree with the
 //!   clock of the service that received the request.
 //!
@@ -79,14 +81,14 @@ pub(crate) use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub(crate) use infer::clock_observations::OffsetObservation;
 pub(crate) use report::{NodeRecords, explain_failure};
 
-use crate::response::Journey;
+use crate::response::{Hub, Journey};
 use collect::{join_cut_traces, name_services_of_logs, sort_by_time};
 use infer::calls::CallIndex;
 use infer::clock_evidence::uncertain_clocks;
 use infer::clock_skew::ClockOffsets;
-use infer::orphans::place_orphans;
+use infer::orphans::{attach_enclosed_roots, place_orphans};
 use infer::related_traces::RelatedTraces;
-use infer::{inferred_spans, logs_on_spans, lost_context, missing_parents};
+use infer::{access, inferred_spans, joined_ids, logs_on_spans, lost_context, missing_parents};
 use report::{SummaryBuilder, TreeAnnotations, completeness_of, flatten};
 use tree::{NodeKind, Tree, depths, merge_duplicates};
 
@@ -135,7 +137,9 @@ pub(crate) fn stitch(
     let mut clocks = ClockOffsets::estimate(&tree, observations);
     clocks.apply(&mut tree);
     if options.inferred {
-        infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks);
+        let is_asked = |hub: &Hub| CanonicalId::of(&hub.id) == CanonicalId::of(id);
+        let is_one_request = !collected.hubs.iter().any(is_asked);
+        infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks, is_one_request);
     } else {
         let others = logs_on_spans::attach_by_span_id(&mut tree, logs);
         inferred_spans::add_without_inference(&mut tree, others);
@@ -143,13 +147,9 @@ pub(crate) fn stitch(
     let uncertain_clocks = uncertain_clocks(&tree, &clocks);
 
     let missing_parents = tree.missing.len();
-    let (mut start, mut end) = summary.shown_range(&clocks, options.corrected);
+    summary.count_failed_requests(&tree);
     let (nodes, records) = flatten(tree, options.corrected);
-    // The request of an access line reaches beyond the time of the line.
-    for (node, _) in nodes.iter().zip(&records).filter(|(_, own)| own.logs.len() == 1) {
-        start = start.min(node.start);
-        end = end.max(node.start.saturating_add_signed(node.duration_ns));
-    }
+    let (start, end) = summary.shown_range((&nodes, &records), &clocks, options.corrected);
     let annotations = TreeAnnotations::of(&nodes, &records, end.since(start));
     for service in &mut summary.services {
         let self_time_ns = annotations.self_times_ns.get(service.name.as_str());
@@ -182,15 +182,24 @@ pub(crate) fn stitch(
 /// first, then what only time shows.
 fn infer(
     tree: &mut Tree,
-    logs: Vec<LogHeader>,
+    mut logs: Vec<LogHeader>,
     ids_of_traces: &[(TraceId, Vec<CanonicalId>)],
     clocks: &mut ClockOffsets,
+    is_one_request: bool,
 ) {
-    let traces = RelatedTraces::of(tree, ids_of_traces);
+    let mut traces = RelatedTraces::of(tree, ids_of_traces);
     let mut calls = CallIndex::of(tree, &logs);
     missing_parents::attach_missing_parents(tree, &calls);
     lost_context::attach_by_links(tree, &traces);
     lost_context::attach_by_calls(tree, &traces, &mut calls, clocks);
+    let has_requests =
+        access::add_requests(tree, &mut logs, (&traces, &calls), clocks, is_one_request);
+    if has_requests {
+        traces = RelatedTraces::of(tree, ids_of_traces);
+        calls = CallIndex::of(tree, &logs);
+        *clocks = clocks.estimate_again(tree);
+        clocks.apply(tree);
+    }
 
     let depths = depths(tree);
     let left = logs_on_spans::attach_to_own_spans(tree, logs);
@@ -200,6 +209,13 @@ fn infer(
     orphans.extend(lost_context::remaining_roots(tree, &traces, clocks));
     place_orphans(tree, &traces, &mut calls, orphans, clocks);
     missing_parents::move_under_inferred_spans(tree, &calls);
+    if is_one_request {
+        joined_ids::attach_callees(tree);
+        attach_enclosed_roots(tree, &calls);
+    }
+    if has_requests {
+        access::settle(tree, &calls);
+    }
 
     for node in tree.nodes.iter().filter(|node| node.node_kind == NodeKind::FromLogs) {
         clocks.report_offset(&node.service, &node.process);

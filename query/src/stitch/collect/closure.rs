@@ -5,6 +5,9 @@
 //! batch job. A hub joins requests that have nothing to do with each other, so it is reported and
 //! not followed. The id of a session is a hub however few requests it has.
 //!
+//! A counter or a placeholder that several requests have is reported as a hub, too. It joins the
+//! records of each of these requests, and not the requests ([`weak_ids`](super::weak_ids)).
+//!
 //! A record with more than [`HUB_IDS_MAX`] ids is a *list*. It belongs to the journey of each of
 //! its ids, but joins none of them and makes none a hub.
 
@@ -18,7 +21,9 @@ use needle_storage::{Coverage, ExcludedRecords, ReadError, RecordPlace};
 use super::id_sets::{IdSet, IdSets, RawIds, low_half};
 use super::interner::SourceInterner;
 use super::keys::SESSION_KEYS;
+use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
+use super::weak_ids::{Weakness, uses_of};
 use crate::ids;
 use crate::limits::{CLOSE_IDS_MAX, CLOSE_RECORDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
 use crate::response::{Hub, LinkedJourney};
@@ -168,6 +173,74 @@ impl ReachedRecords {
     }
 }
 
+/// A span or a log record among those found, by its place in their list.
+#[derive(Clone, Copy)]
+enum Found {
+    Span(usize),
+    Log(usize),
+}
+
+/// How an id is weak, how it is written, and its records.
+type WeakId = (Weakness, String, Vec<Found>);
+
+impl ReachedRecords {
+    fn record(&self, at: Found) -> RecordRef<'_> {
+        match at {
+            Found::Span(at) => RecordRef::Span(&self.spans[at].0),
+            Found::Log(at) => RecordRef::Log(&self.logs[at].0),
+        }
+    }
+
+    /// The weak request ids among some ids.
+    fn with_weak_ids(&self, ids: &BTreeSet<CanonicalId>) -> BTreeMap<CanonicalId, WeakId> {
+        let mut weak: BTreeMap<CanonicalId, WeakId> = BTreeMap::new();
+        if !ids.iter().any(|id| Weakness::of(id).is_some()) {
+            return weak;
+        }
+        let mut of_traces = BTreeSet::new();
+        let mut of_sets: Vec<Vec<&CanonicalId>> = Vec::new();
+        for (raw, set) in self.id_sets.iter() {
+            of_traces.extend(raw.trace_halves());
+            for id in set
+                .ids
+                .iter()
+                .filter(|id| ids.contains(id) && !weak.contains_key(id))
+                .collect::<Vec<_>>()
+            {
+                let found = Weakness::of(id).zip(raw.as_written(id));
+                weak.extend(found.map(|(how, text)| (id.clone(), (how, text, Vec::new()))));
+            }
+            of_sets.push(set.ids.iter().filter(|id| weak.contains_key(id)).collect());
+        }
+        weak.retain(|id, _| !of_traces.contains(id));
+        let spans = self.spans.iter().enumerate().map(|(at, (_, set))| (Found::Span(at), *set));
+        let logs = self.logs.iter().enumerate().map(|(at, (_, set))| (Found::Log(at), *set));
+        for (record, set) in spans.chain(logs) {
+            for id in &of_sets[set as usize] {
+                weak.get_mut(id).into_iter().for_each(|(.., records)| records.push(record));
+            }
+        }
+        weak
+    }
+
+    /// Replaces an id by another one for each of its uses.
+    fn rename_uses(&mut self, id: &CanonicalId, records: &[Found], uses: &[usize]) {
+        let mut renamed: BTreeMap<(u32, usize), u32> = BTreeMap::new();
+        for (record, number) in records.iter().zip(uses) {
+            let set = match *record {
+                Found::Span(at) => &mut self.spans[at].1,
+                Found::Log(at) => &mut self.logs[at].1,
+            };
+            *set = *renamed.entry((*set, *number)).or_insert_with(|| {
+                // Ids are trimmed, so no record has one that begins with a blank.
+                let of_use = CanonicalId::Opaque(format!(" {id:?} {number}").into());
+                self.id_sets.replacing(*set, id, &of_use)
+            });
+        }
+        renamed.into_keys().for_each(|(set, _)| self.id_sets.retire(set));
+    }
+}
+
 /// Record ids as one bit each. Those of a large journey are mostly consecutive.
 #[derive(Default)]
 struct RecordSet {
@@ -232,7 +305,8 @@ impl IdSearch {
                 self.collected.failures.push(failure);
             }
         }
-        let searched_ids = std::mem::take(&mut self.frontier);
+        let mut searched_ids = std::mem::take(&mut self.frontier);
+        self.separate_uses(&mut searched_ids);
         for (id, expansion, hub) in self.classify(&searched_ids) {
             self.collected.hubs.extend(hub);
             if let Some(half) = low_half(&id) {
@@ -241,6 +315,39 @@ impl IdSearch {
             self.followed.insert(id, expansion);
         }
         self.extend_frontier();
+    }
+
+    /// Takes the weak ids that several requests have out of `ids`. Each use of such an id gets an
+    /// id of its own, which is followed like any other.
+    fn separate_uses(&mut self, ids: &mut BTreeSet<CanonicalId>) {
+        for (id, (weakness, as_written, mut records)) in self.found.with_weak_ids(ids) {
+            if self.is_session(&id) {
+                continue;
+            }
+            let found = &mut self.found;
+            records.sort_by(|a, b| found.record(*a).compare(found.record(*b)));
+            let sorted: Vec<RecordRef<'_>> = records.iter().map(|at| found.record(*at)).collect();
+            let uses = uses_of(weakness, &sorted);
+            if uses.iter().all(|number| *number == 0) {
+                continue;
+            }
+            let reason = match weakness {
+                Weakness::Counter => {
+                    "too short to be unique: requests with other traces, in other processes or at \
+                     other times have it, too"
+                }
+                Weakness::Placeholder => "a placeholder that unrelated requests have",
+            };
+            if found.start.ids().any(|start| start == id) {
+                let what = "does not identify one request; these are the records of several";
+                self.collected.cut.push(format!("{as_written} {what}"));
+            } else {
+                found.rename_uses(&id, &records, &uses);
+            }
+            self.collected.hubs.push(Hub { id: as_written, reason: reason.to_owned() });
+            ids.remove(&id);
+            self.followed.insert(id, Expansion::Skip);
+        }
     }
 
     fn classify(&self, ids: &BTreeSet<CanonicalId>) -> Vec<(CanonicalId, Expansion, Option<Hub>)> {
@@ -388,6 +495,8 @@ impl IdSearch {
         collected.incoming.sort_by_key(|link| (link.trace_id, link.span_id));
         collected.incoming.dedup();
         collected.log_bodies = log_bodies;
+        // The id of a use is written nowhere. Its weak id is a hub already.
+        collected.hubs.retain(|hub| !hub.id.is_empty());
         collected.hubs.sort_by(|a, b| a.id.cmp(&b.id));
         collected.hubs.dedup_by(|a, b| a.id == b.id);
         self.collected

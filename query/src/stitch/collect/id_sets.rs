@@ -60,6 +60,12 @@ impl RawIds {
         request_id.or_else(|| trace_id.map(|trace_id| trace_id.to_string()))
     }
 
+    /// The trace id of these records, and its low half.
+    pub(super) fn trace_halves(&self) -> impl Iterator<Item = CanonicalId> {
+        let id = self.trace_id.map(CanonicalId::of_trace);
+        id.as_ref().and_then(low_half).into_iter().chain(id)
+    }
+
     /// Whether the id is the trace id of these records.
     pub(super) fn is_trace(&self, id: &CanonicalId) -> bool {
         self.trace_id.map(CanonicalId::of_trace).as_ref() == Some(id)
@@ -83,6 +89,27 @@ impl IdSets {
     /// Notes that a record of this set is the span that was searched for.
     pub(super) fn mark_start(&mut self, number: u32) {
         self.by_raw_ids[number as usize].has_start = true;
+    }
+
+    /// The number of a set like another, in which an id is replaced.
+    pub(super) fn replacing(&mut self, number: u32, old: &CanonicalId, new: &CanonicalId) -> u32 {
+        let (raw, set) = self.by_raw_ids.get_index(number as usize).expect("the number of a set");
+        let replaced = |ids: &[CanonicalId]| {
+            ids.iter().map(|id| if id == old { new } else { id }).cloned().collect()
+        };
+        let mut request_ids = raw.request_ids.clone();
+        // No id is empty, so no record has this key.
+        request_ids.extend([String::new(), format!("{new:?}")]);
+        let key = RawIds { trace_id: raw.trace_id, request_ids };
+        let (ids, with_halves) = (replaced(&set.ids), replaced(&set.with_halves));
+        let set = IdSet { ids, with_halves, has_start: set.has_start };
+        self.by_raw_ids.insert_full(key, set).0 as u32
+    }
+
+    /// Empties a set that no record belongs to any more.
+    pub(super) fn retire(&mut self, number: u32) {
+        let set = IdSet { ids: Vec::new(), with_halves: Vec::new(), has_start: false };
+        self.by_raw_ids[number as usize] = set;
     }
 
     /// How many there are.

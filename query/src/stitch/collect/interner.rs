@@ -8,7 +8,8 @@ use indexmap::{Equivalent, IndexMap};
 use needle_storage::RecordPlace;
 use needle_storage::model::{Attributes, CanonicalId, CommonFields, Log, Span};
 
-use super::keys::{LOG_KEYS, SPAN_KEYS, process_keys};
+use super::access_line::AccessLine;
+use super::keys::{LOG_HEADER_KEYS, SPAN_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 
 /// All sources and names of a journey, each once.
@@ -51,7 +52,7 @@ impl SourceInterner {
     /// The header of a log record. `place` is set if the record is an outline.
     pub(super) fn log_header(&mut self, log: &Log, place: Option<RecordPlace>) -> LogHeader {
         let common = &log.common;
-        let attributes = only(&common.attributes, &LOG_KEYS);
+        let attributes = only(&common.attributes, &LOG_HEADER_KEYS);
         LogHeader {
             record_id: common.record_id,
             place,
@@ -61,6 +62,7 @@ impl SourceInterner {
             severity: log.severity,
             source: self.source(common, &attributes),
             attributes,
+            access: AccessLine::of(common.time, &common.attributes).map(Arc::new),
             placement: LogPlacement::Named,
         }
     }

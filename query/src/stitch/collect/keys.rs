@@ -5,6 +5,8 @@
 
 use std::sync::LazyLock;
 
+use super::access_line::access_keys;
+use super::durations::{DURATION_KEYS, DURATION_WITH_UNIT};
 use crate::peer_names::URL_KEYS;
 
 /// Attributes of a calling span that name its callee, in current and older semantic conventions.
@@ -32,22 +34,6 @@ pub(crate) const THREAD_OR_ATTEMPT_KEYS: [&[&str]; 2] = [
     &["attempt", "retry.attempt", "retry_count", "retry", "http.request.resend_count"],
     &["thread.id", "thread.name", "thread", "thread_name", "thread_id", "threadName"],
 ];
-/// Attributes of a log record with the duration of a request, as access logs have them. The number
-/// is the unit in nanoseconds.
-pub(crate) const DURATION_KEYS: [(&str, f64); 8] = [
-    ("duration_ms", 1e6),
-    ("elapsed_ms", 1e6),
-    ("latency_ms", 1e6),
-    ("took_ms", 1e6),
-    ("response_time_ms", 1e6),
-    ("responseTime", 1e6),
-    ("request_time", 1e9),
-    ("duration_s", 1e9),
-];
-
-/// The same as text with its unit.
-pub(crate) const DURATION_WITH_UNIT: &str = "duration";
-
 /// Attributes of which a log record with an exception has at least one.
 pub(crate) const EXCEPTION_KEYS: [&str; 2] = ["exception.type", "exception.message"];
 
@@ -73,16 +59,25 @@ pub(crate) static ALL_INSTANCE_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new
     keys
 });
 
+/// Attributes with the id of a process on its host.
+pub(super) const PID_KEYS: [&str; 2] = ["process.pid", "pid"];
+
 /// The attributes of log records that stitching reads.
 pub(crate) static LOG_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
+    let mut keys: Vec<&str> = LOG_HEADER_KEYS.iter().copied().chain(access_keys()).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    keys
+});
+
+/// Those of them that the header of a log record keeps.
+pub(super) static LOG_HEADER_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
     let threads = THREAD_OR_ATTEMPT_KEYS.into_iter().flatten().copied();
     let durations = DURATION_KEYS.into_iter().map(|(key, _)| key).chain([DURATION_WITH_UNIT]);
     let own = threads.chain(durations).chain(EXCEPTION_KEYS).chain(SESSION_KEYS);
-    own.chain([ENVOY_KEY, HTTP_STATUS_KEY]).chain(process_keys()).collect()
+    own.chain([HTTP_STATUS_KEY]).chain(PID_KEYS).chain(process_keys()).collect()
 });
 
-/// Only the access lines of Envoy have it.
-pub(super) const ENVOY_KEY: &str = "envoy.response_flags";
 pub(super) const HTTP_STATUS_KEY: &str = "http.response.status_code";
 
 /// The attributes of spans that stitching reads.

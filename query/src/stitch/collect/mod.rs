@@ -4,8 +4,10 @@
 //! `legacy-auth` leads to the trace of `gateway`. [`collect_records`] follows ids until it finds
 //! nothing new.
 
+mod access_line;
 mod closure;
 mod cut_traces;
+mod durations;
 mod id_sets;
 mod interner;
 mod keys;
@@ -13,7 +15,9 @@ mod record_order;
 mod records;
 mod second_pass;
 mod unnamed_logs;
+mod weak_ids;
 
+pub(crate) use access_line::{AccessLine, Role};
 pub(crate) use closure::{CollectedRecords, LogBodies, RecordVisitor, collect_records};
 pub(crate) use cut_traces::join_cut_traces;
 pub(crate) use id_sets::{ids_of_record, low_half};

@@ -43,7 +43,7 @@ impl<'a> RecordRef<'a> {
     }
 
     #[inline]
-    fn compare(self, other: RecordRef<'_>) -> Ordering {
+    pub(super) fn compare(self, other: RecordRef<'_>) -> Ordering {
         let by_time = self.time().cmp(&other.time());
         by_time
             .then_with(|| self.span_id().cmp(&other.span_id()))

@@ -6,16 +6,15 @@
 
 use std::sync::Arc;
 
+use needle_storage::RecordPlace;
 use needle_storage::model::{
     Attributes, CanonicalId, Link, RecordId, Severity, Span, SpanId, SpanKind, StatusCode, TraceId,
     UnixNanos, Value,
 };
-use needle_storage::{RecordPlace, predicate};
 
-use super::keys::{
-    DURATION_KEYS, DURATION_WITH_UNIT, ENVOY_KEY, HOST_KEYS, HTTP_STATUS_KEY, INSTANCE_KEYS,
-    INSTANCE_KEYS_OF_LOGS,
-};
+use super::access_line::AccessLine;
+use super::durations::duration_in;
+use super::keys::{HOST_KEYS, HTTP_STATUS_KEY, INSTANCE_KEYS, INSTANCE_KEYS_OF_LOGS};
 use crate::response::Inference;
 
 /// The fields of a span that stitching needs.
@@ -79,23 +78,23 @@ pub(crate) struct LogHeader {
     pub(crate) span_id: Option<SpanId>,
     pub(crate) severity: Severity,
     pub(crate) source: Arc<RecordSource>,
-    /// Those of [`LOG_KEYS`](super::LOG_KEYS).
+    /// Those of [`LOG_KEYS`](super::LOG_KEYS) that are not only read for `access`.
     pub(crate) attributes: Attributes,
+    /// The request, if the record is an access line.
+    pub(crate) access: Option<Arc<AccessLine>>,
     /// How it came to its node.
     pub(crate) placement: LogPlacement,
 }
 
 impl LogHeader {
-    /// The start and the end of the request that the record is about. Most servers write the time
-    /// of its end. Envoy's default line begins with `%START_TIME%`
-    /// (<https://www.envoyproxy.io/docs/envoy/latest/configuration/observability/access_log/usage>).
+    /// The start and the end of the work that the record is about. A record with a duration is
+    /// written at the end, unless it is an access line that says otherwise.
     pub(crate) fn request_range(&self) -> (UnixNanos, UnixNanos) {
-        let duration_ns = self.duration_ns().unwrap_or(0);
-        if self.attributes.iter().any(|(key, _)| key == ENVOY_KEY) {
-            (self.time, self.time.saturating_add_signed(duration_ns))
-        } else {
-            (self.time.saturating_add_signed(-duration_ns), self.time)
+        if let Some(line) = &self.access {
+            return (line.start, line.end());
         }
+        let duration_ns = duration_in(&self.attributes).unwrap_or(0);
+        (self.time.saturating_add_signed(-duration_ns), self.time)
     }
 
     /// Whether it is a line without a level about a request that failed with a status of 5xx.
@@ -106,20 +105,6 @@ impl LogHeader {
                 .attributes
                 .iter()
                 .any(|(key, value)| key == HTTP_STATUS_KEY && matches!(value, Int(500..600)))
-    }
-
-    /// The duration of that request, as access logs have it.
-    fn duration_ns(&self) -> Option<i64> {
-        let value_of = |key| self.attributes.iter().find(|(name, _)| name == key).map(|(_, it)| it);
-        let by_key = DURATION_KEYS.iter().find_map(|(key, unit_ns)| {
-            let duration = value_of(*key)?.text().parse::<f64>().ok()?;
-            (0.0..1e9).contains(&duration).then_some((duration * unit_ns) as i64)
-        });
-        // `10ms`, with its unit
-        by_key.or_else(|| {
-            let duration = predicate::duration_ns(value_of(DURATION_WITH_UNIT)?.as_str()?)?;
-            (0.0..1e18).contains(&duration).then_some(duration as i64)
-        })
     }
 }
 

@@ -9,7 +9,7 @@ use needle_storage::model::{SpanKind, StatusCode, TraceId, UnixNanos};
 
 use super::peer_resolver::{PeerMatch, PeerResolver, peers_in};
 use crate::peer_names::{host_of, is_public};
-use crate::stitch::collect::{DATABASE_KEYS, LogHeader};
+use crate::stitch::collect::{AccessLine, DATABASE_KEYS, LogHeader};
 use crate::stitch::matching::{CallWindow, Interval};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode};
 
@@ -44,6 +44,9 @@ impl Call {
         node: &TreeNode,
         has_children: bool,
     ) -> Option<Call> {
+        if let Some(line) = &node.access {
+            return node.is_waiting().then(|| Call::of_request(resolver, index, node, line));
+        }
         let span = node.span.as_ref()?;
         let is_call = node.is_calling();
         let has_kind = node.kind != SpanKind::default();
@@ -65,9 +68,36 @@ impl Call {
         })
     }
 
+    /// The call of a proxy, by its access line.
+    fn of_request(
+        resolver: &mut PeerResolver<'_>,
+        index: usize,
+        node: &TreeNode,
+        line: &AccessLine,
+    ) -> Call {
+        Call {
+            node: index,
+            trace_id: node.trace_id,
+            target: resolver.upstream_of(line).filter(|target| *target.service != *node.service),
+            is_certain: true,
+            asynchronous: false,
+            failed: line.has_failed(),
+            callee: None,
+            is_datastore: false,
+            is_external: node.is_calling()
+                && line.upstream_name.is_none()
+                && line.authority.as_deref().is_some_and(|peer| is_public(host_of(peer))),
+        }
+    }
+
+    /// Whether it may be an HTTP request.
+    pub(crate) fn is_request(&self) -> bool {
+        !self.is_datastore && !self.asynchronous
+    }
+
     /// Whether the callee may have sent spans that were lost.
     pub(crate) fn may_have_lost_callee(&self) -> bool {
-        self.callee.is_none() && !self.is_datastore && !self.asynchronous
+        self.callee.is_none() && self.is_request()
     }
 
     /// The time in which the callee was at work. It has no end if nobody waits for the callee.
@@ -122,7 +152,7 @@ impl CallIndex {
             let is_server = matches!(node.kind, SpanKind::SERVER | SpanKind::CONSUMER);
             let is_other_service =
                 node.node_kind == NodeKind::Span && node.service != tree.nodes[call.node].service;
-            if is_server || is_other_service {
+            if (is_server || is_other_service) && !node.is_indirect {
                 call.callee = Some(index);
             }
         }

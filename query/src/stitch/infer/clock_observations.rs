@@ -60,6 +60,12 @@ pub(crate) fn bounds_between_spans(tree: &Tree) -> BTreeMap<(ClockId, ClockId), 
     for callee in &tree.nodes {
         let caller = callee.parent.map(|parent| &tree.nodes[parent]);
         let Some(caller) = caller.filter(|caller| waits_for(caller, callee)) else { continue };
+        // Without a duration, a line may have the time of the start or of the end.
+        let is_timed =
+            |node: &TreeNode| node.access.as_ref().is_none_or(|it| it.duration_ns.is_some());
+        if !is_timed(caller) || !is_timed(callee) {
+            continue;
+        }
         let clocks = (ClockId::of_node(caller), ClockId::of_node(callee));
         if clocks.0 != clocks.1 {
             bounds.entry(clocks).or_default().push(bounds_of(caller, callee));
@@ -73,12 +79,15 @@ pub(crate) fn bounds_between_spans(tree: &Tree) -> BTreeMap<(ClockId, ClockId), 
 /// caller's server or internal span.
 fn waits_for(caller: &TreeNode, callee: &TreeNode) -> bool {
     let may_wait = matches!(caller.kind, SpanKind::CLIENT | SpanKind::SERVER | SpanKind::INTERNAL);
-    may_wait && caller.node_kind == NodeKind::Span && callee.kind == SpanKind::SERVER
+    let is_request = callee.kind == SpanKind::SERVER || callee.access.is_some();
+    may_wait && caller.node_kind == NodeKind::Span && is_request
 }
 
 fn bounds_of(caller: &TreeNode, callee: &TreeNode) -> OffsetBounds {
-    let at_least_ns = caller.start.since(callee.start);
-    let at_most_ns = caller.end.since(callee.end);
+    // The node of an access line is longer than its request, by what rounding leaves open.
+    let slack_ns = callee.access.as_ref().map_or(0, |line| line.slack_ns());
+    let at_least_ns = caller.start.since(callee.start).saturating_sub(slack_ns);
+    let at_most_ns = caller.end.since(callee.end).saturating_add(slack_ns);
     // A callee that worked longer than the call shows only that it did not begin earlier.
     OffsetBounds { at_least_ns, at_most_ns: (at_most_ns >= at_least_ns).then_some(at_most_ns) }
 }

@@ -108,7 +108,10 @@ pub(crate) fn attach_by_time(
     }
     let mut spans_of: BTreeMap<(BTreeSet<TraceId>, Arc<str>), Vec<usize>> = BTreeMap::new();
     for traces_of_group in groups.keys().map(|(traces, ..)| traces).collect::<BTreeSet<_>>() {
-        for index in traces.spans_in(traces_of_group) {
+        // An outbound line does not show when its service was at work.
+        let is_outbound = |node: &TreeNode| node.access.is_some() && node.is_calling();
+        let spans = traces.spans_in(traces_of_group).into_iter();
+        for index in spans.filter(|index| !is_outbound(&tree.nodes[*index])) {
             let service = tree.nodes[index].service.clone();
             spans_of.entry((traces_of_group.clone(), service)).or_default().push(index);
         }

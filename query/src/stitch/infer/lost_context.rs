@@ -72,7 +72,7 @@ pub(crate) fn remaining_roots(
     }
     let is_span_of_trace = |root: &usize| {
         let node = &tree.nodes[*root];
-        node.node_kind == NodeKind::Span && node.trace_id.is_some()
+        node.span.is_some() && node.trace_id.is_some()
     };
     let roots = tree.roots().into_iter().filter(is_span_of_trace);
     roots.map(|root| Orphan::of_root(tree, clocks, root)).collect()

@@ -5,18 +5,22 @@
 //! 1. [`calls`]: list the calls, and the services that they name.
 //! 2. [`missing_parents`]: place parents that were never received.
 //! 3. [`lost_context`]: place traces that lost their context.
-//! 4. [`logs_on_spans`]: attach log records to spans of their service.
-//! 5. [`inferred_spans`]: turn the log records of services without spans into inferred spans.
-//! 6. [`orphans`]: place by time what is left.
+//! 4. [`access`]: make a node of each access line of a service without spans.
+//! 5. [`logs_on_spans`]: attach log records to spans of their service.
+//! 6. [`inferred_spans`]: turn the log records of services without spans into inferred spans.
+//! 7. [`orphans`]: place by time what is left.
+//! 8. [`joined_ids`]: move a callee under the caller that logged its id.
 //!
 //! [`clock_skew`] keeps the estimated clock offsets, which all steps use and improve.
 
+pub(super) mod access;
 pub(super) mod attach;
 pub(super) mod calls;
 pub(super) mod clock_evidence;
 pub(super) mod clock_observations;
 pub(super) mod clock_skew;
 pub(super) mod inferred_spans;
+pub(super) mod joined_ids;
 pub(super) mod log_facts;
 pub(super) mod logs_on_spans;
 pub(super) mod lost_context;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use needle_storage::model::{Attributes, Value};
 
 use crate::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
-use crate::stitch::collect::{ADDRESS_KEYS, LogHeader, PEER_KEYS, RecordSource};
+use crate::stitch::collect::{ADDRESS_KEYS, AccessLine, LogHeader, PEER_KEYS, RecordSource, Role};
 use crate::stitch::tree::{NodeKind, Tree};
 
 /// The service that the attributes of a call point to.
@@ -41,6 +41,7 @@ impl<'a> PeerResolver<'a> {
         };
         for node in tree.nodes.iter().filter(|node| node.node_kind == NodeKind::Span) {
             let source = node.span.as_ref().map(|span| &span.source);
+            let source = source.or(node.logs.first().map(|log| &log.source));
             let resource = source.map_or(&[][..], |source| source.resource.as_slice());
             resolver.add_service(&node.service, node.process.instance.as_ref(), resource);
         }
@@ -74,9 +75,22 @@ impl<'a> PeerResolver<'a> {
     /// The service that the attributes of a call point to: an address before a name, an exact name
     /// before a similar one.
     pub(crate) fn target_of(&mut self, attributes: &Attributes) -> Option<PeerMatch> {
+        self.best_of(peers_in(attributes))
+    }
+
+    /// The service that a proxy sent a request to.
+    pub(crate) fn upstream_of(&mut self, line: &AccessLine) -> Option<PeerMatch> {
+        // A route may send the requests for one host to any service.
+        let is_routed = line.role == Role::Outbound && line.upstream_name.is_some();
+        let authority = line.authority.as_ref().filter(|_| !is_routed);
+        let names = [line.upstream_name.as_ref(), authority, line.upstream.as_ref()];
+        self.best_of(names.into_iter().flatten().map(|name| name.to_lowercase()))
+    }
+
+    fn best_of(&mut self, peers: impl Iterator<Item = String>) -> Option<PeerMatch> {
         let rank = |found: &PeerMatch| (found.instance.is_some(), found.similarity);
         let mut best: Option<PeerMatch> = None;
-        for peer in peers_in(attributes) {
+        for peer in peers {
             if let Some(found) = self.resolve(&peer)
                 && best.as_ref().is_none_or(|best| rank(&found) > rank(best))
             {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use needle_storage::model::{CanonicalId, TraceId};
 
 use crate::stitch::collect::{LogHeader, low_half};
-use crate::stitch::tree::Tree;
+use crate::stitch::tree::{NodeKind, Tree};
 
 /// The traces of a journey, and which of them belong together.
 pub(crate) struct RelatedTraces {
@@ -24,7 +24,7 @@ impl RelatedTraces {
     pub(crate) fn of(tree: &Tree, ids_of_traces: &[(TraceId, Vec<CanonicalId>)]) -> RelatedTraces {
         let mut spans_of: BTreeMap<TraceId, Vec<usize>> = BTreeMap::new();
         for (index, node) in tree.nodes.iter().enumerate() {
-            if let (Some(trace_id), true) = (node.trace_id, node.span.is_some()) {
+            if let (Some(trace_id), true) = (node.trace_id, node.node_kind == NodeKind::Span) {
                 spans_of.entry(trace_id).or_default().push(index);
             }
         }

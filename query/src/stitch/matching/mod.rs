@@ -11,6 +11,7 @@ mod interval;
 mod min_cover;
 mod offset_bounds;
 mod offset_prior;
+mod one_to_one;
 mod split_by_clock;
 
 pub(crate) use align::{Alignment, alignments, best_alignment};
@@ -21,4 +22,5 @@ pub(crate) use interval::{CallWindow, Containment, Interval};
 pub(crate) use min_cover::{CoverWindow, min_cover};
 pub(crate) use offset_bounds::{OffsetBounds, OffsetEstimate, agreed_offsets, likeliest_offset};
 pub(crate) use offset_prior::OffsetPrior;
+pub(crate) use one_to_one::{Choice, Choices};
 pub(crate) use split_by_clock::clocks_of_logs;

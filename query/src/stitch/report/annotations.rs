@@ -118,11 +118,11 @@ const PAUSE_MIN_NS: i64 = 1_000_000_000;
 fn pauses(nodes: &[Node], records: &[NodeRecords]) -> Vec<Pause> {
     let mut busy: Vec<(UnixNanos, UnixNanos)> = Vec::new();
     for (node, records) in nodes.iter().zip(records) {
-        if node.is_span {
+        if node.is_span || records.is_request {
             busy.push((node.start, node.start.saturating_add_signed(node.duration_ns.max(0))));
         }
         let shown = |log: &LogHeader| log.time.saturating_add_signed(node.corrected_by_ns);
-        busy.extend(records.logs.iter().map(shown).map(|time| (time, time)));
+        busy.extend(records.moments().map(shown).map(|time| (time, time)));
     }
     busy.sort_unstable();
     let Some(&(start, mut until)) = busy.first() else { return Vec::new() };

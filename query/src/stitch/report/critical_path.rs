@@ -1,10 +1,12 @@
-//! Finds where the time of a journey went: its critical path, and the self time of each node.
+//! Finds the critical path of a journey: the nodes that determined its duration.
 
 use std::cmp::Reverse;
 
-use needle_storage::model::{SpanKind, UnixNanos};
+use needle_storage::model::SpanKind;
 
-use crate::stitch::tree::{NodeKind, Tree, TreeNode};
+use crate::stitch::tree::Tree;
+
+const ROUNDING_NS: i64 = 2_000_000;
 
 /// Marks the nodes that the end of `root` waited for.
 ///
@@ -25,40 +27,15 @@ pub(crate) fn critical_path(tree: &Tree, children: &[Vec<usize>], root: usize) -
             let start = child.corrected_start();
             let end = child.corrected_end().min(node.corrected_end());
             let is_message = node.kind == SpanKind::PRODUCER || child.kind == SpanKind::CONSUMER;
-            let is_inside = start < end && start >= node.corrected_start();
-            if !is_message && end <= waited_for && is_inside {
+            // The times of an access line are cut to milliseconds.
+            let slack_ns =
+                if node.access.is_some() || child.access.is_some() { ROUNDING_NS } else { 0 };
+            let is_inside = start < end && node.corrected_start().since(start) <= slack_ns;
+            if !is_message && end.since(waited_for) <= slack_ns && is_inside {
                 stack.push((child_index, end));
                 waited_for = start;
             }
         }
     }
     critical
-}
-
-/// The part of each node's duration in which none of its children was at work, in nanoseconds.
-pub(crate) fn self_times_ns(tree: &Tree, children: &[Vec<usize>]) -> Vec<i64> {
-    let self_time = |(node, children): (&TreeNode, &Vec<usize>)| {
-        if node.node_kind == NodeKind::MissingParent {
-            return 0;
-        }
-        let (start, end) = (node.corrected_start(), node.corrected_end());
-        let range_of = |&child: &usize| -> (UnixNanos, UnixNanos) {
-            let child = &tree.nodes[child];
-            (child.corrected_start().max(start), child.corrected_end().min(end))
-        };
-        let ranges = children.iter().map(range_of);
-        let mut covered: Vec<_> = ranges.filter(|(from, to)| from < to).collect();
-        covered.sort_unstable();
-        let mut own_ns = end.since(start);
-        let mut covered_until = start;
-        for (from, to) in covered {
-            let from = from.max(covered_until);
-            if from < to {
-                own_ns -= to.since(from);
-                covered_until = to;
-            }
-        }
-        own_ns
-    };
-    tree.nodes.iter().zip(children).map(self_time).collect()
 }

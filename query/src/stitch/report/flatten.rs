@@ -4,10 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_storage::RecordPlace;
-use needle_storage::model::{RecordId, SpanKind, StatusCode};
+use needle_storage::model::{RecordId, StatusCode};
 
-use super::critical_path::{critical_path, self_times_ns};
+use super::critical_path::critical_path;
 use super::failure::shows_failure;
+use super::self_time::self_times_ns;
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
@@ -21,17 +22,28 @@ pub(crate) struct NodeRecords {
     pub(crate) logs: Vec<LogHeader>,
     /// The clock offset, by which nodes are compared. Shown times may be as recorded.
     pub(crate) offset_ns: i64,
+    /// Whether the node is the request of an access line.
+    pub(crate) is_request: bool,
+}
+
+impl NodeRecords {
+    /// The log records that stand for a moment. The time of an access line may lie outside of its
+    /// request.
+    pub(crate) fn moments(&self) -> impl Iterator<Item = &LogHeader> {
+        self.logs.iter().filter(|log| !self.is_request || log.access.is_none())
+    }
 }
 
 /// All nodes in pre-order, and the records of each.
 pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRecords>) {
     let order = TreeOrder::of(&tree, corrected);
-    let self_times_ns = self_times_ns(&tree, &order.children);
     let is_no_span = |root: &usize| tree.nodes[*root].node_kind != NodeKind::Span;
     let main_root = order.roots.iter().copied().min_by_key(is_no_span);
     let critical = main_root.map(|root| critical_path(&tree, &order.children, root));
     let critical = critical.unwrap_or_default();
     let visited = order.pre_order();
+    let top_down: Vec<usize> = visited.iter().map(|(index, _)| *index).collect();
+    let self_times_ns = self_times_ns(&tree, &top_down);
     let ids = node_ids(&tree, &visited);
     // This index of a million spans takes as much memory as their nodes.
     tree.by_span = HashMap::default();
@@ -44,24 +56,22 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         logs.sort_by_key(|log| (log.time, log.record_id));
         let candidates = node.candidates.iter().map(|other| ids[*other].to_string()).collect();
         let inferred = node.inferred.take().map(|why| Inference { candidates, ..why });
-        let (span, is_calling) = (node.span.take(), node.is_calling());
-        let name = match (&span, node.node_kind) {
-            (Some(span), _) => span.name.clone(),
-            (None, NodeKind::MissingParent) => missing_parent.clone(),
-            (None, _) => logs_only.clone(),
-        };
+        let unnamed =
+            if node.node_kind == NodeKind::MissingParent { &missing_parent } else { &logs_only };
+        let name = node.name().unwrap_or(unnamed).clone();
+        let (status, span) = (status_of(node, &logs), node.span.take());
         let mut answer = Node {
             node_id: ids[index].clone(),
             parent_node_id: node.parent.map(|parent| ids[parent].clone()),
             depth,
             service: node.service.clone(),
             name,
-            kind: span.as_ref().map_or(SpanKind::default(), |span| span.kind),
+            kind: node.kind,
             start: shown_start(node, corrected),
             corrected_by_ns: if corrected { node.offset_ns } else { 0 },
             duration_ns: span.as_ref().map_or(node.duration_ns(), |span| span.duration_ns),
             self_time_ns: self_times_ns[index],
-            status: status_of(span.as_ref().map(|span| span.status), is_calling, &logs),
+            status,
             failure: None,
             exceptions: Vec::new(),
             critical: critical[index],
@@ -82,13 +92,18 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             None => {}
         }
         nodes.push(answer);
-        records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns });
+        let is_request = node.access.is_some();
+        records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns, is_request });
     }
     (nodes, records)
 }
 
 /// The status that the service set. If it set none, errors in its log records count.
-fn status_of(set: Option<StatusCode>, is_calling: bool, logs: &[LogHeader]) -> StatusCode {
+fn status_of(node: &TreeNode, logs: &[LogHeader]) -> StatusCode {
+    if node.access.as_ref().is_some_and(|line| line.has_failed()) {
+        return StatusCode::ERROR;
+    }
+    let (set, is_calling) = (node.span.as_ref().map(|span| span.status), node.is_calling());
     let is_failure = |log: &LogHeader| {
         let is_exception = log.attributes.iter().any(|(key, _)| is_exception_key(key));
         shows_failure(log.severity, is_exception, is_calling)
@@ -112,12 +127,13 @@ fn node_ids(tree: &Tree, visited: &[(usize, usize)]) -> Vec<Arc<str>> {
     for &(index, _) in visited {
         let node = &tree.nodes[index];
         let plain = plain_id(node);
-        let is_span = node.node_kind == NodeKind::Span;
+        let is_span = node.span.is_some();
         let with_kind = || {
             let id = format!("{plain}-{}", node.kind.name());
             (is_span && !used.contains_key(&*id)).then_some(id)
         };
-        let is_always_numbered = node.node_kind == NodeKind::FromLogs && node.inferred.is_some();
+        let is_always_numbered = (node.node_kind == NodeKind::FromLogs && node.inferred.is_some())
+            || node.access.is_some();
         let id: Arc<str> = if !is_always_numbered && !used.contains_key(&*plain) {
             plain.into()
         } else if let Some(with_kind) = with_kind() {
@@ -140,6 +156,7 @@ fn plain_id(node: &TreeNode) -> String {
     match (node.node_kind, node.span_id) {
         (NodeKind::MissingParent, Some(span_id)) => format!("missing-{span_id}"),
         (NodeKind::Span, Some(span_id)) => span_id.to_string(),
+        _ if node.access.is_some() => format!("request-{}", node.service),
         (NodeKind::FromLogs, _) if node.inferred.is_some() => format!("inferred-{}", node.service),
         (NodeKind::FromLogs, _) => format!("logs-{}", node.service),
         (_, None) => format!("record-{}", node.first_record.0),

@@ -5,6 +5,7 @@ mod completeness;
 mod critical_path;
 mod failure;
 mod flatten;
+mod self_time;
 mod summary;
 
 pub(crate) use annotations::TreeAnnotations;

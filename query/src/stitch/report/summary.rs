@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use needle_storage::model::{CanonicalId, StatusCode, TraceId, UnixNanos};
 
-use crate::response::{Hub, JourneyService, LinkedJourney};
+use super::flatten::NodeRecords;
+use crate::response::{Hub, JourneyService, LinkedJourney, Node};
 use crate::stitch::collect::{LogHeader, RecordRef, RecordSource, SpanHeader};
 use crate::stitch::infer::clock_skew::ClockOffsets;
-use crate::stitch::tree::FlaggedSpan;
+use crate::stitch::tree::{FlaggedSpan, Tree, TreeNode};
 
 /// What is known about a journey before its records are a tree.
 pub(crate) struct SummaryBuilder {
@@ -157,17 +158,44 @@ impl SummaryBuilder {
         linked
     }
 
+    /// Counts the failed requests of access lines as errors, unless their lines are errors anyway.
+    pub(crate) fn count_failed_requests(&mut self, tree: &Tree) {
+        let has_failed = |node: &&TreeNode| {
+            let is_counted = |log: &LogHeader| log.access.is_some() && log.severity.is_error();
+            node.access.as_ref().is_some_and(|line| line.has_failed())
+                && !node.logs.iter().any(is_counted)
+        };
+        for node in tree.nodes.iter().filter(has_failed) {
+            let service = self.services.iter_mut().find(|service| service.name == *node.service);
+            service.into_iter().for_each(|service| service.errors += 1);
+        }
+    }
+
     /// The time range of the journey as it is shown.
     pub(crate) fn shown_range(
         &self,
+        (nodes, records): (&[Node], &[NodeRecords]),
         clocks: &ClockOffsets,
         corrected: bool,
     ) -> (UnixNanos, UnixNanos) {
+        let join =
+            |a: (UnixNanos, UnixNanos), b: (UnixNanos, UnixNanos)| (a.0.min(b.0), a.1.max(b.1));
+        let range_of =
+            |node: &Node| (node.start, node.start.saturating_add_signed(node.duration_ns.max(0)));
+        if records.iter().any(|own| own.is_request) {
+            let with_logs = |(node, own): (&Node, &NodeRecords)| {
+                let times =
+                    own.moments().map(|log| log.time.saturating_add_signed(node.corrected_by_ns));
+                times.map(|time| (time, time)).fold(range_of(node), join)
+            };
+            return nodes.iter().zip(records).map(with_logs).reduce(join).unwrap_or_default();
+        }
         let shown = self.ranges.iter().map(|((service, instance), (start, end))| {
             let offset_ns =
                 if corrected { clocks.reported_ns(service, instance.as_ref()) } else { 0 };
             (start.saturating_add_signed(offset_ns), end.saturating_add_signed(offset_ns))
         });
-        shown.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default()
+        // The work of a line with a duration reaches beyond the time of the line.
+        shown.chain(nodes.iter().map(range_of)).reduce(join).unwrap_or_default()
     }
 }

@@ -102,6 +102,29 @@ impl Shop {
         self
     }
 
+    /// A line of Istio: an outbound one to the service `to`, or an inbound one if that is empty.
+    pub(crate) fn access(
+        &mut self,
+        service: &str,
+        to: &str,
+        request: &str,
+        start: i64,
+        duration_ms: i64,
+    ) -> &mut Self {
+        let (method, path) = request.split_once(' ').expect("a method and a path");
+        let cluster = match to {
+            "" => "inbound|80||".to_owned(),
+            to => format!("outbound|80||{to}.prod.svc.cluster.local"),
+        };
+        self.log(service, start, request).severity(Severity::UNSPECIFIED);
+        self.attribute("http.request.method", method).attribute("url.path", path);
+        self.attribute("http.response.status_code", "200");
+        self.attribute("duration", &format!("{duration_ms}ms"));
+        self.attribute("server.address", if to.is_empty() { service } else { to });
+        self.attribute("envoy.response_code_details", "via_upstream");
+        self.attribute("envoy.upstream_cluster", &cluster)
+    }
+
     pub(crate) fn edit(&mut self, change: impl FnOnce(&mut CommonFields)) -> &mut Self {
         match self.records.last_mut().expect("a record was added") {
             Record::Log(log) => change(&mut log.common),

@@ -54,7 +54,7 @@ fn session() -> Shop {
     for n in 1..=60 {
         shop.span("web", SERVER, u64::from(n), 0, i64::from(n), i64::from(n) + 1)
             .of_trace(n)
-            .request("session-1");
+            .request("session-7f3a9c1e");
         shop.log("web", i64::from(n), "").of_trace(n);
     }
     shop
@@ -67,13 +67,13 @@ fn an_id_that_too_much_shares_is_named_and_not_followed() {
     assert_eq!(journey.nodes.len(), 1);
     assert_eq!(journey.trace_ids, [trace(1)]);
     assert_eq!(journey.hubs.len(), 1);
-    assert_eq!(journey.hubs[0].id, "session-1");
+    assert_eq!(journey.hubs[0].id, "session-7f3a9c1e");
     assert!(journey.hubs[0].reason.contains("60 other ids"), "{}", journey.hubs[0].reason);
 }
 
 #[test]
 fn a_hub_that_is_asked_for_shows_its_own_records() {
-    let journey = session().journey("session-1");
+    let journey = session().journey("session-7f3a9c1e");
     assert_eq!(journey.services[0].spans, 60);
     assert_eq!(journey.services[0].logs, 0, "the traces were not followed");
     assert_eq!(journey.hubs.len(), 1);
@@ -82,8 +82,8 @@ fn a_hub_that_is_asked_for_shows_its_own_records() {
 #[test]
 fn requests_of_one_session_do_not_hang_under_each_other() {
     let mut shop = session();
-    shop.span("web", SERVER, 99, 0, 0, 1_000).of_trace(99).request("session-1");
-    let journey = shop.journey("session-1");
+    shop.span("web", SERVER, 99, 0, 0, 1_000).of_trace(99).request("session-7f3a9c1e");
+    let journey = shop.journey("session-7f3a9c1e");
     assert!(journey.nodes.iter().all(|node| node.depth == 0));
     assert_eq!(journey.nodes.len(), 61);
 }

@@ -1,11 +1,14 @@
 //! Tests of whole journeys: built by hand, collected from an index in memory, and stitched.
 
+mod access_lines;
 mod alternatives;
 mod annotations;
 pub(crate) mod builder;
 mod clocks_and_paths;
 mod collecting;
 mod failures;
+mod joined_ids;
 mod placing;
-mod properties;
+pub(crate) mod properties;
 mod trees;
+mod weak_ids;

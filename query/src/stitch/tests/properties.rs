@@ -12,9 +12,9 @@ const SERVICES: [&str; 4] = ["web", "cart", "auth", "db"];
 
 /// Records of any shape: parents missing, cyclic, shared; logs with or without ids; clocks
 /// anywhere.
-fn records() -> impl Strategy<Value = Vec<Record>> {
+pub(crate) fn records() -> impl Strategy<Value = Vec<Record>> {
     let one =
-        (0..10_u8, 0..4_usize, 0..12_u64, 0..12_u64, 0..100_i64, -2..60_i64, 1..4_u8, 0..6_i32);
+        (0..13_u8, 0..4_usize, 0..12_u64, 0..12_u64, 0..100_i64, -2..60_i64, 1..4_u8, 0..6_i32);
     prop::collection::vec(one, 1..40).prop_map(|rows| {
         let mut shop = Shop::default();
         for (shape, service, id, parent, start, length, trace, kind) in rows {
@@ -32,6 +32,22 @@ fn records() -> impl Strategy<Value = Vec<Record>> {
                 6 => drop(shop.log(service, start, "trace").of_trace(trace)),
                 7 => drop(shop.log("legacy", start, "request").request("r-1").instance("one")),
                 8 => drop(shop.log(service, start * 100, "request").request("r-1")),
+                10..=12 => {
+                    // Some are of services without spans, and some have whole seconds.
+                    let service = [service, "edge", "seats"][usize::from(shape - 10)];
+                    let start = if kind == 5 { 0 } else { start };
+                    let to = ["", "edge", "seats", "web", "legacy"][(id % 5) as usize];
+                    shop.access(
+                        service,
+                        to,
+                        ["GET /a", "GET /b"][(parent % 2) as usize],
+                        start,
+                        length.max(0),
+                    );
+                    shop.request("r-1").edit(|common| {
+                        common.attributes.retain(|(key, _)| kind < 4 || !key.starts_with("envoy"));
+                    });
+                }
                 _ => drop(shop.log("nothing", start, "none").on_span(id)),
             }
         }
@@ -124,6 +140,23 @@ proptest! {
     }
 
     #[test]
+    fn self_times_add_up_to_the_time_in_which_any_node_ran(records in records(), inferred: bool) {
+        let journey = stitched(&records, inferred, true);
+        let ran = journey.nodes.iter().filter(|node| !node.missing);
+        let mut ranges: Vec<_> = ran.map(|node| (node.start, node.duration_ns.max(0))).collect();
+        ranges.sort_unstable();
+        let (mut expected_ns, mut until) = (0, UnixNanos(0));
+        for (start, duration_ns) in ranges {
+            let end = start.saturating_add_signed(duration_ns);
+            expected_ns += end.since(start.max(until)).max(0);
+            until = until.max(end);
+        }
+        let of_nodes_ns: i64 = journey.nodes.iter().map(|node| node.self_time_ns).sum();
+        let of_services_ns: i64 = journey.services.iter().map(|it| it.self_time_ns).sum();
+        prop_assert_eq!((of_nodes_ns, of_services_ns), (expected_ns, expected_ns));
+    }
+
+    #[test]
     fn the_order_of_arrival_does_not_matter(
         (records, shuffled) in records().prop_flat_map(|records| (Just(records.clone()), Just(records).prop_shuffle())),
         inferred: bool,
@@ -142,7 +175,7 @@ proptest! {
                 shop.of_trace(*trace);
             }
             for request in requests {
-                shop.request(&format!("r-{request}"));
+                shop.request(&format!("r-5d0c1a7{request}"));
             }
         }
         for (start, record) in shop.records.iter().enumerate() {

@@ -7,12 +7,12 @@ use needle_storage::model::{RecordId, SpanId, SpanKind, TraceId, UnixNanos};
 use super::dedup::FlaggedSpan;
 use crate::limits::LONG_SPAN_NS;
 use crate::response::Inference;
-use crate::stitch::collect::{LogHeader, ProcessId, SpanHeader};
+use crate::stitch::collect::{AccessLine, LogHeader, ProcessId, Role, SpanHeader};
 
 /// What a node stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeKind {
-    /// A span that was received.
+    /// A span that was received, or the request of an access line: its times were measured.
     Span,
     /// A span that others name as their parent and that was never received.
     MissingParent,
@@ -25,13 +25,16 @@ pub(crate) enum NodeKind {
 pub(crate) struct TreeNode {
     pub(crate) node_kind: NodeKind,
     pub(crate) span: Option<SpanHeader>,
+    /// In the place of a span: the request of an access line, which is among `logs`.
+    pub(crate) access: Option<Arc<AccessLine>>,
     pub(crate) trace_id: Option<TraceId>,
     /// The id of the span, also of one that was never received.
     pub(crate) span_id: Option<SpanId>,
     pub(crate) service: Arc<str>,
     pub(crate) process: Arc<ProcessId>,
     pub(crate) kind: SpanKind,
-    /// Whether a span without a kind is a call, by its children or its name.
+    /// Whether a span without a kind is a call, by its children or its name. The request of a proxy
+    /// is one, too.
     pub(crate) calls_other_service: bool,
     /// As recorded.
     pub(crate) start: UnixNanos,
@@ -40,6 +43,8 @@ pub(crate) struct TreeNode {
     /// The clock offset: nanoseconds to add to the recorded times.
     pub(crate) offset_ns: i64,
     pub(crate) parent: Option<usize>,
+    /// Whether it is not the callee of its parent, but was called by that callee.
+    pub(crate) is_indirect: bool,
     pub(crate) logs: Vec<LogHeader>,
     pub(crate) flags: Vec<&'static str>,
     /// Why the node has this parent, if no record names the parent.
@@ -63,6 +68,11 @@ impl TreeNode {
 
     pub(crate) fn duration_ns(&self) -> i64 {
         self.end.since(self.start)
+    }
+
+    /// The name of its span or its request.
+    pub(crate) fn name(&self) -> Option<&Arc<str>> {
+        self.span.as_ref().map(|span| &span.name).or(self.access.as_ref().map(|line| &line.name))
     }
 
     /// Whether the span waits for another service or sends a message. The service's own code
@@ -113,6 +123,29 @@ impl TreeNode {
         }
     }
 
+    /// The request of an access line. It covers all the time in which the request may have run.
+    pub(crate) fn of_request(
+        line: AccessLine,
+        log: LogHeader,
+        trace_id: TraceId,
+        offset_ns: i64,
+    ) -> TreeNode {
+        TreeNode {
+            trace_id: Some(trace_id),
+            service: log.source.service.clone(),
+            process: log.source.process.clone(),
+            kind: if line.role == Role::Outbound { SpanKind::CLIENT } else { SpanKind::SERVER },
+            calls_other_service: matches!(line.role, Role::Balancer | Role::Proxy | Role::Envoy),
+            start: line.start,
+            end: line.end().saturating_add_signed(line.slack_ns()),
+            offset_ns,
+            first_record: log.record_id,
+            logs: vec![log],
+            access: Some(Arc::new(line)),
+            ..TreeNode::empty(NodeKind::Span)
+        }
+    }
+
     /// A parent that was never received. Its times are set when its children are known.
     pub(super) fn missing_parent(trace_id: Option<TraceId>, span_id: SpanId) -> TreeNode {
         TreeNode {
@@ -153,6 +186,8 @@ impl TreeNode {
         TreeNode {
             node_kind,
             span: None,
+            access: None,
+            is_indirect: false,
             trace_id: None,
             span_id: None,
             service: "".into(),

@@ -184,7 +184,11 @@ impl Tree {
     /// Names a span in a reason: `gateway's client span "POST /orders"`.
     pub(crate) fn describe(&self, index: usize) -> String {
         let node = &self.nodes[index];
-        let name = node.span.as_ref().map_or("", |span| &*span.name);
+        let name = node.name().map_or("", |name| &**name);
+        if node.access.is_some() {
+            let what = if node.is_calling() { "call" } else { "request" };
+            return format!("{}'s {what} \"{name}\"", node.service);
+        }
         let has_kind = node.kind != SpanKind::default();
         let kind = if has_kind { format!("{} ", node.kind.name()) } else { String::new() };
         format!("{}'s {kind}span \"{name}\"", node.service)

@@ -38,7 +38,7 @@ pub(crate) struct TimeSpentAnswer {
     steps: Vec<TimeSpentStep>,
     /// The journeys that were read: all, or a random sample.
     journeys: InferredFrom,
-    /// The durations of these journeys together.
+    /// The durations of these journeys together. The steps add up to it.
     total_ns: i64,
     /// What was searched.
     completeness: Completeness,
@@ -49,7 +49,7 @@ pub(crate) struct TimeSpentAnswer {
 pub(crate) struct TimeSpentStep {
     /// `service.name`.
     service: String,
-    /// The operation; `logs only` of a service that sends no spans.
+    /// The operation. `logs only` stands for lines without spans, `between steps` for no service.
     name: String,
     /// The service sends no spans here: its time is estimated from the times of its lines.
     inferred: bool,
@@ -57,7 +57,7 @@ pub(crate) struct TimeSpentStep {
     calls: u64,
     /// In how many journeys.
     journeys: u64,
-    /// Time that no step below it covers. Parallel work adds up.
+    /// Time without waiting for other steps. Parallel steps share their time equally.
     self_time_ns: i64,
 }
 

@@ -9,7 +9,9 @@ use needle_storage::model::SpanKind;
 use super::orphan::{Orphan, OrphanKind};
 use super::placer::OrphanPlacer;
 use crate::response::Inference;
+use crate::stitch::infer::calls::CallIndex;
 use crate::stitch::matching::OffsetPrior;
+use crate::stitch::tree::{NodeKind, Tree};
 
 /// Access logs round the duration from which the start of the request is derived.
 const ROUNDING_NS: i64 = 1_000_000;
@@ -85,4 +87,32 @@ fn roots_called_by(placer: &OrphanPlacer<'_>, orphan: &Orphan) -> Vec<(usize, bo
         return Vec::new();
     }
     roots.into_iter().filter(is_within).map(|root| (root, false)).collect()
+}
+
+/// Attaches the first spans that are left to a service that wrote before and after them, and that
+/// nobody can have called: it wrote first, and no span sent a message.
+pub(crate) fn attach_enclosed_roots(tree: &mut Tree, calls: &CallIndex) {
+    if calls.all.iter().any(|call| call.asynchronous && call.callee.is_none()) {
+        return;
+    }
+    let roots = tree.roots();
+    let first = roots.iter().min_by_key(|&&root| (tree.nodes[root].corrected_start(), root));
+    let Some(&caller) = first.filter(|root| tree.nodes[**root].node_kind == NodeKind::FromLogs)
+    else {
+        return;
+    };
+    let (service, end) = (tree.nodes[caller].service.clone(), tree.nodes[caller].corrected_end());
+    let mut is_caller = false;
+    for root in roots {
+        let node = &mut tree.nodes[root];
+        if node.node_kind == NodeKind::Span && node.corrected_end() <= end {
+            let reason = format!("all of it lies between the first and the last line of {service}");
+            (node.parent, node.inferred) = (Some(caller), Some(Inference::of(reason, 0.7)));
+            is_caller = true;
+        }
+    }
+    if is_caller {
+        let reason = format!("no span was received from {service}; it wrote the first line");
+        tree.nodes[caller].inferred = Some(Inference::of(reason, 0.7));
+    }
 }

@@ -18,6 +18,7 @@ mod placer;
 mod split;
 mod without_spans;
 
+pub(crate) use front_door::attach_enclosed_roots;
 pub(crate) use orphan::Orphan;
 
 use super::calls::CallIndex;

@@ -81,6 +81,7 @@ impl OrphanPlacer<'_> {
         let node = &self.tree.nodes[node];
         match node.node_kind {
             NodeKind::FromLogs => format!("no span was received from {}", node.service),
+            _ if node.access.is_some() => "an access line".into(),
             _ => "a trace of its own with the same request id: the trace context was lost".into(),
         }
     }

@@ -49,7 +49,7 @@ pub(crate) struct Columns {
     start_after_ns: Vec<i64>,
     /// Duration in nanoseconds.
     duration_ns: Vec<i64>,
-    /// The part of the duration that is not covered by children, in nanoseconds.
+    /// Its share of the journey's time, without waiting for children and calls, in nanoseconds.
     self_time_ns: Vec<i64>,
     /// Number of logs.
     logs: Vec<usize>,

@@ -77,7 +77,7 @@ pub(crate) struct JourneyService {
     logs: usize,
     /// Number of spans with status error, plus logs of severity error and above.
     errors: usize,
-    /// The time in its spans that is not covered by their children, in nanoseconds.
+    /// The self times of its nodes together, in nanoseconds.
     self_time_ns: i64,
     /// Whether the service sent no span, so that its position in the tree is inferred.
     inferred: bool,
@@ -150,7 +150,7 @@ pub(crate) struct Node {
     corrected_by_ns: i64,
     /// Duration in nanoseconds.
     duration_ns: i64,
-    /// The part of the duration that is not covered by children, in nanoseconds.
+    /// Its share of the journey's time, without waiting for children and calls, in nanoseconds.
     self_time_ns: i64,
     /// `unset`, `ok`, `error`: the status that the service set. If it set none, this is `error` if
     /// an error was recorded in the span.
