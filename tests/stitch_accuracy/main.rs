@@ -12,6 +12,7 @@ mod conventions;
 mod diff;
 mod graph;
 mod ingest_order;
+mod mesh;
 mod naming;
 mod scenarios;
 mod score;
