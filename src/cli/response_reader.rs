@@ -323,6 +323,12 @@ pub(crate) struct Node {
 }
 
 impl Node {
+    /// Whether its times are estimated from log lines. The node of an access line has no span
+    /// either, but its times were measured.
+    pub(crate) fn is_estimated(&self) -> bool {
+        self.inferred.is_some() && self.span.is_none() && !self.node_id.starts_with("request-")
+    }
+
     /// A time of this node, corrected by the clock offset if that was requested.
     pub(crate) fn shown(&self, sent: Timestamp) -> Timestamp {
         // A time outside the supported range stays as it was sent.

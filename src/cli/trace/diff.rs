@@ -1,6 +1,6 @@
 //! `needle trace --diff A B`: compares two journeys step by step.
 //!
-//! A step is a service and the name of a span. Its own time is the time that no step below it used.
+//! A step is a service and the name of a span. Its own time is the self time of its nodes.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -272,7 +272,7 @@ impl<'a> Waterfall<'a> {
                 duration: String::new(),
             };
         }
-        let log_only = node.inferred.is_some() && node.span.is_none();
+        let log_only = node.is_estimated();
         let name = match (log_only, node.logs.len()) {
             (true, lines) => format!("(logs only) {}", plural(lines as u64, "line")),
             (false, _) => shown(&node.name),
@@ -302,7 +302,7 @@ impl<'a> Waterfall<'a> {
         let mut line = label.line(label_columns, self.look.ascii, &node.service, self.paint);
         line.push_str("  ");
         if !node.missing {
-            let kind = match (node.inferred.is_some() && node.span.is_none(), failed) {
+            let kind = match (node.is_estimated(), failed) {
                 (true, _) => Kind::Inferred,
                 (false, true) => Kind::Error,
                 (false, false) => Kind::Span,

@@ -8,7 +8,7 @@ export interface JourneyService {
   spans: number;
   logs: number;
   errors: number;
-  /** Time in its spans that none of their children covers. */
+  /** Its share of the time of the journey, without waiting for calls. */
   self_time_ns: number;
   /** It sent no span: its place in the tree is inferred. */
   inferred: boolean;

@@ -54,7 +54,9 @@ export function stepsOf(selected: TimeSpentAnswer, baseline: TimeSpentAnswer): S
     Math.max(1, selected.journeys.ids),
     Math.max(1, baseline.journeys.ids),
   ];
-  const steps = selected.steps.map((step): Step => {
+  // The time between steps belongs to no service.
+  const ofServices = selected.steps.filter((step) => step.service !== "");
+  const steps = ofServices.map((step): Step => {
     const other = others.get(key(step));
     return {
       service: step.service,

@@ -18,6 +18,7 @@ import type { NodeSource } from "./load";
 import { gapText, type Gap, type Marks } from "./marks";
 import {
   FLAG_INFERRED,
+  isRequest,
   LEVELS,
   nameOf,
   rowsOfSubtreeLogs,
@@ -57,7 +58,9 @@ export function Detail({
   const { node, loading, error } = useNode(model, row, source);
   const outlined = model.nodes === null;
   const log = row < 0 ? model.logs[~row] : undefined;
-  const record = log ?? node?.span ?? null;
+  const line =
+    node && isRequest(node.node_id) ? node.logs?.find((one) => !("inferred" in one)) : undefined;
+  const record = log ?? node?.span ?? line ?? null;
   const raw = log ?? node;
   const logs = row >= 0 ? rowsOfSubtreeLogs(model, row) : [];
   const logCount = outlined ? (model.logsTotal[row] ?? 0) : logs.length;
@@ -193,7 +196,8 @@ function Title({ model, row, node, log }: TitleProps) {
 function titleOf(model: JourneyModel, row: number, node: JourneyNode | undefined): string {
   if (node?.missing) return "Missing parent";
   // "logs only" is no name.
-  return (node?.inferred && !node.span ? serviceOf(model, row) : nameOf(model, row)) || "(no name)";
+  const isUnnamed = node?.inferred && !node.span && !isRequest(node.node_id);
+  return (isUnnamed ? serviceOf(model, row) : nameOf(model, row)) || "(no name)";
 }
 
 function Message({ log }: { log: LogOrSpan }) {
@@ -221,7 +225,7 @@ function About({ node }: { node: JourneyNode }) {
           <p className="font-semibold">
             {isUndecided(node.inferred)
               ? "Several places fit"
-              : node.span
+              : node.span || isRequest(node.node_id)
                 ? "Place inferred"
                 : "Sends logs only: placed by inference"}
             , confidence {Math.round(node.inferred.confidence * 100)} %
@@ -231,7 +235,11 @@ function About({ node }: { node: JourneyNode }) {
       )}
       {isErrorStatus(node.status) && (
         <Notice tone="error">
-          <DataBlock text={status || "The span failed without a message."} />
+          <DataBlock
+            text={
+              status || (node.span ? "The span failed without a message." : "The request failed.")
+            }
+          />
         </Notice>
       )}
       {(node.flags?.length ?? 0) > 0 && (

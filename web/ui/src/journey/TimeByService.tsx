@@ -158,8 +158,8 @@ function AllServices({ services, clock, corrected, focus, onFocus }: TimeByServi
         </tbody>
       </table>
       <p className="mt-2 text-xs text-faint">
-        Time spent in the service itself, without calls to others. Parallel work adds up. ~ The
-        service sends logs only: estimated from the times of its lines.
+        Time spent in the service itself, without calls to others. Parallel steps share their time.
+        ~ The service sends logs only: estimated from the times of its lines.
         {corrected && " Clock differences are adjusted."}
       </p>
     </div>

@@ -141,9 +141,14 @@ function flagsOf(node: JourneyNode): number {
     (isErrorStatus(node.status) ? FLAG_ERROR : 0) |
     (node.critical ? FLAG_CRITICAL : 0) |
     // A span whose place is inferred was measured all the same.
-    (node.inferred && !node.span ? FLAG_INFERRED : 0) |
+    (node.inferred && !node.span && !isRequest(node.node_id) ? FLAG_INFERRED : 0) |
     (node.missing ? FLAG_MISSING : 0)
   );
+}
+
+/** Whether a node is the request of an access line: it has no span, but a name and measured times. */
+export function isRequest(nodeId: string): boolean {
+  return nodeId.startsWith("request-");
 }
 
 /** A parent that is not here makes a root. */
