@@ -112,6 +112,11 @@ impl Order {
     /// Places the next time: `at` tells where it lies on a date.
     pub(super) fn next(self, at: impl Fn((i32, u8, u8)) -> Option<UnixNanos>) -> Option<Order> {
         let is_first = self.time.0 == 0;
+        // Nearly every line is of the same day as the one before it.
+        let is_close = |time: &UnixNanos| time.since(self.time).unsigned_abs() < HOUR_NS as u64;
+        if let Some(time) = at(date_of_days(self.day)).filter(is_close) {
+            return Some(Order { time, ..self });
+        }
         // 29 February is in one year of four, now and then of eight.
         (if is_first { 0 } else { -1 }..=8).find_map(|steps| {
             let (year, month, day) = self.step.date(self.day, steps);
