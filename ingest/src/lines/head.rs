@@ -219,7 +219,6 @@ impl<'t> Scanner<'t, '_> {
         let opening = usize::from(matches!(self.byte(0), b'[' | b'(' | b'<' | b'"' | b'\''));
         if self.head.time.is_some()
             || self.head.level.is_some() && self.form.lacks_time_behind(&self.head.shape)
-            || self.byte(opening).is_ascii_lowercase() && self.at > 0
         {
             return false;
         }
@@ -269,7 +268,7 @@ impl<'t> Scanner<'t, '_> {
                 .get(start..)
                 .map_or(0, |text| text.len() - text.trim_start_matches(' ').len());
         let Some(text) = self.text.get(start..) else { return false };
-        let length = text.bytes().take_while(|byte| byte.is_ascii_alphanumeric()).count();
+        let length = text.find(|c: char| !c.is_alphanumeric()).unwrap_or(text.len());
         let (word, after) = text.split_at(length);
         let level = match word.as_bytes() {
             [letter] => self.letter(*letter, after, bracket),
@@ -329,9 +328,21 @@ impl<'t> Scanner<'t, '_> {
     /// sentences.
     fn is_level(&self, word: &str, after: &str, bracket: bool) -> bool {
         /// Words that are more often something else.
-        const OTHERS: [&str; 12] = [
-            "log", "config", "fine", "audit", "alert", "success", "system", "note", "default",
-            "fail", "failure", "spam",
+        const OTHERS: [&str; 14] = [
+            "attention",
+            "grave",
+            "log",
+            "config",
+            "fine",
+            "audit",
+            "alert",
+            "success",
+            "system",
+            "note",
+            "default",
+            "fail",
+            "failure",
+            "spam",
         ];
         let before = if self.at == 0 { b' ' } else { self.text.as_bytes()[self.at - 1] };
         let next = match after.as_bytes() {
@@ -353,8 +364,8 @@ impl<'t> Scanner<'t, '_> {
         if word == "ERR" && next == b'!' {
             return true;
         }
-        // NestJS: `LOG [NestFactory] ...`
-        if word == "LOG" && after.starts_with(" [") {
+        // NestJS: `LOG [NestFactory] ...`; Tomcat in French: `GRAVE [main] ...`
+        if matches!(word, "LOG" | "GRAVE") && after.starts_with(" [") {
             return true;
         }
         if next != b' ' && next != b'[' && next != b','
@@ -362,7 +373,7 @@ impl<'t> Scanner<'t, '_> {
         {
             return false;
         }
-        let is_upper = word.bytes().all(|byte| !byte.is_ascii_lowercase());
+        let is_upper = !word.contains(char::is_lowercase);
         let following = after.trim_start();
         match word.as_bytes()[0] {
             _ if is_upper => true,

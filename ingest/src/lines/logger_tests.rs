@@ -121,6 +121,23 @@ fn lines_behind_the_names_of_process_managers() {
 }
 
 #[test]
+fn levels_and_times_of_other_languages() {
+    check(&[
+        (
+            "15-Oct-2026 18:54:42.585 严重 [main] org.shop.Cart.load 失败",
+            "2026-10-15T18:54:42.585Z error - 失败",
+        ),
+        (
+            "15-Oct-2026 18:54:42.585 GRAVE [main] org.shop.Cart.load vide",
+            "2026-10-15T18:54:42.585Z error - vide",
+        ),
+        ("2026-10-15 18:54:42.585 UTC [7] ОШИБКА:  нет", "2026-10-15T18:54:42.585Z error - нет"),
+        ("okt. 15, 2026 18:54:42 WARN traag", "2026-10-15T18:54:42Z warn - traag"),
+        ("2026-10-15 18:54:42 GRAVE danger", "2026-10-15T18:54:42Z - - GRAVE danger"),
+    ]);
+}
+
+#[test]
 fn colours_within_json_are_removed() {
     check(&[(
         "{\"log\":\"\\u001b[31mERROR\\u001b[0m gone\\n\",\"stream\":\"stderr\",\"time\":\"2026-12-18T01:12:03Z\"}",

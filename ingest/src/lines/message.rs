@@ -85,7 +85,7 @@ impl<'t> Entry<'t> {
     ) -> Result<(), DecodeError> {
         let (has_level, is_name_last) =
             (head.level.is_some(), head.shape.tokens().last() == Some(&Token::Name));
-        let end = self.take_head(head, form, times);
+        let end = self.take_head(text, head, form, times);
         let message = &text[end..];
         let tail = if end > 0 { tail(message, budget)? } else { trailing_object(message, budget)? };
         // A message of one word looks like a logger: at the end, and in the columns of zap.
@@ -111,6 +111,7 @@ impl<'t> Entry<'t> {
     /// Offers what a head says, and returns where the message begins.
     fn take_head(
         &mut self,
+        line: &str,
         head: Head<'t>,
         form: &SourceForm,
         times: &TimestampParser<'_>,
@@ -129,7 +130,9 @@ impl<'t> Entry<'t> {
         {
             return 0;
         }
-        let time = head.time.and_then(|text| times.leading(text)).map(|leading| leading.time);
+        let time =
+            head.time.and_then(|text| times.leading_behind(&line[..line.len() - text.len()], text));
+        let time = time.map(|leading| leading.time);
         let has_time =
             time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
         let Some(level) = head.level else {
