@@ -6,7 +6,7 @@ use std::rc::Rc;
 use needle_storage::DecodedRequest;
 
 use crate::ids::IdFinder;
-use crate::lines::LineFormatCache;
+use crate::line_formats::LineFormatCache;
 use crate::parse_warnings::ParseWarnings;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;

@@ -109,7 +109,7 @@ impl Decoder {
             "a test body on which decoding \
              panics"
         );
-        self.line_formats.of(request)?;
+        self.line_formats.of(request).map_err(DecodeError::LineFormat)?;
         match request.format {
             BodyFormat::OtlpLogsProtobuf => otlp::logs::decode(self, request),
             BodyFormat::OtlpTracesProtobuf => otlp::spans::decode(self, request),

@@ -7,6 +7,7 @@ mod decode;
 mod error;
 mod formats;
 mod ids;
+mod line_formats;
 mod lines;
 mod metrics;
 mod otlp;
@@ -21,6 +22,7 @@ mod timestamps;
 mod validate;
 
 pub use formats::{Preview, Previewer, decoder};
-pub use lines::{Charset, CutLine, LineCutter, LineFormat, TextDecoder, TextNotice, workload_of};
+pub use line_formats::LineFormat;
+pub use lines::{Charset, CutLine, LineCutter, TextDecoder, TextNotice, workload_of};
 pub use service::Ingest;
 pub use settings::IngestSettings;

@@ -3,7 +3,7 @@
 use needle_storage::Retention;
 use serde::{Deserialize, Serialize};
 
-use crate::lines::{LineFormat, LineFormats};
+use crate::line_formats::{LineFormat, LineFormats};
 
 /// The settings of ingest. Sizes are in bytes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,8 +28,9 @@ pub struct IngestSettings {
     /// and `.` are equal. A list in the file replaces the default one.
     pub request_id_keys: Vec<String>,
     /// How the lines of a service are read: `service`, and any of `pattern`, `time_format` and
-    /// `first_line`. The first format whose service matches is used. `needle send --dry-run --config
-    /// FILE` tries them. Example: `[{ service = "billing", first_line = '^\d{8};' }]`.
+    /// `first_line`. The first format whose service matches is used. To try them, use
+    /// `needle send --dry-run --config FILE`.
+    /// Example: `[{ service = "billing", first_line = '^\d{8};' }]`.
     pub line_formats: Vec<LineFormat>,
     /// An additional prefix of OTLP paths, such as `/tenant/x`. Paths without it work too.
     pub path_prefix: String,

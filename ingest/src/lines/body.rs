@@ -10,10 +10,10 @@ use super::envelope::Sign;
 use super::evidence::Evidence;
 use super::fields::flatten;
 use super::keys::{Role, role_of};
-use super::line_format::CompiledFormat;
 use super::settled::SourceForm;
 use super::text::TextReader;
 use crate::decode::DecodeBudget;
+use crate::line_formats::CompiledFormat;
 use crate::timestamps::TimestampParser;
 
 /// Whether an attribute shows that a collector has read the body from a file.

@@ -1,7 +1,8 @@
 //! Reads objects, and the line that an object carries.
 //!
 //! A *carrier* is the object that a container runtime or a collector writes for each line of an
-//! application: `{"log": "...", "stream": "stdout", "time": "..."}`. It is the envelope of that line.
+//! application: `{"log": "...", "stream": "stdout", "time": "..."}`. It is the envelope of that
+//! line.
 
 use std::borrow::Cow;
 use std::hash::{BuildHasher as _, Hash as _, Hasher as _};

@@ -68,6 +68,35 @@ impl Weight {
 }
 
 impl<'t> Entry<'t> {
+    /// Offers a time, and returns whether it was taken.
+    pub(super) fn offer_time(&mut self, time: UnixNanos, evidence: Evidence) -> bool {
+        self.grounds.offer_time(&mut self.time, time, evidence)
+    }
+
+    pub(super) fn offer_level(&mut self, level: Level<'t>, evidence: Evidence) -> bool {
+        self.grounds.level.offer(&mut self.level, level, evidence)
+    }
+
+    pub(super) fn offer_service(&mut self, service: Cow<'t, str>, evidence: Evidence) -> bool {
+        self.grounds.service.offer(&mut self.service, service, evidence)
+    }
+
+    /// Notes whether the zone of the time was assumed. Called after each part of a line is read.
+    pub(super) fn note_zone(&mut self, times: &TimestampParser<'_>) {
+        self.grounds.is_zone_assumed |=
+            times.take_assumed().is_some_and(|it| self.time == Some(it));
+    }
+
+    /// Offers all that `inner` says, and takes its text and its fields.
+    pub(super) fn absorb(&mut self, inner: Entry<'t>, evidence: Evidence) {
+        let Entry { time, level, service, body, fields, .. } = inner;
+        let _ = time.map(|time| self.offer_time(time, evidence));
+        let _ = level.map(|level| self.offer_level(level, evidence));
+        let _ = service.map(|service| self.offer_service(service, evidence));
+        self.body = body;
+        self.add_fields(fields);
+    }
+
     /// Takes an object, a line of pairs or a row of columns. A field that gives the time, the level
     /// or the service stays a field, unless a query for its name and value finds the record anyway.
     pub(super) fn take_fields(

@@ -4,12 +4,7 @@
 //! it found, with the [`Evidence`] for it. An offer fills a gap, or replaces a value with weaker
 //! evidence. Of two equal offers the outer one stays.
 
-use std::borrow::Cow;
-
 use needle_storage::model::{Severity, UnixNanos};
-
-use super::entry::{Entry, Level};
-use crate::timestamps::TimestampParser;
 
 /// The order of evidence, weakest first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,6 +30,15 @@ impl Evidence {
     /// that is read from a text.
     pub(super) const OF_PARAMETER: Evidence = Evidence::Form;
 
+    /// Offers a value to a slot that has this evidence, and returns whether it was taken.
+    pub(super) fn offer<T>(&mut self, slot: &mut Option<T>, value: T, evidence: Evidence) -> bool {
+        let is_taken = slot.is_none() || evidence > *self;
+        if is_taken {
+            (*slot, *self) = (Some(value), evidence);
+        }
+        is_taken
+    }
+
     /// For a level that an envelope gives. systemd gives each line of a service `info`
     /// (systemd.exec, `SyslogLevel=`), logger(1) gives `notice`, and Docker's drivers for syslog
     /// and journald give each line of stderr `err`.
@@ -51,8 +55,8 @@ impl Evidence {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Grounds {
     time: Evidence,
-    level: Evidence,
-    service: Evidence,
+    pub(super) level: Evidence,
+    pub(super) service: Evidence,
     /// Whether the time was written without a year and a zone, as the older syslog does.
     pub(super) is_time_partial: bool,
     /// Whether the time was read as UTC for want of a zone.
@@ -65,60 +69,24 @@ const DELAY_MAX_NS: i128 = 60 * SECOND_NS;
 /// An envelope may seem so much earlier than its line: some cut the fraction of the second.
 const LEAD_MAX_NS: i128 = 2 * SECOND_NS;
 
-impl<'t> Entry<'t> {
-    /// Offers a time, and returns whether it was taken. A time that agrees with that of the
-    /// envelope is taken, too: it names the same moment, by the clock of the application.
-    pub(crate) fn offer_time(&mut self, time: UnixNanos, evidence: Evidence) -> bool {
-        let grounds = &mut self.grounds;
-        let is_taken = self.time.is_none_or(|known| {
-            evidence > grounds.time
-                || grounds.time == Evidence::Envelope
-                    && (agrees(known, time)
-                        || grounds.is_time_partial && agrees_but_for_zone(known, time))
-        });
-        if is_taken {
-            // No second time within the line moves the record again.
-            let is_refined = self.time.is_some() && grounds.time == Evidence::Envelope;
-            grounds.time = if is_refined { Evidence::Stated } else { evidence };
-            // A time that the envelope has confirmed rests on the zone of the envelope.
-            grounds.is_zone_assumed &= self.time.is_some_and(|known| agrees(known, time));
-            self.time = Some(time);
-        }
+impl Grounds {
+    /// The same for a time. One that agrees with that of the envelope is taken, too: it names the
+    /// same moment, by the clock of the application. No further time moves the record again.
+    pub(super) fn offer_time(
+        &mut self,
+        slot: &mut Option<UnixNanos>,
+        time: UnixNanos,
+        evidence: Evidence,
+    ) -> bool {
+        let envelope = slot.filter(|_| self.time == Evidence::Envelope);
+        let is_near = envelope.is_some_and(|envelope| agrees(envelope, time));
+        let is_confirmed = is_near
+            || self.is_time_partial && envelope.is_some_and(|it| agrees_but_for_zone(it, time));
+        let is_taken =
+            self.time.offer(slot, time, if is_confirmed { Evidence::Stated } else { evidence });
+        // A time that the envelope has confirmed rests on the zone of the envelope.
+        self.is_zone_assumed &= is_near || !is_taken;
         is_taken
-    }
-
-    /// Notes whether the zone of the time was assumed. Called after each part of a line is read.
-    pub(super) fn note_zone(&mut self, times: &TimestampParser<'_>) {
-        self.grounds.is_zone_assumed |=
-            times.take_assumed().is_some_and(|it| self.time == Some(it));
-    }
-
-    /// Offers a level, and returns whether it was taken.
-    pub(super) fn offer_level(&mut self, level: Level<'t>, evidence: Evidence) -> bool {
-        let is_taken = self.level.is_none() || evidence > self.grounds.level;
-        if is_taken {
-            (self.level, self.grounds.level) = (Some(level), evidence);
-        }
-        is_taken
-    }
-
-    /// Offers a service, and returns whether it was taken.
-    pub(crate) fn offer_service(&mut self, service: Cow<'t, str>, evidence: Evidence) -> bool {
-        let is_taken = self.service.is_none() || evidence > self.grounds.service;
-        if is_taken {
-            (self.service, self.grounds.service) = (Some(service), evidence);
-        }
-        is_taken
-    }
-
-    /// Offers all that `inner` says, and takes its text and its fields.
-    pub(super) fn absorb(&mut self, inner: Entry<'t>, evidence: Evidence) {
-        let Entry { time, level, service, body, fields, .. } = inner;
-        let _ = time.map(|time| self.offer_time(time, evidence));
-        let _ = level.map(|level| self.offer_level(level, evidence));
-        let _ = service.map(|service| self.offer_service(service, evidence));
-        self.body = body;
-        self.add_fields(fields);
     }
 }
 
@@ -149,24 +117,29 @@ mod tests {
 
     #[test]
     fn an_offer_fills_a_gap_or_beats_weaker_evidence() {
-        let mut entry = Entry::default();
-        assert!(entry.offer_service("file".into(), Evidence::Default));
-        assert!(entry.offer_service("flag".into(), Evidence::OF_PARAMETER));
-        assert!(!entry.offer_service("logger".into(), Evidence::Guess));
-        assert!(!entry.offer_service("head".into(), Evidence::Form));
-        assert!(entry.offer_service("container".into(), Evidence::Envelope));
-        assert!(entry.offer_service("key".into(), Evidence::Stated));
-        assert!(!entry.offer_service("inner key".into(), Evidence::Stated));
-        assert_eq!(entry.service.as_deref(), Some("key"));
+        let (mut known, mut service) = (Evidence::default(), None);
+        let offers = [
+            ("file", Evidence::Default),
+            ("flag", Evidence::OF_PARAMETER),
+            ("logger", Evidence::Guess),
+            ("head", Evidence::Form),
+            ("container", Evidence::Envelope),
+            ("key", Evidence::Stated),
+            ("inner key", Evidence::Stated),
+        ];
+        let taken = offers.iter().filter(|(name, it)| known.offer(&mut service, *name, *it));
+        assert_eq!(
+            taken.map(|(name, _)| *name).collect::<Vec<_>>(),
+            ["file", "flag", "container", "key"]
+        );
     }
 
     #[test]
     fn the_time_of_a_line_counts_only_where_it_agrees_with_its_envelope() {
         let is_taken = |line: u64, is_time_partial: bool| {
-            let mut entry = Entry::default();
-            entry.offer_time(at(NOON), Evidence::Envelope);
-            entry.grounds.is_time_partial = is_time_partial;
-            entry.offer_time(at(line), Evidence::Form)
+            let mut grounds =
+                Grounds { time: Evidence::Envelope, is_time_partial, ..Grounds::default() };
+            grounds.offer_time(&mut Some(at(NOON)), at(line), Evidence::Form)
         };
         assert!(is_taken(NOON - 3, false) && is_taken(NOON + 1, false));
         assert!(!is_taken(NOON - 3_600, false) && !is_taken(NOON + 30, false));

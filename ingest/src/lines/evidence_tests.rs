@@ -3,9 +3,9 @@
 use needle_storage::model::{Log, RecordsView, Signal};
 use needle_storage::{RawRequest, RequestDecoder as _};
 
-use super::LineFormat;
 use super::tests::{attribute, check, logs, logs_of, one, request, shown, text, texts};
 use crate::decode::Decoder;
+use crate::line_formats::LineFormat;
 use crate::settings::IngestSettings;
 
 const CRI: &str = "2026-12-01T10:00:00.123456789Z stdout F";

@@ -20,8 +20,8 @@ pub(super) fn is_logger(group: &str) -> bool {
         })
 }
 
-/// `nova.compute [req-7f3a... - - -] `: oslo.log writes the brackets only before the first line of a
-/// stack trace, so that most lines of a file may lack them.
+/// `nova.compute [req-7f3a... - - -] `: oslo.log writes the brackets only before the first line of
+/// a stack trace, so that most lines of a file may lack them.
 pub(super) fn begins_with_logger_and_ids(text: &str) -> bool {
     text.split_once(' ').is_some_and(|(name, rest)| {
         rest.strip_prefix('[').is_some_and(|group| {

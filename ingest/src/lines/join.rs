@@ -247,7 +247,7 @@ impl RepeatedHead {
         RepeatedHead { padding: (text == TRACEBACK).then_some(padding) }
     }
 
-    /// Takes what stands behind the head of a line. Returns it as a line of the trace, if it is one.
+    /// Takes what stands behind the head of a line. Returns it, if it is a line of the trace.
     pub(super) fn next<'m>(&mut self, tail: Tail, message: &'m str) -> Option<&'m str> {
         let (blanks, text) = split_message(message);
         let is_frame =

@@ -6,7 +6,7 @@
 //! message: time, level, thread, logger. A body goes through these steps:
 //!
 //! 1. `splitter` cuts it into lines and objects, and takes their envelopes off (`opening`).
-//! 2. `settled` finds the form of each source from its lines.
+//! 2. `votes` finds the form of each source from its lines (`settled`).
 //! 3. `text` tells what each line is, and `join` whether it is a part of the record before it.
 //! 4. `evidence` decides between the times, levels and services that the parts of a line offer.
 //! 5. `records` appends the finished records to the columns (`rows`).
@@ -17,6 +17,7 @@ mod body;
 mod carrier;
 mod charset;
 mod columns;
+mod configured;
 mod cutter;
 mod document;
 mod entry;
@@ -31,7 +32,6 @@ mod join;
 mod journal;
 mod json;
 mod keys;
-mod line_format;
 mod message;
 mod opening;
 mod options;
@@ -43,12 +43,11 @@ mod settled;
 mod splitter;
 mod starts;
 mod text;
+mod votes;
 
 pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
-pub use line_format::LineFormat;
-pub(crate) use line_format::{LineFormatCache, LineFormats};
 pub(crate) use options::options_of;
 pub(crate) use reader::decode;
 

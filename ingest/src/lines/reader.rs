@@ -14,16 +14,17 @@ use super::fields::Field;
 use super::folding::Numbering;
 use super::head::Head;
 use super::join::{self, RepeatedHead, Tail};
-use super::line_format::{CompiledFormat, LineFormats};
 use super::opening::BARE_SOURCE;
 use super::options::Options;
 use super::records::{OpenEnd, Record, Records};
 use super::rows::LogAppender;
-use super::settled::{SourceForm, Token, Votes};
+use super::settled::{SourceForm, Token};
 use super::splitter::{Line, Piece, Splitter, TextLine};
 use super::text::{Parsed, TextReader};
+use super::votes::Votes;
 use crate::decode::{DecodeBudget, DecodeError, DecodeResult, Decoder};
 use crate::ids::{FoundIds, KeyKind};
+use crate::line_formats::{CompiledFormat, LineFormats};
 use crate::timestamps::TimestampParser;
 
 /// So many pieces vote before the first of them is read.
@@ -59,7 +60,8 @@ fn read(
         budget.lift_counts();
     }
     let notices = budget.warnings.clone();
-    let (options, formats) = (Options::of(request), decoder.line_formats.of(request)?);
+    let (options, formats) =
+        (Options::of(request), decoder.line_formats.of(request).map_err(DecodeError::LineFormat)?);
     let decoded = text_of(request, &notices)?;
     let text = if options.is_raw { Cow::Borrowed(&*decoded) } else { without_colours(&decoded) };
     let times = TimestampParser::of(request)?.with_lines(&text);

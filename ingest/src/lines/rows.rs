@@ -12,9 +12,9 @@ use super::body::{SentRecord, is_file_key};
 use super::entry::Entry;
 use super::envelope::workload_of;
 use super::fields::Field;
-use super::line_format::LineFormats;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, KnownKeys, RecordIds};
+use crate::line_formats::LineFormats;
 use crate::timestamps::TimestampParser;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 

@@ -16,10 +16,10 @@ use super::evidence::Evidence;
 use super::fields::{Field, flatten};
 use super::join::{self, Tail};
 use super::json::{Object, object};
-use super::line_format::CompiledFormat;
 use super::opening::{self, BARE_SOURCE, EnvelopeVotes, Opened};
 use super::{document, head, journal};
 use crate::decode::{DecodeBudget, DecodeError};
+use crate::line_formats::CompiledFormat;
 use crate::timestamps::TimestampParser;
 
 /// The parts of a line follow each other within this time.

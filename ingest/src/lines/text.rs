@@ -8,10 +8,10 @@ use super::fields::Field;
 use super::groups::is_ids;
 use super::head::{self, Head};
 use super::json::{Object, object};
-use super::line_format::CompiledFormat;
 use super::settled::SourceForm;
 use super::{forms, join, pairs};
 use crate::decode::{DecodeBudget, DecodeError};
+use crate::line_formats::CompiledFormat;
 use crate::timestamps::TimestampParser;
 
 /// What a text is. Whether it begins a record is decided from this, before it is taken.

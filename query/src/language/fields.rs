@@ -1,11 +1,7 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
-use needle_storage::model::Severity;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Field, IdKind};
-
-use super::token::{Operator, SearchText};
-use super::values::Operand;
 
 /// What `name:` refers to.
 #[derive(Clone, Debug, PartialEq)]
@@ -241,29 +237,6 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
     let lower = name.to_ascii_lowercase();
     (is_attribute && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
-}
-
-/// The attribute that keeps a level or a time which ingest could not store as it was written:
-/// `level:30`, `timestamp:"18/Dec/2026:01:12:03 +0000"`.
-pub(super) fn attribute_as_written(name: &str, operand: &Operand) -> Option<Field> {
-    const TIME_BYTES_MIN: usize = 12;
-    let text = match &operand.text {
-        _ if !matches!(operand.operator, Operator::Equal | Operator::NotEqual) => return None,
-        SearchText::Bare { text, stars } if stars.is_empty() => text,
-        SearchText::Quoted(text) => text,
-        _ => return None,
-    };
-    let is_kept = match target(name) {
-        Target::Fields(fields) if fields == [Field::Severity] => {
-            Severity::from_name(text).is_none()
-        }
-        Target::Fields(fields) if fields == [Field::Time] => {
-            let is_rfc_3339 = text.as_bytes().get(10) == Some(&b'T') && text.ends_with('Z');
-            text.len() >= TIME_BYTES_MIN && text.contains(':') && !is_rfc_3339
-        }
-        _ => false,
-    };
-    is_kept.then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 
 /// The field to which ingest moves a value with this name in a JSON log.

@@ -10,7 +10,8 @@ use super::fields::{self, KINDS, STATUSES, Target};
 use super::lexer::{Lexer, LexerState};
 use super::token::{Operator, SearchText, Token};
 use super::values::{
-    Operand, bare_predicate, compile, field_predicate, lowercase_words, quoted_predicate,
+    Operand, attribute_as_written, bare_predicate, compile, field_predicate, lowercase_words,
+    quoted_predicate,
 };
 use crate::limits::{QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX};
 
@@ -364,7 +365,7 @@ fn is_one_value(predicate: &Predicate) -> bool {
 /// same name, and of the field to which ingest moved the value of a JSON log.
 fn meaning(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
     let target = fields::target(name);
-    let as_written = fields::attribute_as_written(name, operand);
+    let as_written = attribute_as_written(name, operand);
     let field = match &target {
         // A time in the notation of a logger is found by its text alone.
         Target::Fields(fields) if as_written.is_some() && fields == &[Field::Time] => {

@@ -7,7 +7,7 @@ use needle_storage::predicate::{
 use regex::{Regex, RegexBuilder};
 
 use super::error::{LanguageError, nearest, shown, suggestion};
-use super::fields::{self, KINDS, STATUSES};
+use super::fields::{self, KINDS, STATUSES, Target};
 use super::token::{Operator, SearchText};
 use crate::ids;
 use crate::limits::REGEX_BYTES_MAX;
@@ -98,6 +98,29 @@ pub(super) fn field_predicate(
         }
         _ => wanted,
     })
+}
+
+/// The attribute that keeps a level or a time which ingest could not store as it was written:
+/// `level:30`, `timestamp:"18/Dec/2026:01:12:03 +0000"`.
+pub(super) fn attribute_as_written(name: &str, operand: &Operand) -> Option<Field> {
+    const TIME_BYTES_MIN: usize = 12;
+    let text = match &operand.text {
+        _ if !matches!(operand.operator, Operator::Equal | Operator::NotEqual) => return None,
+        SearchText::Bare { text, stars } if stars.is_empty() => text,
+        SearchText::Quoted(text) => text,
+        _ => return None,
+    };
+    let is_kept = match fields::target(name) {
+        Target::Fields(fields) if fields == [Field::Severity] => {
+            Severity::from_name(text).is_none()
+        }
+        Target::Fields(fields) if fields == [Field::Time] => {
+            let is_rfc_3339 = text.as_bytes().get(10) == Some(&b'T') && text.ends_with('Z');
+            text.len() >= TIME_BYTES_MIN && text.contains(':') && !is_rfc_3339
+        }
+        _ => false,
+    };
+    is_kept.then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 
 /// The range of status codes in `status:5xx`: 500 to 599.

@@ -167,7 +167,7 @@ impl FileReport {
 }
 
 impl Sink for Preview<'_> {
-    fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
+    fn batch(&mut self, mut batch: Batch) -> anyhow::Result<()> {
         let parameters = self.parameters.iter().filter(|_| batch.target == Target::Lines);
         let (own, options): (Vec<_>, Vec<_>) = parameters
             .map(|(name, value)| ((*name).to_owned(), value.clone()))
@@ -187,7 +187,7 @@ impl Sink for Preview<'_> {
             service: own("service"),
             timezone: own("timezone"),
             options,
-            body: batch.body.into(),
+            body: std::mem::take(&mut batch.body).into(),
         };
         let Some(file) = self.files.last_mut() else { return Ok(()) };
         let preview =
@@ -203,9 +203,7 @@ impl Sink for Preview<'_> {
             *file.forms.entry(form).or_default() += count;
         }
         let lines = preview.rejected.into_iter();
-        file.rejected.extend(lines.map(|(line, reason)| {
-            (batch.first_line + (line as u64).saturating_sub(1 + batch.head_lines), reason)
-        }));
+        file.rejected.extend(lines.map(|(line, reason)| (batch.line_in_file(line as u64), reason)));
         Ok(())
     }
 

@@ -1,25 +1,16 @@
-//! Reads lines in the format that the settings give their service (`ingest.line_formats`).
+//! Defines and compiles the formats that the settings give the lines of a service.
 //!
 //! The server writes its line formats into each request of logs when the request arrives. So replay
 //! and other nodes read the request in the same way, whatever their own settings are.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::fmt::strtime::BrokenDownTime;
-use needle_storage::model::UnixNanos;
 use needle_storage::predicate::Wildcard;
 use needle_storage::{BodyFormat, RawRequest};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
-
-use super::entry::{Entry, Level};
-use super::fields::Field;
-use super::keys::{Role, role_of};
-use crate::decode::DecodeError;
-use crate::severity::{Scale, severity_of_letter};
-use crate::timestamps::TimestampParser;
 
 /// The option of a request that holds the line formats, as JSON.
 const OPTION: &str = "line_formats";
@@ -46,9 +37,9 @@ pub struct LineFormat {
 #[derive(Debug)]
 pub(crate) struct CompiledFormat {
     service: Wildcard,
-    pattern: Option<Regex>,
-    time_format: Option<String>,
-    pub(super) first_line: Option<Regex>,
+    pub(crate) pattern: Option<Regex>,
+    pub(crate) time_format: Option<String>,
+    pub(crate) first_line: Option<Regex>,
 }
 
 /// The line formats of one request.
@@ -65,7 +56,7 @@ impl LineFormats {
         formats.iter().map(compile).collect::<Result<_, _>>().map(Some).map(LineFormats)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
@@ -98,7 +89,7 @@ impl LineFormatCache {
     }
 
     /// The formats that a request has.
-    pub(crate) fn of(&self, request: &RawRequest) -> Result<LineFormats, DecodeError> {
+    pub(crate) fn of(&self, request: &RawRequest) -> Result<LineFormats, String> {
         let Some(json) = request.option(OPTION) else { return Ok(LineFormats::default()) };
         let mut compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(formats) = compiled.get(json) {
@@ -106,8 +97,7 @@ impl LineFormatCache {
         }
         let formats = serde_json::from_str::<Vec<LineFormat>>(json)
             .map_err(|error| error.to_string())
-            .and_then(|formats| LineFormats::compile(&formats))
-            .map_err(DecodeError::LineFormat)?;
+            .and_then(|formats| LineFormats::compile(&formats))?;
         compiled.insert(json.to_owned(), formats.clone());
         Ok(formats)
     }
@@ -140,106 +130,13 @@ impl CompiledFormat {
     }
 
     /// Whether it says more than how times are written.
-    pub(super) fn describes_lines(&self) -> bool {
+    pub(crate) fn describes_lines(&self) -> bool {
         self.pattern.is_some() || self.first_line.is_some()
     }
 
     /// Whether the pattern matches a line.
-    pub(super) fn matches(&self, line: &str) -> bool {
+    pub(crate) fn matches(&self, line: &str) -> bool {
         self.pattern.as_ref().is_some_and(|pattern| pattern.is_match(line))
-    }
-
-    /// What a text says, if it has this format. Without a pattern that is only the time at its
-    /// start, and the entry has no body.
-    pub(super) fn read<'t>(&self, text: &'t str, times: &TimestampParser<'_>) -> Option<Entry<'t>> {
-        let Some(pattern) = &self.pattern else {
-            let (written, _) =
-                BrokenDownTime::parse_prefix(self.time_format.as_ref()?, text).ok()?;
-            return Some(Entry { time: Some(time_of(&written, times)?), ..Entry::default() });
-        };
-        let first_line = text.split('\n').next().unwrap_or_default();
-        let groups = pattern.captures(first_line)?;
-        let mut entry = Entry::default();
-        entry.set_text(text);
-        for name in pattern.capture_names().flatten() {
-            let Some(value) = groups.name(name).map(|group| group.as_str()) else { continue };
-            let is_taken = match name {
-                "message" => {
-                    let more = &text[first_line.len()..];
-                    entry.set_text(value);
-                    entry.body.iter_mut().filter(|_| !more.is_empty()).for_each(|(_, text)| {
-                        text.to_mut().push_str(more);
-                    });
-                    true
-                }
-                "time" => {
-                    entry.time = self.time(value, times);
-                    entry.time.is_some()
-                }
-                "level" => {
-                    entry.level = level_of(value.trim());
-                    entry.level.as_ref().is_some_and(|level| !level.text.is_empty())
-                }
-                "service" => {
-                    entry.service = Some(value.trim()).filter(|it| !it.is_empty()).map(Cow::from);
-                    true
-                }
-                _ => value.is_empty(),
-            };
-            if !is_taken {
-                entry.fields.push(Field::typed(name.to_owned(), Cow::Borrowed(value)));
-            }
-        }
-        Some(entry)
-    }
-
-    /// What follows the time at the start of a text.
-    pub(super) fn behind_time<'t>(&self, text: &'t str) -> &'t str {
-        let parse = |format| BrokenDownTime::parse_prefix(format, text).ok();
-        let end = self.time_format.as_ref().and_then(parse).map_or(0, |(_, end)| end);
-        text.get(end..).unwrap_or(text).trim_start()
-    }
-
-    /// The time of an object or of pairs, if a key for the time has a value in the time format.
-    pub(super) fn time_in(
-        &self,
-        fields: &[Field<'_>],
-        times: &TimestampParser<'_>,
-    ) -> Option<UnixNanos> {
-        self.time_format.as_ref()?;
-        let is_time =
-            |field: &&Field<'_>| role_of(&field.key).is_some_and(|key| key.role == Role::Time);
-        fields.iter().filter(is_time).find_map(|field| self.time(&field.value.to_text(), times))
-    }
-
-    fn time(&self, text: &str, times: &TimestampParser<'_>) -> Option<UnixNanos> {
-        match &self.time_format {
-            Some(format) => time_of(&BrokenDownTime::parse(format, text.trim()).ok()?, times),
-            None => times.of_text(text),
-        }
-    }
-}
-
-/// A time that was parsed. Its zone, year and date are completed as those of any other time.
-fn time_of(written: &BrokenDownTime, times: &TimestampParser<'_>) -> Option<UnixNanos> {
-    let exact = written.to_timestamp().or_else(|_| written.to_zoned().map(|time| time.timestamp()));
-    if let Ok(time) = exact {
-        return u64::try_from(time.as_nanosecond()).ok().map(UnixNanos);
-    }
-    let date = match (written.to_date(), written.month(), written.day()) {
-        (Ok(date), ..) => format!("{date} "),
-        (_, Some(_), Some(_)) => written.to_string("%b %d ").ok()?,
-        _ => String::new(),
-    };
-    let offset = written.to_string("%:z").unwrap_or_default();
-    times.of_text(&format!("{date}{:.9}{offset}", written.to_time().ok()?))
-}
-
-fn level_of(text: &str) -> Option<Level<'_>> {
-    match (text.as_bytes(), text.parse::<i64>()) {
-        (_, Ok(number)) => Scale::of("level", number, |_| false).severity(number).map(Level::of),
-        ([letter], _) => severity_of_letter(*letter).map(Level::of),
-        _ => Level::of_word(text),
     }
 }
 
