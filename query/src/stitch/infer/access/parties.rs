@@ -145,7 +145,8 @@ fn services_with_requests(
         if lines.iter().any(|line| line.role != Role::Server) {
             return true;
         }
-        if !lines.iter().any(|line| has_duration(line)) {
+        if !lines.iter().all(|line| has_duration(line)) {
+            // An application may repeat the request on each of its lines.
             // Only other records can show how long such a request took. That is worth it for a web
             // server in front. The callee of a span is placed better as an inferred span.
             let is_web_server = lines.iter().all(|line| line.client.is_some()) && others.is_empty();
