@@ -8,7 +8,7 @@ use needle_storage::model::{Severity, UnixNanos, Value, ValueKind};
 use super::charset::without_text_colours;
 use super::evidence::{Evidence, Grounds};
 use super::fields::{Field, FieldValue};
-use super::keys::{KeyRole, Role, TimeKey, role_of, time_key};
+use super::keys::{KeyRole, OF_PEERS, Role, TimeKey, role_of, time_key};
 use crate::severity::{Scale, severity_of_letter, severity_of_word};
 use crate::timestamps::{TimestampParser, of_number};
 
@@ -316,8 +316,9 @@ fn roles(fields: &[Field<'_>]) -> Vec<(KeyRole, usize)> {
         fields.iter().enumerate().filter_map(|(at, field)| Some((role_of(&field.key)?, at)));
     let mut roles: Vec<(KeyRole, usize)> =
         known.filter(|(role, _)| role.beside.is_none_or(has)).collect();
-    // PostgreSQL names its client so.
-    roles.retain(|(_, at)| fields[*at].key != "application_name" || !has("backend_type"));
+    roles.retain(|(_, at)| {
+        !OF_PEERS.iter().any(|(key, beside)| fields[*at].key == *key && has(beside))
+    });
     // Beside a message, `data` and its like hold what the message is about.
     if roles.iter().any(|(key, _)| key.role == Role::Text && !key.is_in_payload) {
         roles.retain(|(key, _)| !key.is_in_payload);

@@ -121,6 +121,7 @@ fn the_service_of_the_sender_beats_a_guess_and_no_key_or_envelope() {
     for (line, service) in [
         (r#"{"pid":1,"hostname":"h","name":"shop-server","msg":"up"}"#, "shop"),
         (r#"{"msg":"up","function_name":"load_cart"}"#, "shop"),
+        (r#"{"RequestMethod":"GET","ServiceName":"cart@docker"}"#, "shop"),
         (r#"{"msg":"up","service":"cart"}"#, "cart"),
         ("Dec  1 10:00:00 web1 sshd[7]: up", "sshd"),
     ] {

@@ -107,7 +107,8 @@ fn next_column(pattern: &'static str) -> Option<(&'static str, &'static str, &'s
     Some((&pattern[..begin], &pattern[begin + 1..end], &pattern[end + 1..]))
 }
 
-/// Reads a line by the form at `last`, else by the first that fits; and says which.
+/// Reads a line by the form at `last`, else by the first that fits; and says which. A line that
+/// goes on behind the form at `last` may have a longer form.
 pub(super) fn read<'t>(
     line: &'t str,
     last: usize,
@@ -118,15 +119,18 @@ pub(super) fn read<'t>(
     let mut has = |needed: usize| {
         *known[needed].get_or_insert_with(|| NEEDED[needed].find(line.as_bytes()).is_some())
     };
-    let order = std::iter::once(last).chain((0..forms.len()).filter(|at| *at != last));
-    order.filter_map(|at| Some((forms.get(at)?, at))).find_map(|(form, at)| {
-        has(form.needs).then(|| form.read(line, times)).flatten().map(|entry| (entry, at))
+    let order = std::iter::once(last).chain(0..forms.len());
+    order.enumerate().find_map(|(tried, at)| {
+        let form = forms.get(at).filter(|form| has(form.needs))?;
+        let columns = form.columns(line)?;
+        let goes_on =
+            columns.last().is_some_and(|(name, _, text)| *name == "..." && !text.is_empty());
+        (tried > 0 || !goes_on).then(|| form.read(columns, times))?.map(|entry| (entry, at))
     })
 }
 
 impl Form {
-    fn read<'t>(&self, line: &'t str, times: &TimestampParser<'_>) -> Option<Entry<'t>> {
-        let columns = self.columns(line)?;
+    fn read<'t>(&self, columns: Vec<Column<'t>>, times: &TimestampParser<'_>) -> Option<Entry<'t>> {
         let mut entry = Entry::default();
         let mut request = Request::default();
         // The time last: it is remembered by those that follow, and the other columns tell whether
@@ -363,6 +367,11 @@ mod tests {
                     let (entry, form) = read(line, 0, &times)
                         .unwrap_or_else(|| panic!("no form reads the example of {name}"));
                     assert_eq!((shown(&entry).as_str(), FORMS[form].name), (value, name), "{line}");
+                    let after = |last| read(line, last, &times).map(|(entry, _)| shown(&entry));
+                    assert!(
+                        (0..FORMS.len()).all(|last| after(last).as_deref() == Some(value)),
+                        "{name}"
+                    );
                     read_back.insert(form);
                 }
                 _ => {}

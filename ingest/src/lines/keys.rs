@@ -239,6 +239,14 @@ const BESIDE: &[(Role, &str, &str)] = &[
     (Role::Service, "functionname", "functionversion"),
 ];
 
+/// Keys that name a client or a callee, and not the writer, if another key stands beside them.
+pub(super) const OF_PEERS: [(&str, &str); 2] = [
+    // PostgreSQL
+    ("application_name", "backend_type"),
+    // Traefik
+    ("ServiceName", "RequestMethod"),
+];
+
 /// Objects that hold the fields of the record itself.
 const WRAPPERS: &[&str] = &[
     "@fields",
