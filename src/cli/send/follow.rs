@@ -121,10 +121,17 @@ impl<'a> Follower<'a> {
     }
 
     fn summary(&self) -> String {
-        let (followed, archives) = self.tracker.counts();
-        let archives = match archives {
+        const NAMED_MAX: usize = 5;
+        let (followed, skipped) = self.tracker.sent_and_skipped();
+        let names = skipped.iter().take(NAMED_MAX).map(|path| path.display().to_string());
+        let names = names.collect::<Vec<_>>().join(", ");
+        let archives = match skipped.len() {
             0 => String::new(),
-            count => format!(", not {} (`needle send` imports them)", plural(count, "older file")),
+            count => format!(
+                ", not {} (`needle send` imports them): {names}{}",
+                plural(count as u64, "older file"),
+                if count > NAMED_MAX { " and others" } else { "" }
+            ),
         };
         let (files, journal) = (plural(followed, "file"), self.journal.path().display());
         format!("following {files}{archives}; positions are in {journal}")

@@ -169,7 +169,7 @@ fn service_of_folder(folder: &Path) -> Option<String> {
 }
 
 /// The file's name up to its first dot.
-fn service_of_file(path: &Path) -> Option<String> {
+pub(super) fn service_of_file(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy();
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
     stem.chars().any(char::is_alphabetic).then(|| stem.to_owned())

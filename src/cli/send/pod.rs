@@ -8,6 +8,10 @@ use std::path::Path;
 use needle_ingest::workload_of;
 use serde::{Deserialize, Serialize};
 
+/// The static pods of a control plane, whatever their node is named.
+const STATIC_PODS: [&str; 5] =
+    ["etcd", "kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler"];
+
 /// The container of a pod that writes a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pod {
@@ -27,9 +31,15 @@ impl Pod {
         [&pod.namespace, &pod.name, &pod.container].iter().all(is_name).then_some(pod)
     }
 
-    /// What the pod belongs to, as for the lines of `kubectl logs --prefix`.
+    /// What the pod belongs to, as for the lines of `kubectl logs --prefix`. The name of a static
+    /// pod ends with that of its node (`generatePodName` in `pkg/kubelet/config`).
     pub(super) fn service(&self) -> String {
-        workload_of(&self.name).to_owned()
+        let rest = self.name.strip_prefix(&self.container).and_then(|rest| rest.strip_prefix('-'));
+        let is_static = rest.is_some_and(|node| {
+            let is_host = node.starts_with("ip-") || node.contains('.');
+            is_host || self.namespace == "kube-system" && STATIC_PODS.contains(&&*self.container)
+        });
+        if is_static { self.container.clone() } else { workload_of(&self.name).to_owned() }
     }
 
     /// `NAMESPACE_POD_UID/CONTAINER/RESTARTS.log`, and its rotated files.
@@ -80,5 +90,23 @@ mod tests {
             assert_eq!(&Pod::of_path(Path::new(path)), expected, "{path}");
         }
         assert_eq!(pod.as_ref().map(Pod::service).as_deref(), Some("cart"));
+    }
+
+    #[test]
+    fn the_service_of_a_static_pod_has_no_node() {
+        for (namespace, name, container, service) in [
+            (
+                "kube-system",
+                "kube-apiserver-ip-10-0-1-5.ec2.internal",
+                "kube-apiserver",
+                "kube-apiserver",
+            ),
+            ("kube-system", "etcd-minikube", "etcd", "etcd"),
+            ("edge", "haproxy-node1.example.org", "haproxy", "haproxy"),
+            ("prod", "cart-api-7d9f8b6c4-x2x8q", "cart", "cart-api"),
+            ("prod", "etcd-backup-0", "etcd", "etcd-backup"),
+        ] {
+            assert_eq!(Pod::new(namespace, name, container).service(), service);
+        }
     }
 }

@@ -5,11 +5,19 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustix::fs::{Mode, OFlags};
 
 use super::super::input::{self, GZIP_MAGIC, Reader, ZSTD_MAGIC};
-use super::position::{Position, SAMPLE_BYTES, Stamp};
+use super::position::{Position, SAMPLE_BYTES, Stamp, extend_checksum};
+
+/// So many bytes are read again whenever a file grows.
+const SHORT_BYTES_MAX: u64 = 64 << 10;
+/// So many are read again when it grows after a pause, or to give a position its checksum.
+const SMALL_BYTES_MAX: u64 = 4 << 20;
+/// After so long, the next run of a job may have written the file anew.
+const PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) struct Content {
     file: Arc<File>,
@@ -22,6 +30,8 @@ pub(super) struct Content {
     length: Option<u64>,
     /// Whether the compressed data ends early. It may still be being written.
     pub(super) is_cut: bool,
+    /// A number of bytes at the beginning, and their checksum.
+    summed: (u64, u32),
 }
 
 impl Content {
@@ -35,8 +45,15 @@ impl Content {
             return Err(io::ErrorKind::NotFound.into());
         }
         let (file, decoder, length) = (Arc::new(file), None, None);
-        let mut content =
-            Content { file, stamp, is_compressed: false, decoder, length, is_cut: false };
+        let mut content = Content {
+            file,
+            stamp,
+            is_compressed: false,
+            decoder,
+            length,
+            is_cut: false,
+            summed: (0, 0),
+        };
         let magic = content.read_at(0, ZSTD_MAGIC.len())?;
         let agrees = |known: &&[u8]| begin_alike(known, &magic);
         content.is_compressed = !magic.is_empty() && [GZIP_MAGIC, ZSTD_MAGIC].iter().any(agrees);
@@ -48,6 +65,7 @@ impl Content {
         let stamp = Stamp::of(&self.file.metadata()?);
         if stamp != self.stamp {
             (self.stamp, self.decoder, self.length, self.is_cut) = (stamp, None, None, false);
+            self.summed = (0, 0);
         }
         Ok(())
     }
@@ -109,17 +127,73 @@ impl Content {
         self.read_at(begin, (offset - begin) as usize)
     }
 
-    /// Whether it has the bytes that were read for a position.
-    pub(super) fn holds(&mut self, position: &Position) -> io::Result<bool> {
+    /// The checksum of the first `length` bytes; `None` if it has fewer.
+    pub(super) fn checksum(&mut self, length: u64) -> io::Result<Option<u32>> {
+        const STEP_BYTES: u64 = 256 << 10;
+        if self.summed.0 > length {
+            self.summed = (0, 0);
+        }
+        while self.summed.0 < length {
+            let (offset, checksum) = self.summed;
+            let bytes = self.read_at(offset, (length - offset).min(STEP_BYTES) as usize)?;
+            if bytes.is_empty() {
+                return Ok(None);
+            }
+            self.summed = (offset + bytes.len() as u64, extend_checksum(checksum, &bytes));
+        }
+        Ok(Some(self.summed.1))
+    }
+
+    /// The same, unless much would have to be read for it.
+    pub(super) fn cheap_checksum(&mut self, length: u64) -> io::Result<Option<u32>> {
+        let is_cheap = length <= SMALL_BYTES_MAX || length == self.summed.0;
+        if is_cheap { self.checksum(length) } else { Ok(None) }
+    }
+
+    /// Whether it has the first and the last bytes that were read for a position.
+    pub(super) fn has_samples(&mut self, position: &Position) -> io::Result<bool> {
         Ok(self.read_at(0, position.head.len())? == position.head
             && self.tail(position.read)? == position.tail)
+    }
+
+    /// Whether it has all the bytes that were read for a position.
+    pub(super) fn holds(&mut self, position: &Position) -> io::Result<bool> {
+        Ok(self.has_samples(position)?
+            && (position.checksum.is_none() || self.checksum(position.read)? == position.checksum))
+    }
+
+    /// The same for the position's own file after a change. A large one that has grown is taken to
+    /// be appended to if it has the samples.
+    pub(super) fn still_holds(&mut self, position: &Position) -> io::Result<bool> {
+        let is_appended = position.stamp.is_some_and(|before| {
+            let has_paused =
+                self.stamp.modified.duration_since(before.modified).unsigned_abs() >= PAUSE;
+            let compared_max = if has_paused { SMALL_BYTES_MAX } else { SHORT_BYTES_MAX };
+            self.stamp.bytes > before.bytes && position.read > compared_max
+        });
+        // It would be sent again with every line that replaces some of its zeros.
+        let is_preallocated = position.tail.ends_with(&[0; 4]);
+        let has_samples = self.has_samples(position)?;
+        if !has_samples || is_appended || is_preallocated || position.checksum.is_none() {
+            return Ok(has_samples);
+        }
+        for length in (0..position.read).step_by(SMALL_BYTES_MAX as usize).skip(1) {
+            self.checksum(length)?;
+            // An append may be seen when it has set the time and not yet the length.
+            if self.file.metadata()?.len() > self.stamp.bytes {
+                return Ok(true);
+            }
+        }
+        self.holds(position)
     }
 
     /// Whether it has all the bytes of `other` at its beginning.
     pub(super) fn begins_with(&mut self, other: &mut Content) -> io::Result<bool> {
         let length = other.length()?;
         let head = other.head()?;
-        Ok(self.read_at(0, head.len())? == head && self.tail(length)? == other.tail(length)?)
+        Ok(self.read_at(0, head.len())? == head
+            && self.tail(length)? == other.tail(length)?
+            && self.checksum(length)? == other.checksum(length)?)
     }
 
     /// All bytes, from the first one.

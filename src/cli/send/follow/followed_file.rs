@@ -91,7 +91,7 @@ impl FollowedFile {
         };
         let mut content = content?;
         if Some(content.stamp) != self.position.stamp {
-            if !content.holds(&self.position)? {
+            if !content.still_holds(&self.position)? {
                 self.lose(now);
                 return Ok(None);
             }
@@ -203,7 +203,7 @@ impl FollowedFile {
             return Ok(false);
         }
         // The file may have been truncated and written again since it was last looked at.
-        if !content.is_compressed && !content.holds(&self.position)? {
+        if !content.is_compressed && !content.has_samples(&self.position)? {
             self.lose(now);
             return Ok(true);
         }

@@ -61,6 +61,9 @@ pub(super) struct Position {
     /// The last of them.
     #[serde(with = "base64_text")]
     pub(super) tail: Vec<u8>,
+    /// The CRC-32 of all of them. A large file has none if it is an archive, or if its position is
+    /// of the first format.
+    pub(super) checksum: Option<u32>,
     /// The file when it was last found to have this content.
     pub(super) stamp: Option<Stamp>,
     /// Whether that file has nothing more to send.
@@ -80,10 +83,19 @@ impl Position {
         let head = behind(self.head.len() as u64).unwrap_or_default();
         self.head.extend(head.iter().take(SAMPLE_BYTES.saturating_sub(self.head.len())));
         let new = behind(self.read).unwrap_or_default();
+        let checksum = if self.read == 0 { Some(0) } else { self.checksum };
+        self.checksum = checksum.map(|checksum| extend_checksum(checksum, new));
         self.read += new.len() as u64;
         self.tail.extend_from_slice(&new[new.len().saturating_sub(SAMPLE_BYTES)..]);
         self.tail.drain(..self.tail.len().saturating_sub(SAMPLE_BYTES));
     }
+}
+
+/// The CRC-32 of the bytes that have `checksum`, followed by `bytes`. That of no bytes is 0.
+pub(super) fn extend_checksum(checksum: u32, bytes: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(checksum);
+    hasher.update(bytes);
+    hasher.finalize()
 }
 
 /// Tells a file from all others that exist at the same time.

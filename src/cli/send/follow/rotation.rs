@@ -72,18 +72,6 @@ pub(super) fn are_related(one: &Path, other: &Path) -> bool {
     is_rotated(one, other) || logs(one).iter().any(|log| others.contains(log))
 }
 
-/// Whether the name alone shows a rotated file, as `app.log.1` and `app.gz` do. `java.util.logging`
-/// writes to `app.log.0`, and the log of a host may be named `10.0.0.1`.
-pub(super) fn is_closed(path: &Path) -> bool {
-    let name = name_of(path);
-    let (stem, number) = name.split_at(memchr::memrchr(b'.', name).map_or(0, |dot| dot + 1));
-    let is_numbered = (1..=3).contains(&number.len())
-        && number.iter().all(u8::is_ascii_digit)
-        && number != b"0"
-        && stem.iter().any(u8::is_ascii_alphabetic);
-    is_numbered || is_compressed(path)
-}
-
 /// Whether the name is that of a compressed file.
 pub(super) fn is_compressed(path: &Path) -> bool {
     COMPRESSED.iter().any(|extension| name_of(path).ends_with(extension))
@@ -101,9 +89,17 @@ fn without<'n>(extensions: &[&[u8]], name: &'n [u8]) -> &'n [u8] {
 /// Where a number or a date may begin that ends the name, with the separator before it.
 fn marks(name: &[u8]) -> impl Iterator<Item = usize> {
     let is_of_mark = |byte: &&u8| byte.is_ascii_digit() || b"-_.:TZ".contains(byte);
-    let first = name.len() - name.iter().rev().take_while(is_of_mark).count();
+    let length = name.iter().rev().take_while(is_of_mark).count();
+    let first = if ends_with_address(name) { name.len() } else { name.len() - length };
     (first.max(1)..name.len())
         .filter(|at| matches!(name[*at..], [b'.' | b'-' | b'_', b'0'..=b'9', ..]))
+}
+
+/// Whether it is the log of a host, as Samba's `log.10.0.0.7` is.
+fn ends_with_address(name: &[u8]) -> bool {
+    let last = name.rsplit(|byte| !byte.is_ascii_digit() && *byte != b'.').next();
+    let last = last.and_then(|last| std::str::from_utf8(last).ok()).unwrap_or_default();
+    last.trim_start_matches('.').parse::<std::net::Ipv4Addr>().is_ok()
 }
 
 #[cfg(test)]
@@ -129,6 +125,8 @@ mod tests {
             ("app-1.log", "app.log", false),
             ("app2.log", "app.log", false),
             ("1.log", "0.log", false),
+            ("log.10.0.0.7", "log", false),
+            ("log.10.0.0.7.old", "log.10.0.0.7", true),
             ("nova-api.log", "nova.log", false),
             ("app-2026-12-22.log", "app-2026-12-23.log", false),
         ] {

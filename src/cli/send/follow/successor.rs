@@ -13,8 +13,8 @@ use super::outbox::Outbox;
 use super::position::{Position, SAMPLE_BYTES};
 use super::rotation;
 
-/// So many equal bytes are no chance.
-pub(super) const DISTINCT_BYTES_MIN: u64 = 1024;
+/// So many equal bytes under a name of the same log are no chance.
+const DISTINCT_BYTES_MIN: u64 = 1024;
 /// A rotation with its compression takes at most so long.
 pub(super) const ROTATION_TIME: Duration = Duration::from_secs(600);
 
@@ -33,15 +33,33 @@ pub(super) fn may_succeed(candidate: &Candidate, position: &Position, now: Times
     static CLOCK: LazyLock<regex::bytes::Regex> = LazyLock::new(|| {
         regex::bytes::Regex::new("[0-9]{2}:[0-9]{2}:[0-9]{2}").expect("a constant expression")
     });
-    let is_related = rotation::are_related(&candidate.path, &position.log.path);
+    let (path, log) = (&candidate.path, &position.log.path);
+    let is_related = rotation::are_related(path, log);
     if position.head.is_empty() {
         return is_related;
     }
+    // `run-1.log` and `run-2.log` are related, but two runs of a job may write the same lines.
+    let is_of_log = path == log
+        || rotation::is_rotated(path, log)
+        || is_related && rotation::is_compressed(path);
     let is_recent = position.lost.is_none_or(|lost| !has_passed(ROTATION_TIME, lost, now));
-    let is_distinct = position.read >= DISTINCT_BYTES_MIN || CLOCK.is_match(&position.tail);
+    let has_time = CLOCK.is_match(&position.tail);
+    let is_same = match is_of_log {
+        true => is_recent || has_time || position.read >= DISTINCT_BYTES_MIN,
+        false => is_recent && has_time,
+    };
     let is_same_file = position.stamp.is_some_and(|it| it.identity == candidate.stamp.identity);
-    is_same_file
-        || !candidate.log.is_of_other_pod(&position.log) && (is_distinct || is_related && is_recent)
+    is_same_file || is_same && !candidate.log.is_of_other_pod(&position.log)
+}
+
+/// Whether the log of `position` has had the content of `other` since. If it then has the first
+/// lines again, they were written again.
+pub(super) fn is_replaced_by(position: &Position, other: &Position) -> bool {
+    let modified = |position: &Position| position.stamp.map(|stamp| stamp.modified);
+    !other.is_skipped
+        && other.found > position.found
+        && modified(other) > modified(position)
+        && other.log.path == position.log.path
 }
 
 /// Whether `content` has this share of what `file` has lost.
@@ -55,7 +73,7 @@ pub(super) fn has_share(
     // A file that is still open may have more than was read.
     if let Some(open) = &mut file.content
         && open.refresh().is_ok()
-        && open.holds(position)?
+        && open.has_samples(position)?
         && !content.begins_with(open)?
     {
         return Ok(false);
@@ -82,10 +100,13 @@ pub(super) fn succeed(
     let read = content.length()?.min(file.position.read);
     let head = content.read_at(0, read.min(SAMPLE_BYTES as u64) as usize)?;
     if read < file.position.read {
-        let tail = content.tail(read)?;
+        let (tail, checksum) = (content.tail(read)?, content.checksum(read)?);
         file.finish(outbox);
         let position = &mut file.position;
         (position.read, position.tail, position.offset) = (read, tail, position.offset.min(read));
+        position.checksum = checksum;
+    } else if file.position.checksum.is_none() {
+        file.position.checksum = content.cheap_checksum(read)?;
     }
     file.position.head = head;
     take_name(&mut file.position, candidate);

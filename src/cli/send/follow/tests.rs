@@ -369,15 +369,140 @@ fn equal_logs_are_both_sent_and_a_copy_is_not() {
     world.expect(&[line, line, line, "more"]);
 }
 
-#[test]
-fn long_equal_files_are_both_sent_only_if_they_appear_together() {
-    let (mut world, line) = (World::new(&["logs"]), "x".repeat(2000));
-    for name in ["logs/web1/app.log", "logs/web2/app.log"] {
-        world.append(name, format!("{line}\n"));
+/// The output of a job. Two of them differ only in the middle.
+fn report(result: &str, lines: usize) -> String {
+    let filler = "closing a connection of the job\n".repeat(lines);
+    format!("{filler}{result}\n{filler}")
+}
+
+impl World {
+    fn overwrite(&mut self, name: &str, text: &str) {
+        self.truncate(name);
+        self.append(name, text);
     }
-    world.run(2);
-    world.append("logs/saved.txt", format!("{line}\n"));
-    world.expect(&[&line, &line]);
+
+    /// Follows for a while, restarts, and expects these middle lines of reports.
+    #[track_caller]
+    fn expect_results(&mut self, expected: &[&str]) {
+        self.run(5);
+        self.kill();
+        self.run(5);
+        let mut results = self.lines();
+        results.retain(|line| !line.starts_with("closing"));
+        assert_eq!(results, expected);
+    }
+}
+
+#[test]
+fn a_file_that_differs_only_in_its_middle_is_no_copy_and_no_successor() {
+    for name in ["logs/other.log", "logs/job.log.1", "logs/job.log.1.gz"] {
+        for is_removed in [false, true] {
+            let mut world = World::new(&["logs"]);
+            world.append("logs/job.log", report("success", 20));
+            world.run(3);
+            if is_removed {
+                world.kill();
+                world.remove("logs/job.log");
+            }
+            let text = report("failure", 20).into_bytes();
+            world.append(name, if name.ends_with("gz") { gzip(&text) } else { text });
+            world.expect_results(&["success", "failure"]);
+        }
+    }
+}
+
+#[test]
+fn each_run_that_overwrites_a_log_is_sent() {
+    for (lines, is_down) in [(20, false), (20, true), (2000, false), (70_000, true)] {
+        let mut world = World::new(&["logs"]);
+        for result in ["success", "failure", "success"] {
+            world.overwrite("logs/job.log", &report(result, lines));
+            world.run(3);
+            if is_down {
+                world.kill();
+            }
+        }
+        // Only the time changes.
+        world.append("logs/job.log", "");
+        world.expect_results(&["success", "failure", "success"]);
+    }
+}
+
+#[test]
+fn a_longer_run_that_overwrites_a_small_log_is_sent() {
+    for (lines, seconds) in [(20, 3), (2000, 12)] {
+        let mut world = World::new(&["logs"]);
+        world.append("logs/job.log", report("success", lines));
+        world.run(seconds);
+        world.overwrite("logs/job.log", &(report("failure", lines) + "more\n"));
+        world.expect_results(&["success", "failure", "more"]);
+    }
+}
+
+#[test]
+fn a_large_log_that_grows_is_not_read_again() {
+    let mut world = World::new(&["logs"]);
+    world.append("logs/job.log", report("success", 70_000));
+    world.run(12);
+    world.kill();
+    // Only a follower that read the middle again would see this change.
+    world.overwrite("logs/job.log", &(report("changed", 70_000) + "more\n"));
+    world.expect_results(&["success", "more"]);
+}
+
+#[test]
+fn equal_runs_under_names_of_their_own_are_all_sent() {
+    let mut world = World::new(&["logs"]);
+    for name in ["logs/run-1.log", "logs/run-2.log"] {
+        world.append(name, report("success", 20));
+        world.run(3);
+    }
+    world.kill();
+    world.remove("logs/run-1.log");
+    world.append("logs/run-3.log", report("success", 20));
+    world.expect_results(&["success"; 3]);
+}
+
+#[test]
+fn a_file_that_was_written_and_rotated_unseen_names_its_log() {
+    let mut world = World::new(&["logs"]);
+    for name in ["a", "b", "c", "live"] {
+        world.append(&format!("logs/app/{name}.log"), format!("app/{name}.log\n"));
+    }
+    world.run(3);
+    world.kill();
+    world.rename("logs/app/a.log", "logs/app/a.log.3");
+    world.append("logs/app/a.log.2.gz", gzip(b"app/a.log second\n"));
+    world.append("logs/app/a.log.1", "app/a.log third\n");
+    world.rename("logs/app/b.log", "logs/old/b.log.2");
+    world.append("logs/old/b.log.1", "app/b.log second\n");
+    world.rename("logs/app/c.log", "logs/app/c.2.log");
+    world.append("logs/app/c.1.log", "app/c.log second\n");
+    world.append("logs/app/1.log.20261225-225523", "app/1.log\n");
+    world.append("logs/app/1.log", "");
+    world.append("logs/app/live.1.log", "app/live.1.log\n");
+    world.append("logs/shop/a.log.1", "shop/a.log.1\n");
+    world.run(3);
+    assert_eq!(world.stored.len(), 11);
+    for PendingBatch { log, body, .. } in &world.stored {
+        let name = std::str::from_utf8(body).unwrap().split_whitespace().next().unwrap();
+        assert_eq!(log.path, world.at(&format!("logs/{name}")));
+        assert_eq!(log.service.as_deref(), name.split('/').next());
+    }
+}
+
+#[test]
+fn a_file_without_a_log_beside_it_is_sent_and_skipped_files_are_named() {
+    let mut world = World::new(&["logs"]);
+    let sent = ["php8.2", "log", "log.10.0.0.7", "alone.log.1", "app.log"];
+    for name in sent.iter().chain(&["app.log.1"]) {
+        world.append(&format!("logs/{name}"), format!("{name}\n"));
+    }
+    world.append("logs/gone.log.gz", gzip(b"archive\n"));
+    world.expect(&sent);
+    let summary = world.follower.as_ref().unwrap().summary();
+    let [one, other] = ["logs/app.log.1", "logs/gone.log.gz"].map(|name| world.at(name));
+    assert!(summary.contains(&format!(": {}, {};", one.display(), other.display())), "{summary}");
 }
 
 #[test]

@@ -1,18 +1,19 @@
 //! Decides which content each file has, so that every content is sent once.
 //!
-//! A content is recognized by its first bytes and by the bytes before the offset up to which it was
-//! read. It is *lost* while no file has it. A file that is not known to hold a content is the first
-//! of these that fits:
+//! A content is recognized by the bytes that were read of it: first by those at both ends, then by
+//! the checksum of all. It is *lost* while no file has it. A file that is not known to hold a
+//! content is the first of these that fits:
 //!
 //! | it is | if | and is |
 //! |---|---|---|
 //! | a successor | it holds a lost content | read from where that was left |
-//! | an archive | it has a rotated name and is older than the first run | not sent |
-//! | a copy | it equals the beginning of another content | not sent |
+//! | an archive | it is compressed or rotated, and older than the first run | not sent |
+//! | a copy | it has a rotated name and equals the beginning of its log | not sent |
 //! | new | | sent from its beginning |
 //!
-//! An archive or a copy that grows is judged again. Two logs may be equal, so equal bytes make a
-//! successor or a copy only with a related name, or if there are many of them.
+//! An archive or a copy that grows is judged again. Two logs may be equal, and losing one is worse
+//! than sending a copy. So equal bytes under an unrelated name make no copy, and a successor only
+//! if they have a time.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -28,9 +29,9 @@ use super::followed_file::{CLOSE_SILENCE, FollowedFile, LINE_SILENCE, has_passed
 use super::journal::{Arguments, State};
 use super::listing::{self, Candidate, Reason, argument_name};
 use super::outbox::Outbox;
-use super::position::{Identity, Position, Stamp};
+use super::position::{Identity, Log, Position, Stamp};
 use super::rotation::{self, Addition};
-use super::successor::{self, DISTINCT_BYTES_MIN, ROTATION_TIME, Share};
+use super::successor::{self, ROTATION_TIME, Share};
 
 /// A lost content is remembered so long, because its disk may come back.
 const LOST_TIME_MAX: Duration = Duration::from_secs(7 * 86_400);
@@ -119,19 +120,25 @@ impl<'a> Tracker<'a> {
         self.files.len()
     }
 
-    /// How many files are sent, and how many archives and copies are not.
-    pub(super) fn counts(&self) -> (u64, u64) {
-        let files = self.files.iter().filter(|file| file.place.is_some());
-        let skipped = files.clone().filter(|file| file.position.is_skipped).count();
-        let archives = self.passed.values().filter(|(_, why)| *why == Passed::Archive).count();
-        ((files.count() - skipped) as u64, (skipped + archives) as u64)
+    /// How many files are sent, and the archives and copies that are not, in order of name.
+    pub(super) fn sent_and_skipped(&self) -> (u64, Vec<&Path>) {
+        let places = |is_skipped: bool| {
+            let files = self.files.iter().filter(move |it| it.position.is_skipped == is_skipped);
+            files.filter_map(|file| file.place.as_ref().map(|(path, _)| path.as_path()))
+        };
+        let archives = self.passed.iter().filter(|(_, (_, why))| *why == Passed::Archive);
+        let archives = archives.map(|((path, _), _)| path.as_path());
+        let mut skipped: Vec<&Path> = places(true).chain(archives).collect();
+        skipped.sort_unstable();
+        (places(false).count() as u64, skipped)
     }
 
     /// Reads up to a batch of a content. Returns whether it has more.
     pub(super) fn read(&mut self, index: usize, now: Timestamp, outbox: &mut Outbox) -> bool {
         let (command, file) = (self.command, &self.files[index]);
-        let is_closed = file.place.as_ref().is_some_and(|(path, _)| rotation::is_closed(path));
-        if is_closed && file.content.is_none() && self.open.1 >= COMPRESSED_OPEN_MAX {
+        let is_compressed =
+            file.place.as_ref().is_some_and(|(path, _)| rotation::is_compressed(path));
+        if is_compressed && file.content.is_none() && self.open.1 >= COMPRESSED_OPEN_MAX {
             return false;
         }
         let read = self.with_file(index, |file| file.read(command, now, outbox));
@@ -196,7 +203,10 @@ impl<'a> Tracker<'a> {
     /// Reports the logs whose content of the last run is in no file any more.
     fn report_replaced(&self, known: usize, now: Timestamp, outbox: &mut Outbox) {
         let sent = self.positions().take(known).filter(|position| !position.is_skipped);
-        let newest: HashMap<&Path, &Position> = sent.map(|it| (&*it.log.path, it)).collect();
+        let mut sent: Vec<&Position> = sent.collect();
+        sent.sort_by_key(|position| position.stamp.map(|stamp| stamp.modified));
+        let newest: HashMap<&Path, &Position> =
+            sent.into_iter().map(|it| (&*it.log.path, it)).collect();
         for (log, position) in newest {
             if position.lost == Some(now) && log.exists() {
                 let log = log.display();
@@ -295,6 +305,8 @@ impl<'a> Tracker<'a> {
                 && !head.is_empty()
                 && begin_alike(&position.head, &head)
                 && successor::may_succeed(candidate, position, now)
+                && !(candidate.path == position.log.path
+                    && self.positions().any(|other| successor::is_replaced_by(position, other)))
         });
         lost.sort_by_key(|index| {
             let position = &self.files[*index].position;
@@ -334,7 +346,7 @@ impl<'a> Tracker<'a> {
             if content.is_compressed { Verdict::Pass(Passed::Archive) } else { Verdict::Skip }
         } else if is_being_written(&mut content, now)? {
             Verdict::Later
-        } else if let Some(verdict) = self.judge_copy(candidate, &mut content, known, now)? {
+        } else if let Some(verdict) = self.judge_copy(candidate, &mut content, now)? {
             verdict
         } else if !self.is_asked_for(candidate, known)
             || !self.is_log(candidate, &mut content, outbox)?
@@ -345,10 +357,14 @@ impl<'a> Tracker<'a> {
         };
         let (stamp, mut position) = (content.stamp, Position::default());
         position.note_read(0, &head);
+        position.log = candidate.log.clone();
         match verdict {
-            Verdict::Send => {}
+            Verdict::Send => {
+                position.log = self.log_before_rotation(candidate, known).unwrap_or(position.log);
+            }
             Verdict::Skip => {
                 position.read = content.length()?;
+                position.checksum = content.cheap_checksum(position.read)?;
                 position.tail = content.tail(position.read)?;
                 (position.offset, position.is_skipped) = (position.read, true);
             }
@@ -358,13 +374,61 @@ impl<'a> Tracker<'a> {
             }
             Verdict::Later => return Ok(()),
         }
-        (position.id, position.found, position.log) = (self.next_id, now, candidate.log.clone());
+        (position.id, position.found) = (self.next_id, now);
         position.argument = Some(candidate.argument.clone());
         self.next_id += 1;
         let mut file = FollowedFile::new(position, now);
         file.continue_in(candidate.path.clone(), stamp, now);
         self.files.push(file);
         Ok(())
+    }
+
+    /// The log of a file in a folder that was written and rotated between two searches.
+    fn log_before_rotation(&self, candidate: &Candidate, known: usize) -> Option<Log> {
+        let (path, mut names) = (&candidate.path, rotation::logs_of(&candidate.path));
+        // A file is not rotated from a log that has kept its content since the file was written.
+        let is_unrotated = |name: &PathBuf| {
+            self.files[..known].iter().any(|file| {
+                file.place.as_ref().is_some_and(|(place, _)| place == name)
+                    && file.position.found < candidate.stamp.modified
+            })
+        };
+        names.retain(|(name, addition)| {
+            *addition != Addition::Doubtful
+                && (rotation::is_compressed(path) || !is_unrotated(name))
+        });
+        if candidate.reason != Reason::InFolder {
+            return None;
+        }
+        let followed = names.iter().find_map(|(name, addition)| {
+            // Logs that appear together may be named `app.log` and `app.1.log`.
+            let count = if *addition == Addition::Suffix { self.files.len() } else { known };
+            self.positions().take(count).find(|it| !it.is_skipped && it.log.path == *name)
+        });
+        let empty = || {
+            let (name, _) = names.iter().find(|(name, addition)| {
+                *addition == Addition::Suffix
+                    && name.symlink_metadata().is_ok_and(|it| it.is_file() && it.len() == 0)
+            })?;
+            let mut log = Log { path: name.clone(), ..candidate.log.clone() };
+            if log.service == input::service_of_file(path) {
+                log.service = input::service_of_file(name);
+            }
+            Some(log)
+        };
+        // With logrotate's `olddir`, an earlier file of the log was moved to the same folder.
+        let moved = || {
+            let file =
+                self.files[..known].iter().find(|FollowedFile { place, position, .. }| {
+                    place.as_ref().is_some_and(|(place, _)| place.parent() == path.parent())
+                        && position.log.path.parent() != path.parent()
+                        && names
+                            .iter()
+                            .any(|(it, _)| it.file_name() == position.log.path.file_name())
+                });
+            file.map(|file| file.position.log.clone())
+        };
+        followed.map(|position| position.log.clone()).or_else(empty).or_else(moved)
     }
 
     /// Whether a file was rotated before its folder or log was first followed.
@@ -384,7 +448,8 @@ impl<'a> Tracker<'a> {
                 Reason::Named => false,
                 Reason::BesideLog => *path != candidate.log.path,
                 Reason::InFolder => {
-                    rotation::is_closed(path) || rotation::logs_of(path).iter().any(is_rotated_from)
+                    rotation::is_compressed(path)
+                        || rotation::logs_of(path).iter().any(is_rotated_from)
                 }
             }
     }
@@ -433,12 +498,11 @@ impl<'a> Tracker<'a> {
         }
     }
 
-    /// The verdict on a file that equals the beginning of a content which another file has.
+    /// The verdict on a rotated file that equals the beginning of a content of its log.
     fn judge_copy(
         &mut self,
         candidate: &Candidate,
         content: &mut Content,
-        known: usize,
         now: Timestamp,
     ) -> io::Result<Option<Verdict>> {
         let (head, length) = (content.head()?, content.length()?);
@@ -454,9 +518,7 @@ impl<'a> Tracker<'a> {
                     || content.is_compressed && rotation::are_related(&candidate.path, original)
             });
             let is_other_log = candidate.path == log.path || candidate.log.is_of_other_pod(log);
-            // Equal files that appear together are sent as an import sends them.
-            let is_later = length >= DISTINCT_BYTES_MIN && index < known;
-            if is_other_log || !is_rotated && !is_later {
+            if is_other_log || !is_rotated {
                 continue;
             }
             let is_copy = self.with_file(index, |file| {
