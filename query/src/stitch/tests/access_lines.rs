@@ -219,3 +219,35 @@ fn thousands_of_calls_of_one_request_find_their_callees() {
         assert_eq!((pair[0].depth, pair[1].depth, &pair[0].name), (1, 2, &pair[1].name));
     }
 }
+
+#[test]
+fn a_call_after_the_response_stands_under_the_request_that_caused_it() {
+    for start in [22, 200, 5_000, 600_000] {
+        for duration in [5, 50, 3_000] {
+            let mut shop = Shop::default();
+            shop.access("edge", "jobs", "POST /jobs", 0, 20).access(
+                "jobs",
+                "",
+                "POST /jobs",
+                1,
+                18,
+            );
+            shop.access("jobs", "mail", "POST /send", start, duration);
+            shop.access("mail", "", "POST /send", start + 1, duration - 2);
+            let call = format!("    jobs POST /send {start}+{duration}");
+            let callee = format!("      mail POST /send {}+{}", start + 1, duration - 2);
+            check(&shop, &["edge POST /jobs 0+20", "  jobs POST /jobs 1+18", &call, &callee]);
+        }
+    }
+}
+
+#[test]
+fn a_request_that_the_client_sends_again_is_a_root_of_its_own() {
+    let mut shop = Shop::default();
+    for start in [0, 2_000] {
+        shop.access("edge", "jobs", "POST /jobs", start, 20);
+        shop.access("jobs", "", "POST /jobs", start + 1, 18);
+    }
+    let depths: Vec<usize> = journey(&shop).nodes.iter().map(|node| node.depth).collect();
+    assert_eq!(depths, [0, 1, 0, 1]);
+}

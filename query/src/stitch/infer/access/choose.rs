@@ -91,6 +91,14 @@ pub(super) fn attach_all(tree: &mut Tree, parties: &[Party]) {
 fn children_of(parties: &[Party]) -> Vec<Child> {
     let inbound = parties.iter().filter(|party| party.is(Role::Inbound));
     let with_sidecar: BTreeSet<&str> = inbound.map(|party| &*party.service).collect();
+    let mut first_lines: HashMap<&str, &Party> = HashMap::new();
+    for party in parties.iter().filter(|party| party.line.is_some()) {
+        let first = first_lines.entry(&party.service).or_insert(party);
+        // Both lines may begin in the same millisecond. The outer one takes longer.
+        if party.start <= first.start && party.duration > first.duration {
+            *first = party;
+        }
+    }
     let extent = parties.iter().map(Party::end).fold(0.0, f64::max) + 100.0;
     let duration = |party: &Party| party.duration.unwrap_or(100.0);
     let longest = parties.iter().max_by(|a, b| duration(a).total_cmp(&duration(b)));
@@ -98,9 +106,12 @@ fn children_of(parties: &[Party]) -> Vec<Child> {
     let mut children = Vec::new();
     for (party, child) in parties.iter().enumerate().filter(|(_, party)| party.needs_parent) {
         let has_sidecar = with_sidecar.contains(&*child.service);
+        let is_caused = child.is(Role::Outbound)
+            && first_lines.get(&*child.service).is_some_and(|first| first.is(Role::Inbound));
         let mut links = Vec::new();
         for number in nearby.candidates(party) {
-            Pair { child, parent: &parties[number], number, has_sidecar }.add_links(&mut links);
+            let parent = &parties[number];
+            Pair { child, parent, number, has_sidecar, is_caused }.add_links(&mut links);
         }
         // An application that writes access lines itself stands below its sidecar's line.
         let is_sent_for =
@@ -115,8 +126,8 @@ fn children_of(parties: &[Party]) -> Vec<Child> {
         links.sort_by(|a, b| weight(b).total_cmp(&weight(a)));
         links.truncate(ACCESS_LINKS_MAX);
         // A client may send several requests with one id. They all come in at the same place.
-        let is_entry =
-            longest.is_some_and(|it| it.service == child.service && it.side == child.side);
+        let is_entry = !is_caused
+            && longest.is_some_and(|it| it.service == child.service && it.side == child.side);
         let alone = if is_entry { 0.02 } else { 0.0005 } / ((duration(child) + 1.0) * extent);
         children.push(Child { party, votes: vec![0.0; links.len()], links, alone });
     }

@@ -66,6 +66,9 @@ pub(super) struct Pair<'a> {
     pub(super) number: usize,
     /// Whether the child's service has inbound lines. Without them it is a gateway.
     pub(super) has_sidecar: bool,
+    /// Whether the child is an outbound line of a service whose first line is inbound. Such a
+    /// service has the id from a request that it received.
+    pub(super) is_caused: bool,
 }
 
 impl Pair<'_> {
@@ -264,9 +267,11 @@ impl Pair<'_> {
             let usual = self.parent.duration.unwrap_or(0.0) + 10.0;
             let late = (self.child.start - self.parent.end()).max(0.0);
             let how_often = if self.parent.has_given_up() { 0.3 } else { 0.01 };
-            weight = NAMED * how_often * (usual / (usual + late)).powi(2)
-                / (self.child.duration.unwrap_or(0.0) + 1.0)
-                / 5.0;
+            // Most such calls follow at once. A job in a queue may wait for any time.
+            let soon = usual / (usual + late);
+            let by_delay = soon * if self.is_caused { soon.max(0.5) } else { soon };
+            weight =
+                NAMED * how_often * by_delay / (self.child.duration.unwrap_or(0.0) + 1.0) / 5.0;
             shifts = (-usual, 0.0);
         }
         if parent.role == Role::Envoy {
