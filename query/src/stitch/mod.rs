@@ -210,7 +210,7 @@ fn infer(
     place_orphans(tree, &traces, &mut calls, orphans, clocks);
     missing_parents::move_under_inferred_spans(tree, &calls);
     if is_one_request {
-        joined_ids::attach_callees(tree);
+        joined_ids::attach_callees(tree, &calls);
         attach_enclosed_roots(tree, &calls);
     }
     if has_requests {

@@ -51,3 +51,73 @@ fn a_callee_that_logs_the_id_of_its_caller_stays_below_it() {
     shop.log("images", 200, "none").request(IMAGES).request(COMPUTE);
     check(&shop.journey(COMPUTE), &["~inferred-compute-1 [begin, end]", CALLEE]);
 }
+
+/// `compute` calls `acl` with spans. Meanwhile `images` logs with an id of its own.
+fn beside_a_call(has_request_id: bool) -> Shop {
+    let mut shop = Shop::default();
+    shop.span("compute", SpanKind::SERVER, 1, 0, 0, 1_000);
+    if has_request_id {
+        shop.request(COMPUTE);
+    }
+    shop.span("compute", SpanKind::CLIENT, 2, 1, 400, 800).attribute("server.address", "acl");
+    shop.span("acl", SpanKind::SERVER, 3, 2, 401, 799);
+    shop.log("images", 500, "get").request(IMAGES).log("images", 690, "none").request(IMAGES);
+    shop
+}
+
+/// The service of the parent of `images`, and the confidence.
+fn caller_of_images(shop: &Shop) -> (String, f64) {
+    let nodes = shop.stitched().nodes;
+    let images = nodes.iter().find(|node| &*node.service == "images").expect("it has lines");
+    let parent = nodes.iter().find(|node| images.parent_node_id.as_deref() == Some(&*node.node_id));
+    let why = images.inferred.as_ref().expect("inferred");
+    (parent.expect("a parent").service.to_string(), why.confidence)
+}
+
+#[test]
+fn the_id_counts_more_than_a_span_of_another_service_around_the_callee() {
+    for (ms, confidence) in [(390, 0.7), (700, 0.9), (850, 0.9)] {
+        let mut shop = beside_a_call(true);
+        shop.log("compute", ms, "404").request(COMPUTE).request(IMAGES);
+        check(&shop.stitched(), &["1 [404]", "  2", "    3", CALLEE]);
+        assert_eq!(caller_of_images(&shop).1, confidence);
+        shop.of_trace(1).on_span(1);
+        check(&shop.stitched(), &["1 [404]", "  2", "    3", CALLEE]);
+    }
+}
+
+#[test]
+fn the_line_with_both_ids_may_stand_on_a_later_span_of_the_caller() {
+    let mut shop = beside_a_call(true);
+    shop.span("compute", SpanKind::INTERNAL, 4, 1, 840, 900);
+    shop.log("compute", 850, "404").request(COMPUTE).request(IMAGES);
+    check(&shop.stitched(), &["1", "  2", "    3", CALLEE, "  4 [404]"]);
+}
+
+#[test]
+fn the_only_request_id_of_a_trace_is_the_callees_if_the_caller_learned_it_late() {
+    let mut shop = beside_a_call(false);
+    shop.log("compute", 700, "404").of_trace(1).request(IMAGES);
+    assert_eq!(caller_of_images(&shop), ("compute".to_owned(), 0.7));
+    shop.log("compute", 5, "begin").of_trace(1).request(IMAGES);
+    assert_eq!(caller_of_images(&shop).0, "acl");
+}
+
+#[test]
+fn a_callee_stays_below_a_service_that_names_it_or_has_its_id() {
+    let mut shop = beside_a_call(true);
+    shop.log("compute", 850, "404").request(COMPUTE).request(IMAGES);
+    let mut named = shop.clone();
+    named.span("acl", SpanKind::CLIENT, 4, 3, 490, 700).attribute("server.address", "images");
+    assert_eq!(caller_of_images(&named).0, "acl");
+    shop.log("acl", 710, "denied").of_trace(1).request(IMAGES);
+    assert_eq!(caller_of_images(&shop).0, "acl");
+}
+
+#[test]
+fn the_id_counts_more_than_a_call_of_another_service_that_names_nobody() {
+    let mut shop = beside_a_call(true);
+    shop.span("acl", SpanKind::CLIENT, 4, 3, 490, 700);
+    shop.log("compute", 850, "404").request(COMPUTE).request(IMAGES);
+    assert_eq!(caller_of_images(&shop), ("compute".to_owned(), 0.7));
+}
