@@ -117,6 +117,12 @@ impl DecodeBudget {
         }
     }
 
+    /// Allows for so many bytes of attributes that the request adds to every record. The path of a
+    /// file does not lower the number of records.
+    pub(crate) fn add_to_each_row(&mut self, bytes: usize) {
+        self.rows_max = self.rows_max * ROW_BYTES / ROW_BYTES.max(bytes / AMPLIFICATION_MAX);
+    }
+
     /// Takes any number of records and elements. Replay must not refuse a request that was
     /// accepted, even if an earlier version counted less in it.
     pub(crate) fn lift_counts(&mut self) {

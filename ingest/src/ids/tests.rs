@@ -119,9 +119,14 @@ fn an_empty_key_does_not_take_the_next_word() {
     ] {
         assert_eq!(in_text(&format!("request_id{rest}")), RecordIds::default(), "{rest}");
     }
+    for word in ["c.e.shop.S3Client", "192.168.100.201", "OAuth2Filter", "2026-12-01T10:00:00Z"] {
+        for key in ["requestId=", "requestId:"] {
+            assert_eq!(in_text(&format!("{key} {word} - upload")).request_id, None, "{key} {word}");
+        }
+    }
     let ids = in_text(&format!("request_id= trace_id={TRACE} req_id= correlation_id=c-9"));
     assert_eq!(shown(&ids), (Some(TRACE.to_owned()), None, vec!["c-9".to_owned()]));
-    for (rest, id) in [(" = abc", "abc"), ("= 7f3a9c01", "7f3a9c01"), (" => \"abc\"", "abc")] {
+    for (rest, id) in [(" = abc", "abc"), (": 7f3a9c01", "7f3a9c01"), (" => \"abc\"", "abc")] {
         assert_eq!(shown(&in_text(&format!("request_id{rest}"))).2, [id], "{rest}");
     }
 }

@@ -96,8 +96,6 @@ impl TextPatterns {
 
 /// Whether the word behind a key and its sign is the value, and not what follows an empty one.
 fn is_value(between: &str, word: &str) -> bool {
-    /// Shorter numbers behind `request_id= ` are those of the message: a status, a count.
-    const APART_BYTES_MIN: usize = 8;
     let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
     let is_assigned = between.contains(['=', '＝']);
     if !between.ends_with(char::is_whitespace) {
@@ -112,11 +110,24 @@ fn is_value(between: &str, word: &str) -> bool {
         });
     let is_aligned = between.trim_start_matches(['\\', '"', '\'']).starts_with(' ');
     let fits = match (is_assigned, is_aligned) {
-        (true, true) => true,
-        (true, false) => has_digit && word.len() >= APART_BYTES_MIN,
-        (false, _) => has_digit,
+        // `request_id = 7f3a` has a value, and `request_id= 7f3a` has none.
+        (true, is_aligned) => is_aligned,
+        (false, _) => has_digit && !is_name(word),
     };
     fits && !is_pair && !between.contains('\n')
+}
+
+/// `c.e.shop.S3Client`, `OAuth2Filter`, `192.0.2.7`, `10:00:00`: what a logger writes behind an id.
+fn is_name(word: &str) -> bool {
+    let word = word.trim_end_matches(['.', ':']);
+    let count = |test: fn(&u8) -> bool| word.bytes().filter(test).count();
+    let is_class = word.starts_with(char::is_uppercase)
+        && count(u8::is_ascii_digit) == 1
+        && count(u8::is_ascii_lowercase) > 2 * count(u8::is_ascii_uppercase);
+    let is_clock = word.matches(':').count() == 2 && count(u8::is_ascii_alphabetic) <= 2;
+    is_class
+        || is_clock
+        || word.matches('.').count() >= 2 && word.split('.').all(|it| it.len() < 16)
 }
 
 fn take(captures: &Captures<'_>, found: &mut FoundIds) {

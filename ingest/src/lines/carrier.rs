@@ -173,6 +173,8 @@ impl TextReader<'_> {
             entry.offer_time(time, Evidence::Stated);
         }
         let carrier = Carrier::of(&fields);
+        // Only applications call their text so; shippers call it `message`.
+        let is_own_text = carrier.is_none() && fields.iter().any(|field| field.key == "msg");
         entry.take_fields(fields, carrier.map_or(Weight::LINE, Carrier::weight), self.times);
         let is_plain = |text: &str| self.format.is_none() && is_plain_sentence(text);
         if carrier.is_none() && (entry.level.is_some() || has_level(&entry.fields))
@@ -181,7 +183,7 @@ impl TextReader<'_> {
             return Ok(None);
         }
         let Some((_, text)) = entry.body.take() else { return Ok(None) };
-        if carrier.is_none() && !self.is_log_line(&text) {
+        if is_own_text || carrier.is_none() && !self.is_log_line(&text) {
             // What an application says of itself is its own text, but for the level before it.
             let level = (!text.starts_with('{')).then(|| head::guess(&text, self.times).level);
             if let Some(level) = level.flatten() {

@@ -4,7 +4,7 @@
 use needle_storage::model::{Attributes, Value};
 
 use super::entry;
-use super::fields::{Field, FieldValue, flatten};
+use super::fields::{Field, FieldValue, bytes_of, flatten};
 use super::keys::{Role, TimeKey, role_of, time_key};
 
 /// Keys that only lists of records have.
@@ -20,6 +20,7 @@ const OTHER_LISTS: [&str; 10] = [
 /// record, whatever lists it has.
 pub(super) fn list_in(fields: &[Field<'_>]) -> Option<usize> {
     const FIELDS_MAX: usize = 12;
+    const COPIED_BYTES_MAX: usize = 256 << 20;
     if fields.len() > FIELDS_MAX {
         return None;
     }
@@ -36,7 +37,11 @@ pub(super) fn list_in(fields: &[Field<'_>]) -> Option<usize> {
     };
     let at = fields.iter().position(is_list)?;
     let has_time = fields.iter().any(|field| time_key(&field.key) == Some(TimeKey::Event));
-    (!has_time && !entry::is_record(fields)).then_some(at)
+    // Each record gets a copy of the other fields.
+    let FieldValue::Other(Value::Array(members)) = &fields[at].value else { return None };
+    let copied =
+        (bytes_of(&fields[..at]) + bytes_of(&fields[at + 1..])).saturating_mul(members.len());
+    (!has_time && !entry::is_record(fields) && copied <= COPIED_BYTES_MAX).then_some(at)
 }
 
 /// Whether a member of a list has a time, or a level and a text.

@@ -282,8 +282,11 @@ fn guessed_time(
         .filter_map(|field| Some((time_key(&field.key).filter(|key| *key <= weakest)?, field)))
         .collect();
     keys.sort_by_key(|(key, _)| *key);
+    // What is planned is no time of a record. The `start_time` of an access line is never a plan.
     let latest = times.arrival().0.saturating_add(DAY_NS);
-    keys.iter().find_map(|(_, field)| of_value(&field.value, times).filter(|time| time.0 <= latest))
+    keys.iter().find_map(|(key, field)| {
+        of_value(&field.value, times).filter(|time| time.0 <= latest || *key < weakest)
+    })
 }
 
 /// The service that fields name by a key that means nothing else.
@@ -293,6 +296,13 @@ pub(super) fn stated_service<'f>(fields: &'f [Field<'_>]) -> Option<&'f str> {
             .filter(|key| key.role == Role::Service && key.evidence == Evidence::Stated)
             .and(field.value.as_str())
     })
+}
+
+/// The place of the first field whose key means the time.
+pub(super) fn stated_time(fields: &[Field<'_>]) -> Option<usize> {
+    fields
+        .iter()
+        .position(|field| is_one_of(&field.key, &["timestamp", "time", "ts", "@timestamp"]))
 }
 
 /// The level that fields name by a word, under a key that means nothing else.
@@ -323,12 +333,25 @@ fn roles(fields: &[Field<'_>]) -> Vec<(KeyRole, usize)> {
     if roles.iter().any(|(key, _)| key.role == Role::Text && !key.is_in_payload) {
         roles.retain(|(key, _)| !key.is_in_payload);
     }
+    // Go's slog writes its own three keys first, and then those of the user, whatever their names.
+    if let [time, level, rest @ ..] = fields
+        && (&*time.key, &*level.key) == ("time", "level")
+        && level.value.as_str().is_some_and(|level| !level.contains(char::is_lowercase))
+        && let Some(message) = rest.iter().position(|field| !field.key.starts_with("source"))
+        && rest[message].key == "msg"
+    {
+        roles.retain(|(key, at)| *at <= message + 2 || key.role == Role::Service);
+    }
     roles.sort_unstable_by_key(|(role, at)| (role.role, role.order, Reverse(*at)));
     roles
 }
 
 /// The time of a field, with what stands in another: a fraction, or the date before a clock.
-fn time_of(fields: &[Field<'_>], at: usize, times: &TimestampParser<'_>) -> Option<UnixNanos> {
+pub(super) fn time_of(
+    fields: &[Field<'_>],
+    at: usize,
+    times: &TimestampParser<'_>,
+) -> Option<UnixNanos> {
     let Field { key, value } = &fields[at];
     let beside = |name: &str| fields.iter().position(|field| field.key.eq_ignore_ascii_case(name));
     let parent = key.rfind('.').map_or("", |dot| &key[..=dot]);

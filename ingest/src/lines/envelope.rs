@@ -69,6 +69,7 @@ impl Clock {
 
 /// The name of the envelope in the files of Kubernetes' container runtimes.
 pub(super) const CRI: &str = "Kubernetes container file (CRI)";
+pub(super) const COMPOSE: &str = "Docker Compose";
 
 type Open = for<'t> fn(&'t str, &TimestampParser<'_>) -> Option<Envelope<'t>>;
 
@@ -81,7 +82,7 @@ pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
         "<165>1 2026-12-18T01:12:03.003Z web1 shop 901 ID47 [a@32473 b=\"c\"] hello",
     ),
     ("syslog (RFC 3164), journalctl", syslog_3164, "<11>Dec 18 01:12:04 web1 shop[901]: hello"),
-    ("Docker Compose", compose, "orders-1  | hello"),
+    (COMPOSE, compose, "orders-1  | hello"),
     ("PM2", pm2, "0|shop     | hello"),
     ("Procfile (foreman)", foreman, "01:12:03 web.1  | hello"),
     ("kubectl logs --prefix, kubetail", kubectl, "[pod/payments-7d9f/app] hello"),

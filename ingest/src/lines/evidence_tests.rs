@@ -264,6 +264,76 @@ fn clocks_and_numbers_within_messages_move_no_record_to_another_day() {
 }
 
 #[test]
+fn what_most_lines_have_before_or_behind_their_message_is_a_part_of_the_form() {
+    let twice = |line: &str| logs(&format!("{line}\n{line}")).iter().map(shown).collect::<Vec<_>>();
+    for (line, expected) in [
+        (r#"info: up {"timestamp":"2026-12-01T10:00:00Z"}"#, "2026-12-01T10:00:00Z info - up"),
+        (r#"app: {"ts":1796119200,"level":"warn","msg":"a"}"#, "2026-12-01T10:00:00Z warn - a"),
+        (
+            r#"2026-12-01T10:00:00Z ecs/7 {"level":"warn","msg":"a"}"#,
+            "2026-12-01T10:00:00Z warn - a",
+        ),
+        ("# Time: 2026-12-01T10:00:00Z\nselect 1;", "2026-12-01T10:00:00Z - - select 1;"),
+        ("my_api  | up", "- - my_api up"),
+    ] {
+        assert_eq!(twice(line), [expected; 2]);
+    }
+    assert_eq!(texts(&"INFO[0000] started\n".repeat(4)), ["started"; 4]);
+}
+
+#[test]
+fn a_second_logger_of_a_source_writes_records_of_its_own() {
+    check_all(
+        "2026/12/01 10:00:00 up\n2026/12/01 10:00:01 PM approved\nworker: 2026/12/01 10:05:02 failed\n\
+         END RequestId: 7",
+        &[
+            "2026-12-01T10:00:00Z - - up",
+            "2026-12-01T10:00:01Z - - PM approved",
+            "2026-12-01T10:05:02Z - - failed",
+            "2026-12-01T10:05:02Z - - END RequestId: 7",
+        ],
+    );
+    assert_eq!(logs("2026-12-01 10:00:00 ERROR a\n10:20:02.123 worker started").len(), 2);
+    assert_eq!(
+        logs("Dec  1 10:00:00 h1 sudo: closed\nDec  1 10:00:00 h1 sudo:    bob : ls").len(),
+        2
+    );
+}
+
+#[test]
+fn a_message_that_is_a_line_of_another_form_stays_a_message() {
+    let access = r#"9.9.9.9 - - [01/Jan/2019:10:00:00 +0000] "GET / HTTP/1.1" 500 1"#;
+    let log = one(&format!("{CRI} ERROR {access}"));
+    assert!(shown(&log).starts_with("2026-12-01T10:00:00.123456789Z error"), "{log:?}");
+    check(&[
+        (
+            "Dec  1 10:00:00 h1 shop[9]: service=db a=1",
+            "2026-12-01T10:00:00Z - shop service=db a=1",
+        ),
+        ("Dec  1 10:00:00 h1 kernel: audit: denied", "2026-12-01T10:00:00Z - kernel audit: denied"),
+        (r#"{"msg":"Dec 18 01:12:04 h2 z[9]: x"}"#, "- - - Dec 18 01:12:04 h2 z[9]: x"),
+        (
+            "time=2026-12-01T10:00:00Z level=ERROR msg=set level=debug time=2027-01-01T00:00:00Z",
+            "2026-12-01T10:00:00Z error - set",
+        ),
+    ]);
+}
+
+#[test]
+fn a_request_with_any_time_of_its_own_can_be_recognised_when_it_is_repeated() {
+    let outcome = super::tests::outcome(b"starting\n2026-12-01T10:00:00Z INFO up");
+    assert!(outcome.decoded.has_own_timestamps);
+}
+
+#[test]
+fn attributes_of_the_sender_count_for_the_size_of_each_record() {
+    let mut request = request("x\n".repeat(10_000).as_bytes());
+    request.options.push(("attr.note".to_owned(), "n".repeat(50_000)));
+    let error = super::tests::DECODER.decode(&request).unwrap_err();
+    assert!(error.to_string().contains("send smaller batches"), "{error}");
+}
+
+#[test]
 fn a_message_keeps_its_first_words_and_signs() {
     check(&[
         ("2026-12-01 10:00:00 INFO > 5 items", "2026-12-01T10:00:00Z info - > 5 items"),

@@ -123,6 +123,11 @@ impl<'t> FieldValue<'t> {
     }
 }
 
+/// About the size of fields as text.
+pub(super) fn bytes_of(fields: &[Field<'_>]) -> usize {
+    fields.iter().map(|field| field.key.len() + field.value.to_text().len()).sum()
+}
+
 /// Adds a value to `fields`, members of maps under dotted keys.
 pub(crate) fn flatten(key: String, value: Value, fields: &mut Vec<Field<'_>>) {
     match value {

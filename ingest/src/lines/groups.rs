@@ -162,6 +162,21 @@ pub(super) fn is_ids(group: &str) -> bool {
         || group.bytes().all(|byte| matches!(byte, b',' | b'-' | b' '))
 }
 
+/// Whether what follows speaks about errors or levels: "error rate: 0", "debug mode: off", "info
+/// page loaded".
+pub(super) fn is_about(following: &str) -> bool {
+    const NOUNS: &str = "id ids endpoint endpoints context header headers data rate count counts \
+        mode level levels budget page code codes handler handling reporting log logs logging \
+        threshold messages output is was";
+    let word = following.split([' ', ':', '=', ',']).next().unwrap_or_default();
+    NOUNS.split(' ').any(|noun| noun == word)
+}
+
+pub(super) fn has_capital_within(name: &str) -> bool {
+    name.bytes().any(|byte| byte.is_ascii_lowercase())
+        && name.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,8 @@ use needle_storage::model::Severity;
 
 use super::entry::Level;
 use super::fields::{Field, FieldValue};
-use super::groups::{self, is_ids, place_of};
+use super::groups::{self, has_capital_within, is_about, is_ids, place_of};
+use super::keys;
 use super::settled::{HeadForm, Shape, Token};
 use crate::severity::{severity_of_letter, severity_of_word};
 use crate::timestamps::TimestampParser;
@@ -162,6 +163,8 @@ impl<'t> Scanner<'t, '_> {
         self.head.level.is_some()
             && self.open.is_empty()
             && self.form.ends_with(&self.head.shape)
+            // `INFO[0012]`
+            && !(self.at == self.head.end && self.byte(0) == b'[')
             && !groups::begins_with_logger_and_ids(self.rest())
     }
 
@@ -231,7 +234,12 @@ impl<'t> Scanner<'t, '_> {
             word => matches!(word, Word::Number(_)),
         };
         self.is_time_a_number = is_number && opening == 0 && self.at > 0;
-        self.head.is_time_doubtful = is_number && opening == 0 || self.open.iter().any(is_word);
+        // `# Time: ...` of MySQL's slow log. Among the heads of a logger it is a header in a dump.
+        let is_label = matches!(self.open[..], [Word::Name(name)] if keys::is_time_label(name))
+            && self.text[..self.at].ends_with(": ")
+            && !self.form.is_complete();
+        self.head.is_time_doubtful =
+            is_number && opening == 0 || !is_label && self.open.iter().any(is_word);
         self.at += opening + end;
         self.head.time = Some(text);
         // glog writes the level before the date: `E0517 ...`.
@@ -357,8 +365,10 @@ impl<'t> Scanner<'t, '_> {
             || next == b':' && !after.starts_with("::") && !after[1..].starts_with('/')
             || matches!(before, b'|' | b':' | b'\t') && matches!(next, b':' | b' ')
             || next == b'/' && before == b' ' && self.head.time.is_some();
+        // `audit: type=1400 ...` of the kernel. `fail: ` is of .NET.
+        let is_key = self.at == 0 && next == b':' && word != "fail" && OTHERS.contains(&word);
         if is_delimited {
-            return true;
+            return !is_key;
         }
         // `npm ERR! code ENOENT`
         if word == "ERR" && next == b'!' {
@@ -771,19 +781,4 @@ impl<'t> Scanner<'t, '_> {
         self.head.end = self.text.len() - text.len();
         self.head
     }
-}
-
-fn has_capital_within(name: &str) -> bool {
-    name.bytes().any(|byte| byte.is_ascii_lowercase())
-        && name.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
-}
-
-/// Whether what follows speaks about errors or levels: "error rate: 0", "debug mode: off", "info
-/// page loaded".
-fn is_about(following: &str) -> bool {
-    const NOUNS: &str = "id ids endpoint endpoints context header headers data rate count counts \
-        mode level levels budget page code codes handler handling reporting log logs logging \
-        threshold messages output is was";
-    let word = following.split([' ', ':', '=', ',']).next().unwrap_or_default();
-    NOUNS.split(' ').any(|noun| noun == word)
 }

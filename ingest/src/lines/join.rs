@@ -44,6 +44,10 @@ impl Tail {
         Tail { is_trace: begins || goes_on, takes_next, ..self }
     }
 
+    pub(super) fn is_trace(self) -> bool {
+        self.is_trace
+    }
+
     /// Whether a line that looks like a level and a message is of a stack trace: `Error: no card`.
     pub(super) fn takes(self, line: &str) -> bool {
         self.takes_next || is_of_trace(line) || self.is_trace && is_error(line)
@@ -102,7 +106,9 @@ pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
     let head = head.filter(|head| head.shape.tokens().first() == Some(&Token::Level));
     head.and_then(|head| head.level.as_ref()).is_some_and(|level| is_level(&level.text))
         || LAMBDA.iter().any(|begin| line.starts_with(begin))
-        || ends_program(line)
+        || line.starts_with("panic: ")
+        || line.starts_with("fatal error: ")
+        || is_rust_panic(line)
         || begins_with_id(line)
         || has_other_tag(first, line)
 }
@@ -123,11 +129,6 @@ pub(super) fn announces_level(message: &str, next: &str) -> bool {
 fn begins_with_id(line: &str) -> bool {
     let group = line.strip_prefix('[').and_then(|rest| rest.split_once("] "));
     group.is_some_and(|(id, _)| !id.contains(' ') && is_ids(id))
-}
-
-/// The last words of a program in Go or Rust.
-pub(super) fn ends_program(line: &str) -> bool {
-    line.starts_with("panic: ") || line.starts_with("fatal error: ") || is_rust_panic(line)
 }
 
 /// `thread 'main' panicked at src/main.rs:3:5:`

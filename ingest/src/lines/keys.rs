@@ -345,6 +345,13 @@ pub(super) fn role_of(key: &str) -> Option<KeyRole> {
     })
 }
 
+/// Whether a word before a time says that it is the time of the record: `Time`, `Start-Date`.
+pub(super) fn is_time_label(word: &str) -> bool {
+    ["time", "date", "timestamp", "start-date", "end-date"]
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(word))
+}
+
 /// Whose time a key names that is not listed, the surest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TimeKey {

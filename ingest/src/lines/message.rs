@@ -1,11 +1,12 @@
 //! Reads what follows the head of a line: a text, and the fields that may stand behind it.
 //!
-//! Fields behind a text are what the text is about. They become attributes, and name no time and
-//! no service. Fields without a text before them are the record itself.
+//! Fields behind a text are what the text is about. They become attributes, and name a time or
+//! a service only as a part of the settled form. Fields without a text before them are the
+//! record itself.
 
 use std::borrow::Cow;
 
-use super::entry::{Entry, Weight, stated_level, stated_service};
+use super::entry::{Entry, Weight, is_record, stated_level, stated_service, stated_time};
 use super::evidence::Evidence;
 use super::fields::{Field, FieldValue};
 use super::head::Head;
@@ -24,6 +25,16 @@ pub(super) struct MessageTail<'t> {
     is_object: bool,
     /// Whether the text before them is no sentence: nothing, or the tag of a collector.
     pub(super) is_whole: bool,
+}
+
+impl MessageTail<'_> {
+    /// Whether it is one word before an object that has the keys of a record.
+    pub(super) fn is_tagged_record(&self) -> bool {
+        self.is_object
+            && !self.before.is_empty()
+            && !self.before.contains(' ')
+            && is_record(&self.fields)
+    }
 }
 
 /// The object or the pairs that a message ends with.
@@ -165,7 +176,9 @@ impl<'t> Entry<'t> {
         form: &SourceForm,
         times: &TimestampParser<'_>,
     ) -> bool {
+        let is_tagged = form.has_tags && tail.is_tagged_record();
         let MessageTail { before, fields, is_object, is_whole } = tail;
+        let is_whole = is_whole || is_tagged;
         let service = stated_service(&fields).filter(|name| form.service.as_deref() == Some(name));
         if let Some(service) = service {
             self.offer_service(Cow::Owned(service.to_owned()), Evidence::Form);
@@ -181,6 +194,10 @@ impl<'t> Entry<'t> {
         }
         if let Some(level) = stated_level(&fields).filter(|_| !is_object && !has_level) {
             self.offer_level(level, Evidence::Guess);
+        }
+        let time = stated_time(&fields).filter(|_| form.has_time_behind && self.time.is_none());
+        if let Some(time) = time.and_then(|at| super::entry::time_of(&fields, at, times)) {
+            self.offer_time(time, Evidence::Form);
         }
         // "joined cluster: node=web1" says something only with its fields.
         let is_open = before.is_empty() || before.ends_with([':', '=', '(']);

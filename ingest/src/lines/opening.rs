@@ -1,7 +1,7 @@
 //! Settles which envelopes the lines of a body have, and takes them off.
 
 use super::entry::Entry;
-use super::envelope::{self, CRI, Clock, Envelope, Sign};
+use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign};
 use super::evidence::Evidence;
 use super::head;
 use crate::timestamps::TimestampParser;
@@ -27,6 +27,8 @@ pub(super) struct Opened {
     pub(super) is_part: bool,
     /// Every record has an envelope of its own.
     pub(super) of_records: bool,
+    /// Whether they name a program and not its process, so that a source may be several writers.
+    pub(super) lacks_process: bool,
     /// Where the line within begins.
     pub(super) inner: usize,
 }
@@ -56,6 +58,7 @@ pub(super) fn open<'t>(
             },
             is_part: next.is_part,
             of_records: next.of_records,
+            lacks_process: next.of_records && matches!(next.stream, "" | "-"),
             inner: all.inner + next.inner,
         };
         let is_runtime = next.name == CRI;
@@ -107,6 +110,7 @@ impl<'t> EnvelopeVotes<'t> {
     pub(super) fn of(text: &'t str, times: &TimestampParser<'_>) -> EnvelopeVotes<'t> {
         let mut votes = EnvelopeVotes::default();
         let (mut hosts, mut doubtful_hosts) = (Vec::new(), Vec::new());
+        let (mut names, mut others) = (Vec::new(), 0);
         let has_head = |text| {
             let head = head::guess(text, times);
             head.time.is_some() && !head.is_time_doubtful || head.shape.has_level_and_logger()
@@ -125,8 +129,17 @@ impl<'t> EnvelopeVotes<'t> {
                         envelope.time.is_some_and(|it| it.starts_with(char::is_alphabetic));
                     doubtful_hosts.push((envelope.host, has_month || !envelope.stream.is_empty()));
                 }
-                _ => votes.bare += usize::from(has_head(line)),
+                Some(envelope) if envelope.name == COMPOSE => names.push(envelope.source),
+                _ => {
+                    votes.bare += usize::from(has_head(line));
+                    others += usize::from(!line.is_empty());
+                }
             }
+        }
+        // Containers write again and again; the rows of a table have different names.
+        names.sort_unstable();
+        if names.len() > 4 * others && names.windows(2).any(|pair| pair[0] == pair[1]) {
+            votes.kind(COMPOSE).is_seen = true;
         }
         let is_known = |host: &str| hosts.iter().any(|(known, ..)| *known == host);
         let others: Vec<_> = doubtful_hosts.iter().filter(|(host, _)| !is_known(host)).collect();

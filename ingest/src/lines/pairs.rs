@@ -36,9 +36,11 @@ pub(super) fn labelled(text: &str) -> Option<Vec<Field<'_>>> {
 
 /// Where the pairs begin that a text ends with, and their fields.
 pub(super) fn trailing(text: &str) -> Option<(usize, Vec<Field<'_>>)> {
+    /// The search for the end of each value that has none reads the rest of the text.
+    const UNCLOSED_MAX: usize = 32;
     memchr::memchr(b'=', text.as_bytes())?;
     let mut fields: Vec<Field<'_>> = Vec::new();
-    let (mut begin, mut at) = (text.len(), 0);
+    let (mut begin, mut at, mut unclosed) = (text.len(), 0, 0);
     while at < text.len() {
         at += text[at..].len() - text[at..].trim_start_matches([' ', '\t', ',', ';']).len();
         if at == text.len() {
@@ -54,7 +56,13 @@ pub(super) fn trailing(text: &str) -> Option<(usize, Vec<Field<'_>>)> {
             }
             None => {
                 fields.clear();
-                at += text[at..].find([' ', '\t', ',', ';']).unwrap_or(text.len() - at);
+                let word = text[at..].split([' ', '\t', ',', ';']).next().unwrap_or_default();
+                unclosed +=
+                    usize::from(["={", "=[", "=\"", "='"].iter().any(|it| word.contains(it)));
+                if unclosed > UNCLOSED_MAX {
+                    return None;
+                }
+                at += word.len();
             }
         }
     }

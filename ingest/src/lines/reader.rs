@@ -10,9 +10,9 @@ use needle_storage::{BodyFormat, RawRequest};
 use super::charset::{text_of, without_colours};
 use super::entry::{self, Entry, Level};
 use super::evidence::Evidence;
-use super::fields::Field;
+use super::fields::{Field, bytes_of};
 use super::folding::Numbering;
-use super::head::Head;
+use super::head::{self, Head};
 use super::join::{self, RepeatedHead, Tail};
 use super::opening::BARE_SOURCE;
 use super::options::Options;
@@ -25,7 +25,7 @@ use super::votes::Votes;
 use crate::decode::{DecodeBudget, DecodeError, DecodeResult, Decoder};
 use crate::ids::{FoundIds, KeyKind};
 use crate::line_formats::{CompiledFormat, LineFormats};
-use crate::timestamps::TimestampParser;
+use crate::timestamps::{TimestampParser, lacks_year};
 
 /// So many pieces vote before the first of them is read.
 const WINDOW_PIECES: usize = 256;
@@ -56,12 +56,13 @@ fn read(
     numbering: &mut Numbering,
 ) -> Result<DecodeResult, DecodeError> {
     let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
-    if numbering.is_replay() {
-        budget.lift_counts();
-    }
     let notices = budget.warnings.clone();
     let (options, formats) =
         (Options::of(request), decoder.line_formats.of(request).map_err(DecodeError::LineFormat)?);
+    budget.add_to_each_row(bytes_of(&options.attributes));
+    if numbering.is_replay() {
+        budget.lift_counts();
+    }
     let decoded = text_of(request, &notices)?;
     let text = if options.is_raw { Cow::Borrowed(&*decoded) } else { without_colours(&decoded) };
     let times = TimestampParser::of(request)?.with_lines(&text);
@@ -268,8 +269,9 @@ impl<'t> LineReader<'t> {
             return self.join(0, Line { start, end, ..line }, None, text, text);
         }
         self.count("", form)?;
+        let bytes = if line.start < line.end { line.end - line.start } else { bytes_of(&fields) };
         let original = self.texts(0, format).read_object(fields, &mut entry)?;
-        self.begin(0, Record { original, ..Record::new(entry, line) });
+        self.begin(0, Record { original, bytes, ..Record::new(entry, line) });
         Ok(())
     }
 
@@ -362,10 +364,10 @@ impl<'t> LineReader<'t> {
         }
         open.plain_lines_left = if takes_plain { PLAIN_LINES_MAX } else { 0 };
         self.texts(source, format).take(text, parsed, entry)?;
-        let Source { form, record, .. } = &self.sources[source];
-        if entry.time.is_none() && (form.is_timed || join::ends_program(text)) {
-            // Among records with times, it was written when the one before it was.
-            entry.time = self.records.open(*record).and_then(|record| record.entry.time);
+        if entry.time.is_none() {
+            // The time of the record before it is closer than that of an import.
+            entry.time =
+                self.records.open(self.sources[source].record).and_then(|it| it.entry.time);
         }
         Ok(Some(open))
     }
@@ -408,6 +410,11 @@ impl<'t> LineReader<'t> {
             return Ok(Decision::Join(text));
         }
         let parsed = self.texts(source, format).parse(text)?;
+        if !parsed.is_record()
+            && let Some(head) = self.head_of_other_logger(text, record_time)
+        {
+            return Ok(Decision::Begin(Parsed::Message(head)));
+        }
         let is_timed = self.sources[source].form.is_timed
             || format.is_some_and(CompiledFormat::describes_lines);
         let head = if let Parsed::Message(head) = &parsed { Some(head) } else { None };
@@ -415,7 +422,10 @@ impl<'t> LineReader<'t> {
         let is_part = if self.is_id_header(text) {
             false
         } else if join::is_indented(text) {
-            !is_padded_record(text, &parsed, &open, is_timed) && join::continues(open.tail, text)
+            // sudo pads the name of its user, and each of its lines is of another process.
+            (!line.opened.lacks_process || open.tail.is_trace() || !text.starts_with(' '))
+                && !is_padded_record(text, &parsed, &open, is_timed)
+                && join::continues(open.tail, text)
         } else if parsed.is_record()
             && !head.is_some_and(|it| self.is_quoted(it, &open, record_time))
         {
@@ -437,8 +447,21 @@ impl<'t> LineReader<'t> {
     /// of a table: the line lacks the level that the record has, and its time is of another day.
     fn is_quoted(&self, head: &Head<'_>, open: &OpenEnd, record_time: Option<UnixNanos>) -> bool {
         const DAY_NS: u64 = 86_400_000_000_000;
-        let time = || head.time.and_then(|text| self.times.leading(text)).map(|it| it.time);
+        let dated = head.time.filter(|text| has_year(text));
+        let time = || dated.and_then(|text| self.times.leading(text)).map(|it| it.time);
         open.head_bytes.is_some() && head.level.is_none() && !is_within(record_time, time(), DAY_NS)
+    }
+
+    /// The head of `worker: 2026/12/20 10:05:02 job failed`. A time behind one word is in doubt,
+    /// unless it goes on from the time of the record before it.
+    fn head_of_other_logger<'x>(&self, text: &'x str, last: Option<UnixNanos>) -> Option<Head<'x>> {
+        const HOUR_NS: u64 = 3_600_000_000_000;
+        let (last, (_, rest)) = (last?, text.split_once(' ')?);
+        self.times.end_of_time(rest).filter(|_| !join::is_indented(text))?;
+        let head = head::guess(text, self.times);
+        let time = self.times.leading(head.time.filter(|text| has_year(text))?)?.time;
+        let is_next = time.0.checked_sub(last.0).is_some_and(|later| later <= HOUR_NS);
+        (is_next && text[head.end..].starts_with(char::is_alphabetic)).then_some(head)
     }
 
     /// `java.util.logging` writes the level and the message on the second line.
@@ -509,6 +532,11 @@ impl<'t> LineReader<'t> {
         self.begin(source, Record { original, bytes, open, ..Record::new(entry, line) });
         Ok(())
     }
+}
+
+/// Reading a time without a year moves the place of those that follow, so no trial reads one.
+fn has_year(time: &str) -> bool {
+    lacks_year(time) == Some(false)
 }
 
 /// Whether two lines reached their envelopes within this time, as far as that is known.

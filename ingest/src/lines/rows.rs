@@ -283,11 +283,9 @@ impl<'d> LogAppender<'d> {
     }
 
     pub(crate) fn finish(self, budget: &DecodeBudget) -> DecodeResult {
-        let decoded = DecodedRequest {
-            signal: Signal::Logs,
-            records: self.builder.finish(),
-            has_own_timestamps: self.without_time == 0,
-        };
+        let has_own_timestamps = self.without_time < self.builder.len().max(1);
+        let records = self.builder.finish();
+        let decoded = DecodedRequest { signal: Signal::Logs, records, has_own_timestamps };
         DecodeResult {
             decoded,
             rejections: self.rejections,

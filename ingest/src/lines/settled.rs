@@ -128,6 +128,10 @@ pub(super) struct SourceForm {
     pub(super) has_heads: bool,
     /// Whether most of its messages are sentences. Then one that is an object is only quoted.
     pub(super) has_sentences: bool,
+    /// Whether most of its messages are one word, such as the name of a stream, before a record.
+    pub(super) has_tags: bool,
+    /// Whether the fields behind most messages have a time, as those of winston do.
+    pub(super) has_time_behind: bool,
     /// The service that the fields behind most messages name.
     pub(super) service: Option<String>,
 }

@@ -482,7 +482,7 @@ const LOG_FILES: [(&str, &str, usize, usize, usize); 59] = [
     ("logfile_generic_nanos.0", "text with time and level", 2, 2, 2),
     ("logfile_glog.0", "text with time and level", 7, 7, 7),
     ("logfile_haproxy.0", "syslog (RFC 3164), journalctl: HAProxy", 17, 17, 0),
-    ("logfile_invalid_json2.json", "JSON", 3, 2, 2),
+    ("logfile_invalid_json2.json", "JSON", 3, 3, 2),
     ("logfile_invalid_utf8.0", "text with time and level", 1, 1, 1),
     ("logfile_java.1", "text with time and level", 20, 20, 20),
     ("logfile_json.json", "JSON", 14, 13, 13),

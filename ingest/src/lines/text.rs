@@ -108,6 +108,7 @@ impl TextReader<'_> {
         });
         if let Some((entry, at)) =
             forms::read(untagged.unwrap_or(text), *self.last_access, self.times)
+                .filter(|(entry, _)| entry.level.is_some() || !begins_with_level(text))
         {
             *self.last_access = at;
             return Ok(Parsed::Access(entry, forms::FORMS[at].name));
@@ -164,6 +165,16 @@ impl TextReader<'_> {
         if let Some(time) = self.format.and_then(|format| format.time_in(&fields, self.times)) {
             entry.offer_time(time, Evidence::Stated);
         }
-        entry.take_fields(fields, Weight::WITHIN, self.times);
+        // `service=db action=restart` is a message, and takes no line from its envelope's service.
+        let is_message = entry.service.is_some() && !entry::is_record(&fields);
+        let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
+        entry.take_fields(fields, Weight { service, ..Weight::WITHIN }, self.times);
     }
+}
+
+/// A level before an access line makes it the message of a logger. It is no name of a host.
+fn begins_with_level(text: &str) -> bool {
+    text.split([' ', ':'])
+        .next()
+        .is_some_and(|word| !word.contains(char::is_lowercase) && Level::of_word(word).is_some())
 }

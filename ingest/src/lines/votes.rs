@@ -2,7 +2,7 @@
 
 use needle_storage::model::Severity;
 
-use super::entry::stated_service;
+use super::entry::{stated_service, stated_time};
 use super::settled::{HeadForm, Shape, SourceForm};
 use super::{head, message};
 use crate::decode::DecodeBudget;
@@ -22,13 +22,19 @@ pub(super) struct Votes {
     heads: Vec<Shape>,
     /// Heads with a time that is not in doubt.
     timed: usize,
-    /// Whether a head with a time and a level stands before a message that may go on.
+    /// Whether a head with a time stands before a message that may go on.
     has_long_message: bool,
     /// Lines without a head.
     plain: usize,
+    /// Messages whose fields were looked at, and the services that they name.
+    messages: usize,
     services: Vec<String>,
     /// Messages that are nothing but fields.
     objects: usize,
+    /// Messages that are one word before a record.
+    tagged: usize,
+    /// Messages whose fields have a time.
+    times: usize,
 }
 
 impl Votes {
@@ -55,16 +61,17 @@ impl Votes {
         let is_trouble = head.level.as_ref().is_some_and(|level| level.severity >= Severity::WARN);
         self.has_long_message |= head.is_complete()
             && (is_trouble || text.trim_end().ends_with([':', ',', '(', '[', '{', '=', '\\']));
-        if head.end == 0 {
-            return;
+        self.has_long_message |= head.time.is_some() && !is_doubtful && head.end == text.len();
+        if self.messages < MESSAGE_VOTES_MAX && (head.end > 0 || text.ends_with('}')) {
+            self.messages += 1;
+            if let Ok(Some(tail)) = message::tail(&text[head.end..], budget) {
+                self.objects += usize::from(tail.is_whole);
+                self.tagged += usize::from(tail.is_tagged_record());
+                self.times += usize::from(stated_time(&tail.fields).is_some());
+                self.services.extend(stated_service(&tail.fields).map(str::to_owned));
+            }
         }
-        if self.heads.len() < MESSAGE_VOTES_MAX
-            && let Ok(Some(tail)) = message::tail(&text[head.end..], budget)
-        {
-            self.objects += usize::from(tail.is_whole);
-            self.services.extend(stated_service(&tail.fields).map(str::to_owned));
-        }
-        self.heads.push(head.shape);
+        self.heads.extend((head.end > 0).then_some(head.shape));
     }
 
     /// The form that the votes so far show.
@@ -78,11 +85,9 @@ impl Votes {
         let timed = if has_time { self.timed.max(head.votes) } else { self.timed };
         let is_timed = timed >= TIMED_SURE
             || (timed >= 2 || self.has_long_message) && self.plain <= LINES_PER_RECORD_MAX * timed;
-        let voters = self.heads.len().min(MESSAGE_VOTES_MAX);
-        let is_of_most = |name: &&String| {
-            let votes = self.services.iter().filter(|other| other == name).count();
-            votes >= 2 && 2 * votes > voters
-        };
+        let are_most = |votes: usize| votes >= 2 && 2 * votes > self.messages;
+        let is_of_most =
+            |name: &&String| are_most(self.services.iter().filter(|other| other == name).count());
         let has_loggers = head.shape.has_level_and_logger()
             && head.votes >= 3
             && self.plain <= LINES_PER_RECORD_MAX * head.votes;
@@ -90,7 +95,9 @@ impl Votes {
             head,
             is_timed,
             has_heads: is_timed || has_loggers,
-            has_sentences: voters >= 2 && 2 * self.objects <= voters,
+            has_sentences: self.messages >= 2 && 2 * self.objects <= self.messages,
+            has_tags: are_most(self.tagged),
+            has_time_behind: are_most(self.times),
             service: self.services.iter().find(is_of_most).cloned(),
         }
     }

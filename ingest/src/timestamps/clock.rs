@@ -100,7 +100,10 @@ impl Clock {
     #[inline]
     pub(super) fn on(self, date: WrittenDate, scan: &mut Scan<'_>) -> Option<Written> {
         let Clock { hour, minute, second, nanos, is_afternoon } = self;
-        let hour = match is_afternoon.or_else(|| half_of_day(scan, hour)) {
+        let (as_written, is_apart) = ((hour, scan.at), scan.peek() == Some(b' '));
+        let half = is_afternoon.or_else(|| half_of_day(scan, hour));
+        let before_half = (is_apart && scan.at > as_written.1).then_some(as_written);
+        let hour = match half {
             Some(true) if hour < 12 => hour + 12,
             Some(false) if hour == 12 => 0,
             _ => hour,
@@ -121,6 +124,7 @@ impl Clock {
             nanos,
             offset_seconds: zone.map(|zone| zone.seconds),
             zone_name: zone.and_then(|zone| zone.name),
+            before_half,
             before_zone: zone.filter(|zone| zone.is_word).map(|_| end),
             end: scan.at,
             ..Written::default()

@@ -77,6 +77,8 @@ struct Seen {
     assumed: Cell<Option<UnixNanos>>,
     /// What stands behind the clocks of the lines.
     zone_uses: OnceCell<Arc<ZoneUses>>,
+    /// Whether most times of the lines have `AM` or `PM`.
+    has_halves: OnceCell<bool>,
     local_clock: Cell<LocalClock>,
     /// Both readings of the last time that had two.
     fold: Cell<Option<Fold>>,
@@ -196,6 +198,9 @@ impl<'t> TimestampParser<'t> {
         let written = written::written(text)?;
         if lone_clock::is_fragment(before, &written, text) {
             return None;
+        }
+        if written.before_half.is_some() && !self.is_half(text, &written) {
+            return Some(written.without_half());
         }
         Some(match written.before_zone {
             Some(_) if !self.is_zone(text, &written) => written.without_zone(),

@@ -19,6 +19,8 @@ pub(super) struct Written {
     /// Where the clock ends, if a blank parts the zone from it: such a zone may be the first word
     /// of the message.
     pub(super) before_zone: Option<usize>,
+    /// The hour as it is written and where the clock ends, if a blank parts `AM` or `PM` from it.
+    pub(super) before_half: Option<(u8, usize)>,
     /// A number since 1970, which says all of it.
     pub(super) epoch: Option<UnixNanos>,
     /// The letter that glog and its relatives write before the date.
@@ -32,6 +34,12 @@ pub(super) struct Written {
 impl Written {
     pub(super) fn lacks_year(&self) -> bool {
         self.epoch.is_none() && matches!(self.date, WrittenDate::MonthDay(..) | WrittenDate::None)
+    }
+
+    /// The time if what looks like its half of the day belongs to the message.
+    pub(super) fn without_half(self) -> Written {
+        let (hour, end) = self.before_half.unwrap_or((self.hour, self.end));
+        Written { hour, end, before_half: None, area: None, ..self.without_zone() }
     }
 
     /// The time if what looks like its zone belongs to the message.

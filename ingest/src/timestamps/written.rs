@@ -179,6 +179,7 @@ fn letters_first(scan: &mut Scan<'_>) -> Option<Written> {
             return (written.epoch.is_none() && written.date != WrittenDate::None).then_some(
                 Written {
                     area: written.area.map(|area| area + from),
+                    before_half: written.before_half.map(|(hour, end)| (hour, end + from)),
                     before_zone: written.before_zone.map(|end| end + from),
                     end: written.end + from,
                     ..written

@@ -185,6 +185,17 @@ impl TimestampParser<'_> {
         verdict.unwrap_or_else(|| !is_word || self.is_told_zone(word, written))
     }
 
+    /// Whether `AM` or `PM` behind a clock is its half of the day, and not a word of the message.
+    /// A logger writes it in all lines or in none.
+    pub(super) fn is_half(&self, text: &str, written: &Written) -> bool {
+        let has_halves = || {
+            let times = self.lines.lines().take(LINES_COMPARED_MAX).filter_map(partial::leading);
+            let (with, without): (Vec<_>, Vec<_>) = times.partition(|it| it.before_half.is_some());
+            with.len() > without.len() || without.is_empty()
+        };
+        is_place_of_zone(&text[written.end..]) || *self.seen.has_halves.get_or_init(has_halves)
+    }
+
     fn verdict_of_envelope(&self, written: &Written) -> Option<bool> {
         let envelope = self.stamped()?;
         let WrittenDate::YearMonthDay(year, month, day) = written.date else { return None };

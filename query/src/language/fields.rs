@@ -156,7 +156,9 @@ pub(super) fn is_known(name: &str) -> bool {
 /// Whether a name means more than an attribute. Then a search may find nothing although no
 /// attribute with this name is missing.
 pub(crate) fn has_other_meaning(name: &str) -> bool {
-    own_attribute(name).is_some() || json_log_field(name).is_some()
+    own_attribute(name).is_some()
+        || json_log_field(name).is_some()
+        || ["level", "timestamp"].iter().any(|field| field.eq_ignore_ascii_case(name))
 }
 
 /// Resolves a field name.

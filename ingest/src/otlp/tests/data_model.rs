@@ -106,6 +106,8 @@ fn otlp_72_a_log_without_a_time_gets_the_observed_time_or_the_arrival_time() {
     let outcome =
         decode(BodyFormat::OtlpLogsProtobuf, &logs(vec![observed, LogRecord::default()])).unwrap();
     assert_eq!(records(&outcome)[1].common().time, ARRIVAL);
+    assert!(outcome.decoded.has_own_timestamps, "one time tells a repeated request");
+    let outcome = decode(BodyFormat::OtlpLogsProtobuf, &logs(vec![LogRecord::default()])).unwrap();
     assert!(!outcome.decoded.has_own_timestamps);
 }
 
