@@ -78,7 +78,7 @@ pub enum AppendError {
 }
 
 /// The digest of a request: of its tenant, its signal, and its idempotency key or decoded body.
-/// None for a request without a key in which some records have no timestamp of their own: such
+/// None for a request without a key in which no record has a timestamp of its own: such
 /// records may occur twice.
 pub(crate) fn digest_of(incoming: &WriteRequest) -> Option<RequestDigest> {
     let mut hasher = blake3::Hasher::new();

@@ -83,7 +83,7 @@ pub struct DecodedRequest {
     pub signal: Signal,
     /// The records, by the columns of `signal`.
     pub records: RecordBatch,
-    /// Whether every record has its own timestamp. Other requests are never treated as duplicates,
+    /// Whether any record has its own timestamp. Other requests are never treated as duplicates,
     /// because an application may log the same line twice.
     pub has_own_timestamps: bool,
 }
