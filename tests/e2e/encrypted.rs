@@ -231,11 +231,10 @@ fn fault_67_a_new_certificate_is_used_without_a_restart() {
     });
     fs::write(authority.path("server.pem"), "broken").unwrap();
     poll("a refusal", || (counted("needle_tls_certificate_refusals_total") >= 1).then_some(()));
-    assert!(
-        server.process().stderr().contains("cannot load the changed certificate"),
-        "{}",
-        server.process().stderr()
-    );
+    // The counter can be seen before the line of the log.
+    poll("its cause in the log", || {
+        server.process().stderr().contains("cannot load the changed certificate").then_some(())
+    });
     assert_eq!(exports(&server, &authority, false), [true, true]);
 }
 
