@@ -58,6 +58,7 @@ fn campaign(clock_error_ms: u64, floors: &Floors) {
     for (what, verdicts, floor) in [
         ("visits where calls tell", told.visits, floors.told),
         ("traces with a lost context where calls tell", told.traces, floors.told_traces),
+        ("roots", all.roots, if clock_error_ms == 0 { 100 } else { 99 }),
         ("visits", all.visits, floors.all),
         ("traces with a lost context", all.traces, floors.traces),
     ] {

@@ -107,6 +107,8 @@ pub(crate) struct Score {
     pub(crate) foreign: usize,
     /// Spans whose parent, or its place, is given by ids.
     pub(crate) spans: Verdicts,
+    /// Spans that nobody called. Only times tell that no service that logs stands before them.
+    pub(crate) roots: Verdicts,
     /// First spans of traces with a lost context.
     pub(crate) traces: Verdicts,
     /// Visits to services that only log.
@@ -130,6 +132,7 @@ impl Score {
         self.found += other.found;
         self.foreign += other.foreign;
         self.spans.add(&other.spans);
+        self.roots.add(&other.roots);
         self.traces.add(&other.traces);
         self.visits.add(&other.visits);
         self.placed.extend_from_slice(&other.placed);
@@ -144,7 +147,7 @@ impl Score {
     pub(crate) fn is_perfect(&self) -> bool {
         self.found == self.records
             && self.foreign == 0
-            && [self.spans, self.traces, self.visits]
+            && [self.spans, self.roots, self.traces, self.visits]
                 .iter()
                 .all(|verdicts| verdicts.right == verdicts.all())
     }
@@ -352,6 +355,8 @@ impl<'a> Told<'a> {
             if begun_anew {
                 score.traces.count(verdict);
                 score.placed.push(self.placed(number, place, verdict));
+            } else if !named {
+                score.roots.count(verdict);
             } else {
                 score.spans.count(verdict);
             }
