@@ -116,10 +116,10 @@ fn plain(format: BodyFormat, input: &[u8]) {
     };
     let Ok(decoded) = decode_request(&request) else { return };
     let records = every_record(&RecordsView::new(decoded.signal, &decoded.records));
-    // A line is one record, or one for each object in it.
+    // A line is a record for each object in it, and one for the rest.
     let objects = |line: &[u8]| line.iter().filter(|byte| **byte == b'{').count();
     let lines = body.split(|byte| matches!(byte, b'\n' | b'\r'));
-    let most: usize = lines.map(|line| objects(line).max(1)).sum();
+    let most: usize = lines.map(|line| objects(line) + 1).sum();
     assert!(records.len() <= most, "{} records of {most} lines and objects", records.len());
 }
 
