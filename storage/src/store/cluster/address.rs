@@ -21,7 +21,37 @@ pub(super) struct CatalogAddress {
     pub(super) shown: String,
 }
 
+/// An open connection. Dropping it closes the socket, also if the server does not answer.
+pub(super) struct Connected {
+    pub(super) client: tokio_postgres::Client,
+    task: tokio::task::AbortHandle,
+}
+
+impl Drop for Connected {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// Why there is no connection.
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}")]
+pub(super) struct ConnectError {
+    pub(super) reason: String,
+}
+
 impl CatalogAddress {
+    pub(super) async fn connect(&self) -> Result<Connected, ConnectError> {
+        let mut config = self.config.clone();
+        config.connect_timeout(std::time::Duration::from_secs(5)).application_name("needle");
+        let connected = config.connect(self.tls.clone()).await;
+        let (client, connection) =
+            connected.map_err(|error| ConnectError { reason: format!("{error:?}") })?;
+        // The client reports the errors of the connection.
+        let task = tokio::spawn(async move { _ = connection.await }).abort_handle();
+        Ok(Connected { client, task })
+    }
+
     pub(super) fn parse(address: &str) -> Result<CatalogAddress, String> {
         let unusable =
             |error: &dyn std::fmt::Display| format!("the catalog cannot be used: {error}");

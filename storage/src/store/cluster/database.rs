@@ -9,15 +9,14 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Client, Row, Statement};
+use tokio_postgres::{Row, Statement};
 
-use super::address::CatalogAddress;
+use super::address::{CatalogAddress, ConnectError, Connected};
 use super::metrics::ClusterMetrics;
 use super::network::Network;
 
 /// How long one call may take, from the connection to the last answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection that was idle for longer is tried before it is used.
 const IDLE_TRUSTED: Duration = Duration::from_secs(1);
 /// A transaction of a suspended process must not keep others waiting.
@@ -36,6 +35,7 @@ const STOP_IF_OLDER: &str = "with lost as (
 pub(super) enum CallError {
     /// The server refused a statement, or the connection broke.
     Postgres(tokio_postgres::Error),
+    Connect(ConnectError),
     TimedOut(Duration),
     /// The transaction found that it may not go on.
     Refused(String),
@@ -71,6 +71,7 @@ impl fmt::Display for CallError {
                     Ok(())
                 }
             },
+            CallError::Connect(error) => error.fmt(f),
             CallError::TimedOut(timeout) => write!(f, "no answer within {} s", timeout.as_secs()),
             CallError::Refused(reason) => f.write_str(reason),
         }
@@ -95,7 +96,7 @@ impl fmt::Debug for Database {
 
 /// A connection with the statements that it has prepared.
 pub(super) struct Connection {
-    client: Client,
+    connected: Connected,
     statements: HashMap<&'static str, Statement>,
     metrics: ClusterMetrics,
 }
@@ -109,13 +110,13 @@ impl Connection {
         let statement = match self.statements.get(sql) {
             Some(statement) => statement.clone(),
             None => {
-                let statement = self.client.prepare(sql).await?;
+                let statement = self.connected.client.prepare(sql).await?;
                 self.statements.insert(sql, statement.clone());
                 statement
             }
         };
         self.metrics.statements.inc();
-        Ok(self.client.query(&statement, parameters).await?)
+        Ok(self.connected.client.query(&statement, parameters).await?)
     }
 
     /// The only row of a result.
@@ -132,7 +133,7 @@ impl Connection {
     /// Runs statements without parameters.
     pub(super) async fn run(&mut self, sql: &str) -> Result<(), CallError> {
         self.metrics.statements.inc();
-        Ok(self.client.batch_execute(sql).await?)
+        Ok(self.connected.client.batch_execute(sql).await?)
     }
 }
 
@@ -218,22 +219,19 @@ impl Database {
     async fn connection(&self) -> Result<Connection, CallError> {
         loop {
             let Some((since, mut connection)) = self.idle.lock().pop() else { break };
-            let is_usable = !connection.client.is_closed()
+            let is_usable = !connection.connected.client.is_closed()
                 && (since.elapsed() < IDLE_TRUSTED || connection.run("").await.is_ok());
             if is_usable {
                 return Ok(connection);
             }
         }
-        let mut config = self.address.config.clone();
-        config.connect_timeout(CONNECT_TIMEOUT).application_name("needle");
-        let (client, connected) = config.connect(self.address.tls.clone()).await?;
-        // Ends when the client is dropped; the client reports its errors.
-        tokio::spawn(async move { _ = connected.await });
+        let connected = self.address.connect().await.map_err(CallError::Connect)?;
+        let client = &connected.client;
         client.batch_execute(SESSION).await?;
         let known = self.known_version.load(Ordering::Relaxed) as i64;
         if known > 0 {
             client.execute(STOP_IF_OLDER, &[&known]).await?;
         }
-        Ok(Connection { client, statements: HashMap::new(), metrics: self.metrics.clone() })
+        Ok(Connection { connected, statements: HashMap::new(), metrics: self.metrics.clone() })
     }
 }
