@@ -16,6 +16,7 @@ mod local_object_store;
 mod memtable;
 mod metrics;
 pub mod model;
+mod ownership;
 pub mod predicate;
 mod read;
 mod repair;

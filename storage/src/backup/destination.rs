@@ -19,6 +19,7 @@ use crate::disk::{Disk as _, FolderLock, LocalDisk};
 use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
 use crate::memtable::MemBatch;
 use crate::model::{Signal, Tenant, UnixNanos};
+use crate::ownership::shard_name;
 use crate::shard::{FlushIdSet, ShardMeta, verify_checksums};
 use crate::store::cluster::{ClusterAdmin, NewContents, ObjectsAt};
 use crate::store::open::{OpenError, lock};
@@ -223,6 +224,5 @@ fn system_path(name: &str) -> String {
 }
 
 fn is_shard(path: &str) -> bool {
-    let file = path.rsplit('/').next().and_then(|file| file.strip_suffix(".parquet"));
-    file.and_then(ShardName::parse).is_some()
+    shard_name(path).is_some()
 }

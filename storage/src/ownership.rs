@@ -1,0 +1,48 @@
+//! Decides which files below a data folder or a prefix of an object store are needle's own.
+//!
+//! A listing also returns the files of other people, and those of a backup or a cluster in a
+//! subfolder. So code that takes a path from a listing asks this module before it uses the file.
+
+use chrono::NaiveDate;
+
+use crate::compaction::ShardName;
+use crate::model::{Signal, Tenant};
+
+/// The name of the shard at `path`, if that is exactly `TENANT/SIGNAL/DAY/NAME.parquet` as needle
+/// writes it. The shards of a place in a subfolder have more parts, whatever its name is.
+pub(crate) fn shard_name(path: &str) -> Option<ShardName> {
+    let parts: Vec<&str> = path.split('/').collect();
+    let [tenant, signal, day, file] = parts[..] else { return None };
+    let is_in_place = Tenant::of_folder(tenant).is_some()
+        && Signal::ALL.iter().any(|known| known.as_str() == signal)
+        && day.parse::<NaiveDate>().is_ok_and(|date| date.to_string() == day);
+    ShardName::parse(file.strip_suffix(".parquet")?).filter(|_| is_in_place)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = "0000000000000001-00000000000000ff.parquet";
+
+    #[test]
+    fn a_shard_is_needles_own_only_at_the_path_that_needle_writes() {
+        for folder in ["default/logs/2026-03-01", "_tenant-shop-1/spans/1970-01-01"] {
+            assert!(shard_name(&format!("{folder}/{FILE}")).is_some(), "{folder}");
+            assert_eq!(shard_name(&format!("{folder}/report.parquet")), None, "{folder}");
+        }
+        for folder in [
+            "staging/default/logs/2026-03-01",
+            "default/logs/2026-03-01/default/logs/2026-03-01",
+            "_needle/logs/2026-03-01",
+            "logs/2026-03-01",
+            "/logs/2026-03-01",
+            "default/metrics/2026-03-01",
+            "default/logs/2026-3-1",
+            "default/logs/2026-02-30",
+            "default/logs/old",
+        ] {
+            assert_eq!(shard_name(&format!("{folder}/{FILE}")), None, "{folder}");
+        }
+    }
+}
