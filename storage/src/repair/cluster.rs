@@ -87,7 +87,7 @@ impl ClusterRepair<'_> {
 
     fn rebuild(&mut self) -> Result<(), OpenError> {
         if !self.report.dry_run {
-            self.cluster.stop_writes()?;
+            self.cluster.catalog.stop_writes()?;
         }
         let old = self.cluster.catalog.read_changes(0)?;
         let mut listed: Vec<ObjectMeta> = block_on(self.cluster.objects.list(None).try_collect())?;

@@ -73,7 +73,7 @@ pub(crate) struct NewContents {
 impl ClusterAdmin {
     pub(crate) fn connect(settings: &ClusterSettings) -> Result<ClusterAdmin, OpenError> {
         let ObjectsAt { objects, network } = ObjectsAt::open(&settings.store)?;
-        let catalog = PostgresCatalog::open(&settings.catalog, network, ClusterMetrics::default());
+        let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default());
         let settings = ClusterSettings { roles: NodeRoles::NONE, ..settings.clone() };
         Ok(ClusterAdmin {
             catalog: Arc::new(catalog.map_err(OpenError::Cluster)?),
@@ -146,7 +146,8 @@ impl ClusterAdmin {
     /// The requests that count as repeated when they arrive again.
     pub(crate) fn recent_requests(&self) -> Result<Vec<AcceptedRequest>, CatalogError> {
         let reading = "select digest, (extract(epoch from arrived) * 1e9)::bigint from seen";
-        let rows = self.catalog.call(async |connection| connection.query(reading, &[]).await)?;
+        let rows =
+            self.catalog.transaction(async |connection| connection.query(reading, &[]).await)?;
         let requests = rows.iter().filter_map(|row| {
             let digest = row.get::<_, &[u8]>(0).try_into().ok()?;
             // The catalog does not know their size, and nothing depends on it.
@@ -157,7 +158,7 @@ impl ClusterAdmin {
 
     /// The paths of replaced shards and of flushed log objects that may still exist.
     pub(crate) fn obsolete(&self) -> Result<HashSet<String>, CatalogError> {
-        self.catalog.call(async |connection| {
+        self.catalog.transaction(async |connection| {
             let shards =
                 connection.query("select path from shards where removed is not null", &[]).await?;
             let flushed = "select session, number from log_objects where flushed is not null";
@@ -178,12 +179,6 @@ impl ClusterAdmin {
             connection.query(removing, &[&(version as i64), &now]).await?;
             connection.run(COUNT_UNFLUSHED).await
         })
-    }
-
-    /// Keeps all nodes from writing until [`ClusterAdmin::install`].
-    pub(crate) fn stop_writes(&self) -> Result<(), CatalogError> {
-        let stopped = self.catalog.database.require_version(i64::MAX as u64);
-        stopped.map_err(|error| self.catalog.failed(error))
     }
 
     /// Fills a catalog that is empty or takes no writes, in one transaction. Running nodes then
@@ -218,7 +213,8 @@ async fn install(
     let head = connection.query(beginning, &[&lineage, &(contents.next_record.0 as i64)]).await?;
     let in_use = || CallError::Refused("the cluster has accepted records meanwhile".to_owned());
     let version: i64 = head.first().ok_or_else(in_use)?.get(0);
-    let emptying = "set local statement_timeout = 0; update head set forgotten = version;
+    let emptying = "set local statement_timeout = 0; update head set forgotten = version, history_from = version;
+       
         delete from shards; delete from id_runs; delete from drafts; delete from claims;
         delete from leases; update log_objects set claim = null, claimed_until = null";
     connection.run(emptying).await?;

@@ -11,7 +11,8 @@ use super::address::CatalogAddress;
 use super::database::{CallError, Connection, Database};
 use super::metrics::ClusterMetrics;
 use super::network::Network;
-use super::{flush_note, schema};
+use super::settings::ClusterSettings;
+use super::{flush_note, history, schema};
 use crate::catalog::{
     Catalog, CatalogError, Deletion, FlushCommit, Tombstone, column_of, column_text,
 };
@@ -46,18 +47,16 @@ pub(crate) struct PostgresCatalog {
 }
 
 impl PostgresCatalog {
-    /// Connects, and creates the tables if there are none.
+    /// Connects, and creates or migrates the tables.
     pub(crate) fn open(
-        address: &str,
+        settings: &ClusterSettings,
         network: Arc<Network>,
         metrics: ClusterMetrics,
     ) -> Result<PostgresCatalog, String> {
-        let database = Database::new(CatalogAddress::parse(address)?, network, metrics);
+        let address = CatalogAddress::parse(&settings.catalog)?;
+        let database = Database::new(address, settings.catalog_connections_max, network, metrics);
         let catalog = PostgresCatalog { database, session: AtomicI64::new(0) };
-        catalog
-            .database
-            .transaction(schema::prepare)
-            .map_err(|error| catalog.failed(error).to_string())?;
+        schema::migrate(&catalog.database).map_err(|error| catalog.failed(error).to_string())?;
         Ok(catalog)
     }
 
@@ -76,11 +75,9 @@ impl PostgresCatalog {
         }
     }
 
-    pub(super) fn call<T>(
-        &self,
-        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
-    ) -> Result<T, CatalogError> {
-        self.database.call(work).map_err(|error| self.failed(error))
+    /// Keeps all nodes from writing until a repair.
+    pub(crate) fn stop_writes(&self) -> Result<(), CatalogError> {
+        self.transaction(async |connection| connection.run(&history::stop_writes_if("true")).await)
     }
 
     pub(super) fn transaction<T>(
@@ -111,21 +108,22 @@ impl PostgresCatalog {
             // If only the answer was lost, there are no such drafts. If this fails too, they are
             // deleted with the session.
             let giving_up = "update drafts set session = 0 where path = any($1)";
-            let _ = self.call(async |connection| connection.query(giving_up, &[&drafts]).await);
+            let _ =
+                self.transaction(async |connection| connection.query(giving_up, &[&drafts]).await);
         }
         published
     }
 
     /// Whether the cluster has never held a record.
     pub(super) fn is_new(&self) -> Result<bool, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             Ok(connection.one("select next_record = 1 from head", &[]).await?.get(0))
         })
     }
 
     /// A number that names one thing only.
     pub(crate) fn next_number(&self) -> Result<u64, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             Ok(unsigned(&connection.one("select nextval('numbers')", &[]).await?, 0))
         })
     }
@@ -136,7 +134,7 @@ impl PostgresCatalog {
     pub(super) fn lease(&self, name: &str, period: Duration) -> Result<bool, CatalogError> {
         let session = self.session();
         let seconds = period.as_secs_f64();
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let taking = "insert into leases select $1, session, now() + $3 * interval '1 second'
                 from nodes where session = $2 and closed is null
                 on conflict (name) do update set session = excluded.session, until = excluded.until
@@ -151,7 +149,7 @@ impl PostgresCatalog {
 
 impl Catalog for PostgresCatalog {
     fn shards(&self) -> Result<Vec<ShardMeta>, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             connection.query(SELECT_SHARDS, &[&0_i64]).await?.iter().map(shard).collect()
         })
     }
@@ -211,7 +209,7 @@ impl Catalog for PostgresCatalog {
     }
 
     fn tombstones(&self) -> Result<Vec<Tombstone>, CatalogError> {
-        self.call(tombstones)
+        self.transaction(tombstones)
     }
 
     fn add_tombstones(&self, deletion: &Deletion<'_>) -> Result<Vec<Tombstone>, CatalogError> {
@@ -245,7 +243,7 @@ impl Catalog for PostgresCatalog {
     ) -> Result<Vec<ColumnType>, CatalogError> {
         let keys: Vec<Vec<u8>> = wanted.iter().map(|(key, _)| key.to_lowercase().into()).collect();
         let texts: Vec<Vec<u8>> = wanted.iter().map(|column| column_text(column).into()).collect();
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let adding = "insert into column_types
                 select $1, * from unnest($2::bytea[], $3::bytea[]) order by 2
                 on conflict do nothing";
@@ -259,11 +257,13 @@ impl Catalog for PostgresCatalog {
 
     fn has_column_types(&self, tenant: &Tenant) -> Result<bool, CatalogError> {
         let any = "select exists (select from column_types where tenant = $1)";
-        self.call(async |connection| Ok(connection.one(any, &[&tenant.as_str()]).await?.get(0)))
+        self.transaction(async |connection| {
+            Ok(connection.one(any, &[&tenant.as_str()]).await?.get(0))
+        })
     }
 
     fn retention(&self) -> Result<Option<Retention>, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let row = connection.one("select retention from head", &[]).await?;
             let rules: Option<String> = row.get(0);
             rules.map(|rules| serde_json::from_str(&rules)).transpose().map_err(|error| {
@@ -274,7 +274,7 @@ impl Catalog for PostgresCatalog {
 
     fn save_retention(&self, retention: &Retention) -> Result<(), CatalogError> {
         let rules = serde_json::to_string(retention).expect("a retention is a plain struct");
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             connection.query("update head set retention = $1", &[&rules]).await.map(drop)
         })
     }
@@ -282,7 +282,7 @@ impl Catalog for PostgresCatalog {
 
 impl ShardNumbers for PostgresCatalog {
     fn take_flush_id(&self) -> Result<u32, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let row = connection.one("select nextval('flush_ids')", &[]).await?;
             u32::try_from(row.get::<_, i64>(0))
                 .map_err(|error| CallError::Refused(format!("flush ids are used up: {error}")))
@@ -300,7 +300,7 @@ impl ShardNumbers for PostgresCatalog {
 
     fn announce(&self, path: &str) -> Result<(), CatalogError> {
         let session = self.session();
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let noting = "insert into drafts values ($1, $2) on conflict do nothing";
             connection.query(noting, &[&path, &session]).await.map(drop)
         })

@@ -1,7 +1,7 @@
 //! Reads what changed in the catalog since a version.
 
 use super::catalog::{LOST, PostgresCatalog, SELECT_SHARDS, shard, tombstones, unsigned};
-use super::database::{CallError, Connection};
+use super::database::{CALL_TIMEOUT, CallError, Connection};
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
 use crate::model::RecordId;
@@ -23,6 +23,9 @@ pub(crate) struct LogObject {
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     pub(crate) version: u64,
+    /// Tells this version from one with the same number in another history.
+    #[expect(dead_code)]
+    pub(crate) stamp: i64,
     pub(crate) next_record: RecordId,
     /// Index nodes flush log objects up to this version at once.
     pub(crate) flush_to: u64,
@@ -48,25 +51,18 @@ const HEAD: &str = "select version, next_record, flush_to, forgotten, tombstones
 impl PostgresCatalog {
     /// What changed since a version; none if nothing did.
     pub(crate) fn changes(&self, since: u64) -> Result<Option<Changes>, CatalogError> {
-        let version = self.call(async |connection| {
-            let head = connection.one("select version, lost from head", &[]).await?;
-            if head.get(1) {
-                Err(CallError::Refused(LOST.to_owned()))
-            } else {
-                Ok(unsigned(&head, 0))
-            }
-        })?;
-        self.database.saw_version(version);
+        let head = self.database.head(CALL_TIMEOUT).map_err(|error| self.failed(error))?;
+        if head.is_lost {
+            return Err(self.failed(CallError::Refused(LOST.to_owned())));
+        }
+        let version = head.commit.version;
         if since > 0 && version == since { Ok(None) } else { self.read_changes(since).map(Some) }
     }
 
     /// What changed since a version, also if the catalog has lost transactions.
     pub(crate) fn read_changes(&self, since: u64) -> Result<Changes, CatalogError> {
-        self.transaction(async |connection| {
-            // All statements read the same state.
-            connection.run("set transaction isolation level repeatable read, read only").await?;
-            read(connection, since).await
-        })
+        let changes = self.database.snapshot(async |connection| read(connection, since).await);
+        changes.map_err(|error| self.failed(error))
     }
 }
 
@@ -77,6 +73,7 @@ async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallEr
     let known: i64 = if is_whole { 0 } else { since as i64 };
     let mut changes = Changes {
         version,
+        stamp: connection.head().await?.commit.stamp,
         next_record: RecordId(unsigned(&head, 1)),
         flush_to: unsigned(&head, 2),
         merge_wanted: head.get::<_, Option<i64>>(5).map(|version| version as u64),

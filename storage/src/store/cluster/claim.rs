@@ -21,7 +21,7 @@ pub(crate) struct Claim {
 impl PostgresCatalog {
     /// The versions of the log objects that nodes are flushing.
     pub(super) fn claimed(&self) -> Result<Vec<u64>, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let claimed =
                 "select version from log_objects where flushed is null and claimed_until >= now()";
             Ok(connection.query(claimed, &[]).await?.iter().map(|row| unsigned(row, 0)).collect())
@@ -63,7 +63,7 @@ impl PostgresCatalog {
     /// Extends a claim after a step of the flush. A timer would also extend that of a hung flush.
     pub(super) fn renew_claim(&self, claim: &Claim, period: Duration) -> Result<(), CatalogError> {
         let (claim, seconds) = (claim.number as i64, period.as_secs_f64());
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let renewing = "update log_objects set claimed_until = now() + $2 * interval '1 second'
                 where claim = $1 and flushed is null";
             connection.query(renewing, &[&claim, &seconds]).await.map(drop)

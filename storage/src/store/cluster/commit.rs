@@ -70,7 +70,6 @@ impl Node {
             Ok(committed) => {
                 *store.last_append_failure.lock() = None;
                 store.metrics.wal_groups.inc();
-                self.catalog.database.saw_version(committed.version);
                 self.acknowledge(store, group, committed);
             }
             Err(reason) => {
@@ -184,8 +183,8 @@ impl PostgresCatalog {
                 Err(error) => error,
             };
             // An earlier try was committed, and its answer was lost.
-            if error.is_unique_violation()
-                && let Ok(committed) = self.database.call(async |c| listed(c, object).await)
+            if error.is(&tokio_postgres::error::SqlState::UNIQUE_VIOLATION)
+                && let Ok(committed) = self.database.transaction(async |c| listed(c, object).await)
             {
                 return Ok(Some(committed));
             }

@@ -1,34 +1,35 @@
-//! Talks to PostgreSQL over a few connections. A transaction runs on one connection; after an error
-//! the connection is closed, which rolls the transaction back.
+//! Runs transactions in PostgreSQL. No state outlives a transaction, so a pooler may give each to
+//! another connection (<https://www.pgbouncer.org/features.html>). After an error the connection is
+//! closed, which rolls the transaction back.
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio_postgres::types::ToSql;
-use tokio_postgres::{Row, Statement};
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Row, SimpleQueryMessage};
 
-use super::address::{CatalogAddress, ConnectError, Connected};
+use super::address::{CatalogAddress, ConnectError};
+use super::history::{self, CommitId, SeenCommits};
 use super::metrics::ClusterMetrics;
 use super::network::Network;
+use super::parameter::Parameter;
+use super::pool::{Pool, Pooled};
 
-/// How long one call may take, from the connection to the last answer.
-const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// A connection that was idle for longer is tried before it is used.
-const IDLE_TRUSTED: Duration = Duration::from_secs(1);
-/// A transaction of a suspended process must not keep others waiting.
-const SESSION: &str = "set search_path to needle; \
-     set idle_in_transaction_session_timeout = '3s'; set lock_timeout = '8s'; \
-     set statement_timeout = '10s'";
+/// How long one call may take, from the wait for a connection to the last answer.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Closes all sessions if the catalog is older than a version that is known to have existed. A
-/// failover or a restore ends all connections, so each new one runs this.
-const STOP_IF_OLDER: &str = "with lost as (
-        update head set lost = true where version < $1 and not lost returning one)
-    update nodes set closed = now() where closed is null and exists (select from lost)";
+/// Both name their isolation, because a database or a role may have another default.
+const BEGIN: &str = "begin isolation level read committed";
+const BEGIN_SNAPSHOT: &str = "begin isolation level repeatable read, read only";
+/// A transaction of a suspended process must not keep others waiting. With `synchronous_commit`
+/// off, a crash loses commits (<https://www.postgresql.org/docs/current/wal-async-commit.html>).
+const SETTINGS: &str = "set local search_path to needle;
+    set local idle_in_transaction_session_timeout = '3s'; set local lock_timeout = '8s';
+    set local statement_timeout = '10s';
+    select set_config('synchronous_commit', 'on', true)
+    where current_setting('synchronous_commit') = 'off'";
 
 /// Why a call had no result.
 #[derive(Debug)]
@@ -37,6 +38,8 @@ pub(super) enum CallError {
     Postgres(tokio_postgres::Error),
     Connect(ConnectError),
     TimedOut(Duration),
+    /// The server is a standby, which may be behind and takes no writes.
+    Standby,
     /// The transaction found that it may not go on.
     Refused(String),
 }
@@ -48,10 +51,9 @@ impl From<tokio_postgres::Error> for CallError {
 }
 
 impl CallError {
-    /// Whether a row with this unique value exists already.
-    pub(super) fn is_unique_violation(&self) -> bool {
-        matches!(self, CallError::Postgres(error)
-            if error.code() == Some(&tokio_postgres::error::SqlState::UNIQUE_VIOLATION))
+    /// Whether the server answered with this code.
+    pub(super) fn is(&self, code: &SqlState) -> bool {
+        matches!(self, CallError::Postgres(error) if error.code() == Some(code))
     }
 }
 
@@ -73,31 +75,37 @@ impl fmt::Display for CallError {
             },
             CallError::Connect(error) => error.fmt(f),
             CallError::TimedOut(timeout) => write!(f, "no answer within {} s", timeout.as_secs()),
+            CallError::Standby => f.write_str("the server is a standby, and needle writes"),
             CallError::Refused(reason) => f.write_str(reason),
         }
     }
 }
 
+/// The state of the catalog at the begin or the end of a transaction.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Head {
+    pub(super) commit: CommitId,
+    /// Whether the catalog is known to lack commits.
+    pub(super) is_lost: bool,
+}
+
 /// The database of the catalog.
 pub(super) struct Database {
-    address: CatalogAddress,
+    pool: Pool,
     network: Arc<Network>,
-    idle: Mutex<Vec<(Instant, Connection)>>,
-    /// The highest version of the catalog that is known to have existed.
-    known_version: AtomicU64,
+    seen: SeenCommits,
     metrics: ClusterMetrics,
 }
 
 impl fmt::Debug for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Database").field("address", &self.address.shown).finish_non_exhaustive()
+        f.debug_struct("Database").field("address", &self.address()).finish_non_exhaustive()
     }
 }
 
-/// A connection with the statements that it has prepared.
+/// A connection in a transaction.
 pub(super) struct Connection {
-    connected: Connected,
-    statements: HashMap<&'static str, Statement>,
+    pooled: Pooled,
     metrics: ClusterMetrics,
 }
 
@@ -105,97 +113,93 @@ impl Connection {
     pub(super) async fn query(
         &mut self,
         sql: &'static str,
-        parameters: &[&(dyn ToSql + Sync)],
+        parameters: &[&dyn Parameter],
     ) -> Result<Vec<Row>, CallError> {
-        let statement = match self.statements.get(sql) {
-            Some(statement) => statement.clone(),
-            None => {
-                let statement = self.connected.client.prepare(sql).await?;
-                self.statements.insert(sql, statement.clone());
-                statement
-            }
-        };
+        let typed: Vec<_> = parameters.iter().map(|parameter| parameter.typed()).collect();
         self.metrics.statements.inc();
-        Ok(self.connected.client.query(&statement, parameters).await?)
+        Ok(self.pooled.client().query_typed(sql, &typed).await?)
     }
 
     /// The only row of a result.
     pub(super) async fn one(
         &mut self,
         sql: &'static str,
-        parameters: &[&(dyn ToSql + Sync)],
+        parameters: &[&dyn Parameter],
     ) -> Result<Row, CallError> {
         let mut rows = self.query(sql, parameters).await?;
-        let only = rows.pop().filter(|_| rows.is_empty());
-        only.ok_or_else(|| CallError::Refused("the catalog has lost its first row".to_owned()))
+        rows.pop().filter(|_| rows.is_empty()).ok_or_else(no_head)
     }
 
     /// Runs statements without parameters.
     pub(super) async fn run(&mut self, sql: &str) -> Result<(), CallError> {
         self.metrics.statements.inc();
-        Ok(self.connected.client.batch_execute(sql).await?)
+        Ok(self.pooled.client().batch_execute(sql).await?)
     }
+
+    /// The state of the catalog, as this transaction sees it.
+    pub(super) async fn head(&mut self) -> Result<Head, CallError> {
+        Ok(self.head_between("", &[], "").await?.0)
+    }
+
+    /// Reads the head between two lists of statements, in one round trip. Returns also whether the
+    /// catalog lacks one of these commits.
+    async fn head_between(
+        &mut self,
+        before: &str,
+        commits: &[CommitId],
+        after: &str,
+    ) -> Result<(Head, bool), CallError> {
+        let statements = format!(
+            "{before}; select version, coalesce(stamp, 0), lost, {}, pg_is_in_recovery()
+            from needle.head left join needle.history using (version); {after}",
+            history::lacks(commits)
+        );
+        self.metrics.statements.inc();
+        let answers = self.pooled.client().simple_query(&statements).await?;
+        let head = answers.iter().rev().find_map(|answer| {
+            let SimpleQueryMessage::Row(row) = answer else { return None };
+            let text = |column: usize| row.try_get(column).ok().flatten();
+            let commit =
+                CommitId { version: text(0)?.parse().ok()?, stamp: text(1)?.parse().ok()? };
+            Some((Head { commit, is_lost: text(2)? == "t" }, text(3)? == "t", text(4)? == "t"))
+        });
+        match head.ok_or_else(no_head)? {
+            (_, _, true) => Err(CallError::Standby),
+            (head, lacks_commits, false) => Ok((head, lacks_commits)),
+        }
+    }
+}
+
+fn no_head() -> CallError {
+    CallError::Refused("the catalog has lost its first row".to_owned())
 }
 
 impl Database {
     pub(super) fn new(
         address: CatalogAddress,
+        connections_max: usize,
         network: Arc<Network>,
         metrics: ClusterMetrics,
     ) -> Database {
-        Database {
-            address,
-            network,
-            idle: Mutex::default(),
-            known_version: AtomicU64::new(0),
-            metrics,
-        }
-    }
-
-    /// Notes that this version was committed.
-    pub(super) fn saw_version(&self, version: u64) {
-        self.known_version.fetch_max(version, Ordering::Relaxed);
-    }
-
-    /// Stops all writes of the cluster if the catalog is older than this version.
-    pub(super) fn require_version(&self, version: u64) -> Result<(), CallError> {
-        self.call(async |connection| {
-            connection.query(STOP_IF_OLDER, &[&(version as i64)]).await.map(drop)
-        })
+        let pool = Pool::new(address, connections_max);
+        Database { pool, network, seen: SeenCommits::default(), metrics }
     }
 
     pub(super) fn address(&self) -> &str {
-        &self.address.shown
+        &self.pool.address().shown
     }
 
-    /// Runs statements on one connection and waits for them.
-    pub(super) fn call<T>(
-        &self,
-        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
-    ) -> Result<T, CallError> {
-        self.call_within(CALL_TIMEOUT, work)
+    /// The state of the catalog, with one statement.
+    pub(super) fn head(&self, timeout: Duration) -> Result<Head, CallError> {
+        self.wait(timeout, async {
+            let seen = self.seen.list();
+            let (connection, head) = self.begin("", &seen).await?;
+            self.end(connection, &seen, head);
+            Ok(head)
+        })
     }
 
-    fn call_within<T>(
-        &self,
-        timeout: Duration,
-        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
-    ) -> Result<T, CallError> {
-        let called = self.network.wait(async {
-            let calling = async {
-                let mut connection = self.connection().await?;
-                let result = work(&mut connection).await?;
-                self.idle.lock().push((Instant::now(), connection));
-                Ok(result)
-            };
-            tokio::time::timeout(timeout, calling)
-                .await
-                .unwrap_or(Err(CallError::TimedOut(timeout)))
-        });
-        called.inspect_err(|_| _ = self.metrics.failures.inc())
-    }
-
-    /// Runs statements in one transaction.
+    /// Runs statements in one transaction and waits for them.
     pub(super) fn transaction<T>(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
@@ -208,30 +212,99 @@ impl Database {
         timeout: Duration,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
-        self.call_within(timeout, async |connection| {
-            connection.run("begin").await?;
-            let result = work(connection).await?;
-            connection.run("commit").await?;
-            Ok(result)
-        })
+        self.wait(timeout, self.run(BEGIN, work))
+    }
+
+    /// Runs statements that all read the same state.
+    pub(super) fn snapshot<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CallError> {
+        self.wait(CALL_TIMEOUT, self.run(BEGIN_SNAPSHOT, work))
+    }
+
+    /// Runs a transaction that does not rely on the tables of this version.
+    pub(super) fn without_tables(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<(), CallError>,
+    ) -> Result<(), CallError> {
+        let mut connection = self.wait(CALL_TIMEOUT, async {
+            let mut connection = self.connection().await?;
+            connection
+                .run(&format!("{BEGIN}; {SETTINGS}; set local statement_timeout = 0"))
+                .await?;
+            match connection.one("select pg_is_in_recovery()", &[]).await?.get(0) {
+                true => Err(CallError::Standby),
+                false => Ok(connection),
+            }
+        })?;
+        self.wait(MIGRATION_TIMEOUT, async {
+            work(&mut connection).await?;
+            connection.run("commit").await
+        })?;
+        connection.pooled.give_back();
+        Ok(())
+    }
+
+    async fn run<T>(
+        &self,
+        begin: &str,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CallError> {
+        let seen = self.seen.list();
+        let (mut connection, begun) = self.begin(&format!("{begin}; {SETTINGS}"), &seen).await?;
+        let result = work(&mut connection).await?;
+        let (ended, _) = connection.head_between("", &[], "commit").await?;
+        self.end(connection, &seen, Head { is_lost: begun.is_lost, ..ended });
+        Ok(result)
+    }
+
+    /// Takes a connection and runs the first statements. If the catalog lacks a commit that this
+    /// process saw, it stops all writes before that.
+    async fn begin(&self, first: &str, seen: &[CommitId]) -> Result<(Connection, Head), CallError> {
+        loop {
+            let mut connection = self.connection().await?;
+            match connection.head_between(first, seen, "").await {
+                Ok((head, lacks_commits)) if head.is_lost || !lacks_commits => {
+                    return Ok((connection, head));
+                }
+                Ok(_) => {
+                    tracing::error!("the catalog has lost commits: run `needle repair`");
+                    let stop = history::stop_writes_if(&history::lacks(seen));
+                    let end = if first.is_empty() { "" } else { "rollback" };
+                    connection.run(&format!("{end}; {BEGIN}; {SETTINGS}; {stop}; commit")).await?;
+                    connection.pooled.give_back();
+                }
+                // The server may have restarted or changed its role since the last use.
+                Err(_) if connection.pooled.is_reused() => self.pool.clear(),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    fn end(&self, connection: Connection, found: &[CommitId], head: Head) {
+        if !head.is_lost {
+            self.seen.advance(found, head.commit);
+        }
+        connection.pooled.give_back();
     }
 
     async fn connection(&self) -> Result<Connection, CallError> {
-        loop {
-            let Some((since, mut connection)) = self.idle.lock().pop() else { break };
-            let is_usable = !connection.connected.client.is_closed()
-                && (since.elapsed() < IDLE_TRUSTED || connection.run("").await.is_ok());
-            if is_usable {
-                return Ok(connection);
-            }
-        }
-        let connected = self.address.connect().await.map_err(CallError::Connect)?;
-        let client = &connected.client;
-        client.batch_execute(SESSION).await?;
-        let known = self.known_version.load(Ordering::Relaxed) as i64;
-        if known > 0 {
-            client.execute(STOP_IF_OLDER, &[&known]).await?;
-        }
-        Ok(Connection { connected, statements: HashMap::new(), metrics: self.metrics.clone() })
+        let pooled = self.pool.take().await.map_err(CallError::Connect)?;
+        Ok(Connection { pooled, metrics: self.metrics.clone() })
+    }
+
+    fn wait<T>(
+        &self,
+        timeout: Duration,
+        call: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        let called = self.network.wait(async { tokio::time::timeout(timeout, call).await });
+        let called = called.unwrap_or_else(|_| {
+            // The other connections lead to the same server.
+            self.pool.clear();
+            Err(CallError::TimedOut(timeout))
+        });
+        called.inspect_err(|_| _ = self.metrics.failures.inc())
     }
 }

@@ -22,7 +22,7 @@ impl SharedFiles {
     /// Connects to the catalog.
     pub fn connect(settings: &ClusterSettings) -> Result<SharedFiles, String> {
         let network = Arc::new(Network::start().map_err(|error| error.to_string())?);
-        let catalog = PostgresCatalog::open(&settings.catalog, network, ClusterMetrics::default())?;
+        let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default())?;
         Ok(SharedFiles(Arc::new(catalog)))
     }
 
@@ -34,7 +34,7 @@ impl SharedFiles {
     /// The content of a file; none if there is no such file.
     pub fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
         let reading = "select content from files where name = $1";
-        let rows = self.0.call(async |connection| connection.query(reading, &[&name]).await);
+        let rows = self.0.transaction(async |connection| connection.query(reading, &[&name]).await);
         Ok(rows.map_err(io::Error::other)?.first().and_then(|row| row.get(0)))
     }
 

@@ -24,7 +24,7 @@ use crate::layout::ID_INDEX_DIR;
 use crate::store::StoreInner;
 
 /// The name of the lease for maintenance.
-const LEASE: &str = "maintenance";
+const LEASE: &str = "maintenance with journal";
 /// Objects that are deleted in one step.
 const AT_ONCE: i64 = 1_000;
 /// How many leases after its end a session is cleaned up.
@@ -63,7 +63,7 @@ impl Node {
 
     /// Deletes objects that no open node reads.
     fn delete_unread(&self, store: &StoreInner) -> Result<(), FlushError> {
-        let (shards, log_objects, claims, runs) = self.catalog.call(async |connection| {
+        let (shards, log_objects, claims, runs) = self.catalog.transaction(async |connection| {
             let horizon = "select coalesce(min(reads_from), 0) from nodes where closed is null";
             let horizon: i64 = connection.one(horizon, &[]).await?.get(0);
             let shards = "select path from shards where removed <= $1 limit $2";
@@ -115,7 +115,7 @@ impl Node {
     /// Deletes what closed sessions wrote and did not publish, and then the sessions.
     fn delete_unpublished(&self) -> Result<(), FlushError> {
         let seconds = (self.settings.lease() * LEASES_UNTIL_CLEANED).as_secs_f64();
-        let closed: Vec<i64> = self.catalog.call(async |connection| {
+        let closed: Vec<i64> = self.catalog.transaction(async |connection| {
             let closed =
                 "select session from nodes where closed < now() - $1 * interval '1 second'";
             let rows = connection.query(closed, &[&seconds]).await?;
@@ -123,7 +123,7 @@ impl Node {
         })?;
         for session in closed {
             self.delete_drafts(session)?;
-            let listed: HashSet<Path> = self.catalog.call(async |connection| {
+            let listed: HashSet<Path> = self.catalog.transaction(async |connection| {
                 let listed = "select number from log_objects where session = $1";
                 let listed = connection.query(listed, &[&session]).await?;
                 Ok(listed
@@ -151,7 +151,7 @@ impl Node {
 
     /// Deletes the objects that a session began and will not publish.
     fn delete_drafts(&self, session: i64) -> Result<(), FlushError> {
-        let mut drafts: Vec<String> = self.catalog.call(async |connection| {
+        let mut drafts: Vec<String> = self.catalog.transaction(async |connection| {
             let drafts = "select path from drafts where session = $1";
             Ok(connection.query(drafts, &[&session]).await?.iter().map(|row| row.get(0)).collect())
         })?;
@@ -170,7 +170,8 @@ impl Node {
                 self.delete(&Path::from(draft.as_str()))?;
             }
             let forgetting = "delete from drafts where path = $1";
-            self.catalog.call(async |connection| connection.query(forgetting, &[draft]).await)?;
+            self.catalog
+                .transaction(async |connection| connection.query(forgetting, &[draft]).await)?;
         }
         Ok(())
     }
@@ -178,7 +179,7 @@ impl Node {
     /// Forgets requests that arrived before the deduplication window.
     fn forget_requests(&self, window_ms: u64) -> Result<(), CatalogError> {
         let seconds = Duration::from_millis(window_ms).as_secs_f64();
-        self.catalog.call(async |connection| {
+        self.catalog.transaction(async |connection| {
             let forgetting = "delete from seen where digest = any(array(
                 select digest from seen where arrived < now() - $1 * interval '1 second'
                 order by arrived limit 10000)) returning 1";

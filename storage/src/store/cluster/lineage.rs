@@ -63,7 +63,7 @@ impl Marker {
 impl PostgresCatalog {
     /// The current version, and whether transactions are known to be lost.
     pub(super) fn marker(&self) -> std::result::Result<(Marker, bool), CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let head = connection.one("select lineage, version, lost from head", &[]).await?;
             Ok((Marker { lineage: head.get(0), version: unsigned(&head, 1) }, head.get(2)))
         })

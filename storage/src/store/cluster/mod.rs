@@ -27,13 +27,16 @@ mod flush;
 pub(crate) mod flush_note;
 mod follow;
 mod garbage;
+mod history;
 mod lineage;
 pub(crate) mod log_object;
 mod metrics;
 mod network;
 mod objects;
 mod open;
+mod parameter;
 mod peers;
+mod pool;
 mod requests;
 mod schema;
 mod session;
@@ -109,7 +112,7 @@ impl Node {
         let metrics = ClusterMetrics::register(registry);
         let remote = objects::open(&settings.store, &network, metrics.objects.clone())?;
         let cache = CacheCounts::default();
-        let catalog = PostgresCatalog::open(&settings.catalog, network.clone(), metrics.clone())?;
+        let catalog = PostgresCatalog::open(settings, network.clone(), metrics.clone())?;
         let lineage = check_lineage(&catalog, &remote, &network)?;
         let unusable = |error| format!("the cache {} cannot be used: {error}", folder.display());
         let disk = Arc::new(LocalDisk);
@@ -154,7 +157,6 @@ fn check_lineage(
     objects: &dyn ObjectStore,
     network: &Network,
 ) -> Result<String, String> {
-    let (own, _) = catalog.marker().map_err(|error| error.to_string())?;
     let unusable = |error: &dyn fmt::Display| format!("the object store cannot be used: {error}");
     let listed = match network
         .wait(async { tokio::time::timeout(START_TIMEOUT, Marker::list(objects)).await })
@@ -162,6 +164,8 @@ fn check_lineage(
         Ok(listed) => listed.map_err(|error| unusable(&error)),
         Err(_) => Err(unusable(&"it does not answer")),
     };
+    // After the listing, so that no marker is newer.
+    let (own, _) = catalog.marker().map_err(|error| error.to_string())?;
     match listed.map(|mut markers| markers.pop()) {
         Err(reason) if own.version == 0 => return Err(reason),
         // A node may start during an outage.
@@ -179,10 +183,10 @@ fn check_lineage(
         }
         Ok(None) => return Err(WRONG_STORE.to_owned()),
         Ok(Some(marker)) if marker.lineage != own.lineage => return Err(WRONG_CATALOG.to_owned()),
-        Ok(Some(marker)) => {
-            let checked = catalog.database.require_version(marker.version);
-            checked.map_err(|error| catalog.failed(error).to_string())?;
+        Ok(Some(marker)) if marker.version > own.version => {
+            catalog.stop_writes().map_err(|error| error.to_string())?;
         }
+        Ok(Some(_)) => {}
     }
     Ok(own.lineage)
 }

@@ -112,7 +112,7 @@ impl Peers {
         if unknown.is_empty() {
             return Ok(());
         }
-        let found: Vec<(u64, Option<String>)> = catalog.call(async |connection| {
+        let found: Vec<(u64, Option<String>)> = catalog.transaction(async |connection| {
             let asking = "select session, peer from nodes where session = any($1)";
             let rows = connection.query(asking, &[&unknown]).await?;
             Ok(rows.iter().map(|row| (unsigned(row, 0), row.get(1))).collect())

@@ -36,8 +36,9 @@ impl Node {
     /// Tells the callers up to this version that nothing is left to merge.
     pub(crate) fn merge_done(&self, version: u64) -> Result<(), CatalogError> {
         let done = "update head set version = version + 1, merge_done = greatest(merge_done, $1)";
-        self.catalog
-            .call(async |connection| connection.query(done, &[&(version as i64)]).await.map(drop))
+        self.catalog.transaction(async |connection| {
+            connection.query(done, &[&(version as i64)]).await.map(drop)
+        })
     }
 
     fn request(
@@ -48,12 +49,13 @@ impl Node {
     ) -> Result<(), String> {
         let has_index_node = "select exists (select from nodes
             where closed is null and alive_until > now() and roles like '%index%')";
-        let version = self.catalog.call(async |connection| connection.one(asking, &[]).await);
+        let version =
+            self.catalog.transaction(async |connection| connection.one(asking, &[]).await);
         let version: i64 = version.map_err(|error| error.to_string())?.get(0);
         store.flush_wakeup.notify();
         let mut index_node_seen = Instant::now();
         while !store.is_closing() {
-            let state = self.catalog.call(async |connection| {
+            let state = self.catalog.transaction(async |connection| {
                 let is_done = connection.one(is_done, &[&version]).await?.get(0);
                 Ok((is_done, connection.one(has_index_node, &[]).await?.get(0)))
             });

@@ -1,100 +1,76 @@
-//! The tables of the catalog in PostgreSQL.
+//! Creates the tables of the catalog in PostgreSQL, and migrates those of an older version.
 //!
 //! Every transaction that changes what queries see raises `head.version`. That row is locked until
 //! the commit, so versions are in the order of commits and have no gaps: "everything up to version
 //! v" means the same on every node.
+//!
+//! To change the tables, add a file to [`MIGRATIONS`]. A released file never changes. Nodes of the
+//! previous release may be running, so a migration keeps their statements working, or makes them
+//! fail with a message that names the upgrade.
 
-use super::database::{CallError, Connection};
+use tokio_postgres::error::SqlState;
 
-/// The version of the tables that this program reads and writes.
-const FORMAT: i32 = 1;
+use super::database::{CallError, Connection, Database};
 
-/// Any number, the same in every version: two nodes that start at once create the tables once.
+/// `head.format` is the number of these that were applied.
+const MIGRATIONS: &[&str] =
+    &[include_str!("migrations/0001_tables.sql"), include_str!("migrations/0002_history.sql")];
+
+/// Any number, the same in every version: of two nodes that start at once, one migrates.
 const LOCK: &str = "select pg_advisory_xact_lock(7116117110101)";
+/// A migration locks tables that running nodes use, and may lose against one of them.
+const TRIES_MAX: u32 = 5;
 
-const TABLES: &str = "
-create schema needle;
--- Sessions, claims, shards and runs: a number names one thing, ever.
-create sequence numbers;
-create sequence flush_ids as integer;
-create table head (
-    one integer primary key check (one = 1), format integer not null, lineage text not null,
-    version bigint not null, next_record bigint not null,
-    -- Memory that the records of unflushed log objects take on a node.
-    unflushed_bytes bigint not null,
-    -- Index nodes flush log objects up to this version without waiting for more.
-    flush_to bigint not null,
-    -- Rows that were removed at this version or before are deleted.
-    forgotten bigint not null,
-    -- The version at which the tombstones last changed.
-    tombstones bigint not null,
-    retention text,
-    -- The versions at which a caller last asked to merge all shards, and up to which that is done.
-    merge_wanted bigint not null default 0, merge_done bigint not null default 0,
-    -- Whether transactions were lost. No session is opened until a repair.
-    lost boolean not null default false
-);
-insert into head values (1, 1, gen_random_uuid()::text, 0, 1, 0, 0, 0, 0, null);
-create table nodes (
-    session bigint primary key, name text not null, roles text not null, program text not null,
-    started timestamptz not null default now(), renewed timestamptz not null default now(),
-    alive_until timestamptz not null,
-    closed timestamptz, peer text, reads_from bigint not null,
-    cache_hits bigint not null default 0, cache_misses bigint not null default 0
-);
-create table leases (name text primary key, session bigint not null, until timestamptz not null);
-create table seen (digest bytea primary key, arrived timestamptz not null default now());
-create index on seen (arrived);
-create table log_objects (
-    version bigint primary key, session bigint not null, number bigint not null,
-    record_first bigint not null, records bigint not null, bytes bigint not null,
-    memory bigint not null, repeated bigint[] not null, created timestamptz not null default now(),
-    claim bigint, claimed_until timestamptz, flushed bigint, unique (session, number)
-);
-create index on log_objects (version) where flushed is null;
-create index on log_objects (claim) where flushed is null;
-create index on log_objects (flushed) where flushed is not null;
-create table claims (claim bigint primary key, session bigint not null, log_objects bigint not null);
--- Objects that are being written, and are not in the catalog yet. Session 0: given up.
-create table drafts (path text primary key, session bigint not null);
-create table shards (
-    path text primary key, id text not null, tenant text not null, signal text not null,
-    time_min bigint not null, time_max bigint not null,
-    record_min bigint not null, record_max bigint not null, rows bigint not null,
-    bytes bigint not null, format integer not null, footer_offset bigint not null,
-    footer_crc32 bigint not null, flush_ids text not null, added bigint not null, removed bigint
-);
-create index on shards (added);
-create index on shards (removed) where removed is not null;
-create table id_runs (
-    run bigint primary key, bytes bigint not null, pieces integer not null,
-    piece_bytes bigint not null, added bigint not null, removed bigint
-);
--- Small files that all nodes share: tokens and saved searches.
-create table files (name text primary key, content bytea);
--- Bytes, because a key may contain NUL.
-create table column_types (
-    tenant text, lowercase_key bytea, definition bytea not null, primary key (tenant, lowercase_key)
-);
-create table tombstones (
-    number bigserial primary key, tenant text not null, term bytea not null,
-    before_record bigint not null, deleted_at bigint not null
-);
-";
-
-/// Creates the tables if there are none. Fails if a newer version of needle has changed them.
-pub(super) async fn prepare(connection: &mut Connection) -> Result<(), CallError> {
-    connection.run(LOCK).await?;
-    let there = connection.one("select to_regclass('needle.head') is not null", &[]).await?;
-    if !there.get::<_, bool>(0) {
-        connection.run(TABLES).await?;
+/// Applies the missing migrations, in one transaction. Fails if a newer version of needle has
+/// changed the tables.
+pub(super) fn migrate(database: &Database) -> Result<(), CallError> {
+    let mut tries = 1;
+    loop {
+        match database.without_tables(apply_missing) {
+            Err(error) if tries < TRIES_MAX && error.is(&SqlState::T_R_DEADLOCK_DETECTED) => {}
+            migrated => return migrated,
+        }
+        tries += 1;
     }
-    let found: i32 = connection.one("select format from needle.head", &[]).await?.get(0);
-    if found > FORMAT {
+}
+
+async fn apply_missing(connection: &mut Connection) -> Result<(), CallError> {
+    connection.run(LOCK).await?;
+    let existing = "select exists (select from pg_namespace where nspname = 'needle'),
+        exists (select from pg_tables where schemaname = 'needle' and tablename = 'head')";
+    let existing = connection.one(existing, &[]).await?;
+    // `if not exists` would need the right to create schemas, also if an administrator made it.
+    if !existing.get::<_, bool>(0) {
+        connection.run("create schema needle").await?;
+    }
+    let found: i32 = match existing.get(1) {
+        true => connection.one("select format from needle.head", &[]).await?.get(0),
+        false => 0,
+    };
+    let format = MIGRATIONS.len() as i32;
+    let Some(missing) = MIGRATIONS.get(found as usize..) else {
         return Err(CallError::Refused(format!(
-            "its tables have format {found}, this version of needle knows up to {FORMAT}: install \
+            "its tables have format {found}, this version of needle knows up to {format}: install \
              the newer version"
         )));
+    };
+    if missing.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    // Without this, a role that may not use the schema reads "no schema has been selected".
+    let may_create = "select has_schema_privilege('needle', 'usage')
+        and has_schema_privilege('needle', 'create')";
+    if !connection.one(may_create, &[]).await?.get::<_, bool>(0) {
+        return Err(CallError::Refused(
+            "this role may not create tables in the schema needle: make it the owner of the schema"
+                .to_owned(),
+        ));
+    }
+    for migration in missing {
+        connection.run(migration).await?;
+    }
+    if found > 0 {
+        tracing::info!("migrating the catalog from format {found} to format {format}");
+    }
+    connection.query("update head set format = $1", &[&format]).await.map(drop)
 }

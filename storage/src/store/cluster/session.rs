@@ -113,7 +113,7 @@ impl Node {
     pub(crate) fn query_nodes(&self) -> Result<Vec<String>, CatalogError> {
         let Some(own) = &self.session.advertised else { return Ok(Vec::new()) };
         let silent_s = (self.settings.lease() / 2).as_secs_f64();
-        self.catalog.call(async |connection| {
+        self.catalog.transaction(async |connection| {
             let others = "select distinct peer from nodes
                 where closed is null and roles like '%query%' and peer <> $1 and program = $2
                     and renewed > now() - $3 * interval '1 second'";
@@ -172,7 +172,7 @@ impl PostgresCatalog {
     ) -> Result<u64, CatalogError> {
         let (name, roles) = (settings.node_name(), settings.roles.to_string());
         let (program, seconds) = (env!("CARGO_PKG_VERSION"), settings.lease().as_secs_f64());
-        let session = self.call(async |connection| {
+        let session = self.transaction(async |connection| {
             let opening = "insert into nodes
                     (session, name, roles, program, alive_until, peer, reads_from)
                 select nextval('numbers'), $1, $2, $3, now() + $4 * interval '1 second', $5, version
@@ -195,23 +195,23 @@ impl PostgresCatalog {
     ) -> Result<Option<u64>, CatalogError> {
         let (session, seconds) = (self.session(), lease.as_secs_f64());
         let (hits, misses) = (cache.hits.get() as i64, cache.misses.get() as i64);
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let renewing =
                 "update nodes set renewed = now(), alive_until = now() + $2 * interval '1 second',
                     reads_from = $3, cache_hits = $4, cache_misses = $5
                 where session = $1 and closed is null
                 returning (select unflushed_bytes from head)";
             let reads_from = reads_from as i64;
-            let parameters: [&(dyn tokio_postgres::types::ToSql + Sync); 5] =
-                [&session, &seconds, &reads_from, &hits, &misses];
-            let renewed = connection.query(renewing, &parameters).await?;
+            let renewed = connection
+                .query(renewing, &[&session, &seconds, &reads_from, &hits, &misses])
+                .await?;
             Ok(renewed.first().map(|row| unsigned(row, 0)))
         })
     }
 
     /// Closes the sessions whose nodes are silent.
     fn close_silent_sessions(&self) -> Result<(), CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let closing = "update nodes set closed = now()
                 where closed is null and alive_until < now() returning name";
             for row in connection.query(closing, &[]).await? {
@@ -224,7 +224,7 @@ impl PostgresCatalog {
 
     pub(super) fn close_session(&self) -> Result<(), CatalogError> {
         let session = self.session();
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let closing = "with released as (delete from leases where session = $1)
                 update nodes set closed = now() where session = $1";
             connection.query(closing, &[&session]).await.map(drop)
@@ -233,7 +233,7 @@ impl PostgresCatalog {
 
     /// The nodes, and what is not flushed yet.
     pub(crate) fn report(&self) -> Result<ClusterReport, CatalogError> {
-        self.call(async |connection| {
+        self.transaction(async |connection| {
             let nodes = "select session, name, roles, program,
                     extract(epoch from now() - renewed)::float8,
                     (select coalesce(sum(log_objects), 0)::bigint from claims

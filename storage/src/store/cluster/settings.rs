@@ -16,6 +16,8 @@ pub struct ClusterSettings {
     pub store: String,
     /// The address of the catalog, for example `postgres://USER@HOST/DATABASE`.
     pub catalog: String,
+    /// The most connections that this node opens to the catalog.
+    pub catalog_connections_max: usize,
     /// What this node does.
     pub roles: NodeRoles,
     /// The name that `needle cluster` shows; the host name if it is empty.
@@ -35,6 +37,7 @@ impl Default for ClusterSettings {
         ClusterSettings {
             store: String::new(),
             catalog: String::new(),
+            catalog_connections_max: 8,
             roles: NodeRoles::ALL,
             name: String::new(),
             lease_ms: 60_000,
@@ -50,6 +53,9 @@ impl ClusterSettings {
     pub fn check(&self) -> Result<(), String> {
         if !(100..=86_400_000).contains(&self.lease_ms) {
             return Err(format!("lease_ms is {}: set it between 100 and a day", self.lease_ms));
+        }
+        if !(2..=1_000).contains(&self.catalog_connections_max) {
+            return Err("catalog_connections_max is out of range: set it between 2 and 1000".into());
         }
         if self.commit_interval_ms > 5_000 {
             return Err("commit_interval_ms makes exporters time out: set at most 5000".to_owned());

@@ -1,0 +1,72 @@
+//! Notices that the catalog has lost commits, for example in a failover to a standby that was
+//! behind. The new primary gives the numbers of lost versions out again, so a number proves
+//! nothing. Each version therefore has a random *stamp*. A process remembers the last commits that
+//! it saw, and each of its transactions first looks for them in the table `history`.
+//!
+//! A missing commit sets `head.lost` and closes all sessions. No node writes until a repair.
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+/// A version of the catalog in one history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CommitId {
+    pub(crate) version: u64,
+    pub(crate) stamp: i64,
+}
+
+/// The commits that this process saw, without those that a later one is known to follow. There are
+/// several only if transactions ran at the same time, perhaps on two servers.
+#[derive(Debug, Default)]
+pub(super) struct SeenCommits(Mutex<Vec<CommitId>>);
+
+impl SeenCommits {
+    pub(super) fn list(&self) -> Vec<CommitId> {
+        self.0.lock().clone()
+    }
+
+    /// Remembers a commit in place of those that were found in its history.
+    pub(super) fn advance(&self, found: &[CommitId], commit: CommitId) {
+        let mut seen = self.0.lock();
+        seen.retain(|known| *known != commit && !found.contains(known));
+        seen.push(commit);
+    }
+}
+
+/// A condition on `needle.head`: the catalog lacks one of these commits. Those before
+/// `history_from` do not count, because a repair has dealt with them, or they are very old.
+pub(super) fn lacks(commits: &[CommitId]) -> String {
+    let missing = commits.iter().map(|CommitId { version, stamp }| {
+        format!(
+            " or history_from <= {version} and not exists
+                (select from needle.history where version = {version} and stamp = {stamp})"
+        )
+    });
+    format!("(false{})", missing.collect::<String>())
+}
+
+/// The statement that stops all writes if a condition on `needle.head` holds.
+pub(super) fn stop_writes_if(condition: &str) -> String {
+    format!(
+        "with lost as (update needle.head set lost = true where not lost and {condition} returning 1)
+        update needle.nodes set closed = now() where closed is null and exists (select from lost)"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_commit_is_remembered_until_it_was_found_in_the_history_of_a_later_one() {
+        let [shared, lost, other, later] =
+            [(9, 1), (10, 2), (11, 3), (12, 4)].map(|(version, stamp)| CommitId { version, stamp });
+        let seen = SeenCommits::default();
+        seen.advance(&[], shared);
+        seen.advance(&[shared], lost);
+        seen.advance(&[shared], other);
+        assert_eq!(seen.list(), [lost, other]);
+        seen.advance(&[lost, other], later);
+        assert_eq!(seen.list(), [later]);
+    }
+}
