@@ -18,6 +18,8 @@ if [ "$goal" = interop ]; then
 fi
 command -v npm >/dev/null || need npm
 command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql
+command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || need pgbouncer
+command -v curl >/dev/null || need curl
 command -v chromium >/dev/null || command -v google-chrome >/dev/null || need chromium
 
 if [ -n "$missing" ]; then

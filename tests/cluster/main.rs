@@ -18,6 +18,7 @@ mod nodes;
 mod proxy;
 mod records;
 mod recovery;
+mod relay;
 mod servers;
 
 use needle_test_support::{harness, random, tools};

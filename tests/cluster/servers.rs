@@ -23,12 +23,22 @@ pub(crate) struct Postgres {
 
 impl Postgres {
     pub(crate) fn start() -> Postgres {
-        let folder = tempfile::tempdir().unwrap();
-        if let Some((user, group)) = other_user() {
-            std::os::unix::fs::chown(folder.path(), Some(user), Some(group)).unwrap();
-        }
         let mut create = as_postgres("initdb");
         create.args(["--auth=trust", "--username=needle", "--no-sync", "--encoding=UTF8"]);
+        Postgres::created_by(create)
+    }
+
+    /// Starts an asynchronous standby of the server behind this port. It lags when the port is that
+    /// of a relay that is cut.
+    pub(crate) fn standby_of(port: u16) -> Postgres {
+        let mut copy = as_postgres("pg_basebackup");
+        copy.args(["--host=127.0.0.1", &format!("--port={port}"), "--username=needle"]);
+        copy.args(["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"]);
+        Postgres::created_by(copy)
+    }
+
+    fn created_by(mut create: Command) -> Postgres {
+        let folder = folder_of_postgres();
         let created = run(create.arg("--pgdata").arg(folder.path().join("data")));
         assert!(created.status.success(), "{created:?}");
         let mut postgres = Postgres { folder, port: free_port(), process: None };
@@ -56,6 +66,18 @@ impl Postgres {
         process.wait().unwrap();
     }
 
+    /// Waits until this standby has all that the primary has committed durably.
+    pub(crate) fn catch_up_with(&self, primary: &Postgres) {
+        let position = primary.sql("select pg_current_wal_flush_lsn()");
+        let has_it = format!("select pg_last_wal_replay_lsn() >= '{}'", position.trim());
+        poll("the standby", || (self.sql(&has_it).trim() == "t").then_some(()));
+    }
+
+    /// Makes this standby a primary.
+    pub(crate) fn promote(&self) {
+        assert_eq!(self.sql("select pg_promote()").trim(), "t");
+    }
+
     /// Runs statements, and returns their rows.
     pub(crate) fn sql(&self, statement: &str) -> String {
         crate::harness::stdout_of(&run(as_postgres("psql").args([
@@ -75,14 +97,64 @@ impl Postgres {
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("postgres://needle@127.0.0.1:{}/postgres", self.port)
+        catalog_at(self.port)
     }
+}
+
+/// The address of the catalog behind a port, which may be that of a relay or a pooler.
+pub(crate) fn catalog_at(port: u16) -> String {
+    format!("postgres://needle@127.0.0.1:{port}/postgres")
 }
 
 impl Drop for Postgres {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+/// PgBouncer in transaction mode.
+pub(crate) struct PgBouncer {
+    process: Child,
+    pub(crate) port: u16,
+    _folder: TempDir,
+}
+
+impl PgBouncer {
+    pub(crate) fn before(server_port: u16) -> PgBouncer {
+        let (folder, port) = (folder_of_postgres(), free_port());
+        // Round robin gives successive transactions of a client different sessions. After a failed
+        // login, the default is to refuse clients for 15 s (https://www.pgbouncer.org/config.html).
+        let settings = format!(
+            "[databases]\n* = host=127.0.0.1 port={server_port} user=needle\n[pgbouncer]\n\
+             listen_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n\
+             pool_mode = transaction\nserver_round_robin = 1\nserver_login_retry = 1\n"
+        );
+        let file = folder.path().join("pgbouncer.ini");
+        std::fs::write(&file, settings).unwrap();
+        let mut command = as_postgres("pgbouncer");
+        // Debian installs it where only root has its path.
+        command.env("PATH", format!("{}:/usr/sbin", std::env::var("PATH").unwrap())).arg(file);
+        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let process = process.spawn().expect("`make tools` installs pgbouncer");
+        let pooler = PgBouncer { process, port, _folder: folder };
+        poll("PgBouncer", || std::net::TcpStream::connect(("127.0.0.1", port)).ok());
+        pooler
+    }
+}
+
+impl Drop for PgBouncer {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+fn folder_of_postgres() -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    if let Some((user, group)) = other_user() {
+        std::os::unix::fs::chown(folder.path(), Some(user), Some(group)).unwrap();
+    }
+    folder
 }
 
 /// A program of PostgreSQL. Debian keeps them out of the path.
