@@ -107,8 +107,8 @@ process-kill: ## kill -9 of the program while it works (as root); KILLS=1000 SEE
 fault-injection: ## the program on failing, full and slow file systems (as root); FAULTS=500 SEED=1 DURATION=600
 	@FAULTS=$(or $(FAULTS),500) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test fault_injection -- --include-ignored --nocapture --test-threads 1
 
-cluster: tools ## nodes of a cluster that are killed while records arrive; SEED=1 DURATION=600
-	@SEED=$(SEED) DURATION=$(or $(DURATION),600) $(CARGO) test --release --test cluster -- --nocapture killed_nodes
+cluster: tools ## kills, failovers, store errors, backups and repairs in random order; SEED=1 DURATION=600 STEPS=kill,failover
+	@SEED=$(SEED) DURATION=$(or $(DURATION),600) STEPS=$(STEPS) $(DEV) $(CARGO) test --workspace --test cluster -- --nocapture campaign::
 
 corruption: ## damaged data folders; FLIPS=10000 SEED=1 DURATION=600
 	@FLIPS=$(or $(FLIPS),10000) SEED=$(SEED) DURATION=$(DURATION) $(DEV) $(CARGO) test --test corruption -- --nocapture
@@ -123,7 +123,7 @@ readers: build ## old and new DuckDB, pyarrow, pandas, Polars and Spark read new
 stitch-accuracy: ## accuracy of journeys on generated requests; REQUESTS=1500 SEED=1, SHOW=3 prints the first differences
 	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --test stitch_accuracy -- --nocapture --test-threads 1
 
-tools: ## installs what the tests need: Python with venv, Node.js, Chromium, PostgreSQL, an S3 server
+tools: ## installs what the tests need: Python with venv, Node.js, Chromium, PostgreSQL, PgBouncer, an S3 server
 	sh tests/tools.sh
 
 # The runner itself needs Python.

@@ -1,92 +1,12 @@
 //! Nodes and servers die, hang and return while records arrive.
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
 
-use needle_test_support::campaign::{deadline, number};
 use rustix::process::Signal;
 
-use crate::harness::{StopOnDrop, poll, say};
-use crate::nodes::{Cluster, Node};
-use crate::random::Random;
-use crate::records::{BATCH_RECORDS, audit, audit_acknowledged, batch};
-
-const SENDERS: u64 = 3;
-/// Kills of a short run.
-const KILLS: u64 = 8;
-
-#[test]
-fn killed_nodes_lose_nothing_and_double_nothing() {
-    let seed = number("SEED").unwrap_or(1);
-    let kills_max = number("DURATION").map_or(KILLS, |_| u64::MAX);
-    let cluster = Cluster::start();
-    let roles = ["ingest", "ingest", "index", "index", "query", "query"];
-    let nodes: Vec<Mutex<Node>> = roles.iter().map(|role| Mutex::new(cluster.node(role))).collect();
-    let urls = || [0, 1].map(|at| nodes[at].lock().unwrap().url());
-    let addresses = Mutex::new(urls());
-    let (acknowledged, stop) = (Mutex::new(BTreeSet::new()), AtomicBool::new(false));
-    let sent = AtomicU64::new(0);
-    std::thread::scope(|scope| {
-        let _stop = StopOnDrop(&stop);
-        for sender in 0..SENDERS {
-            let (addresses, acknowledged, stop, sent) = (&addresses, &acknowledged, &stop, &sent);
-            scope.spawn(move || {
-                let mut random = Random::of(seed, sender);
-                for number in 0.. {
-                    let body: String =
-                        batch(sender, number).iter().map(|line| format!("{line}\n")).collect();
-                    // The next try may go to the other node.
-                    while !stop.load(Ordering::Relaxed) {
-                        let url = random.pick(&*addresses.lock().unwrap()).clone();
-                        let headers = [("content-type", "application/x-ndjson")];
-                        let url = format!("{url}/api/v1/logs");
-                        let answer = crate::harness::try_post(&url, &headers, body.as_bytes());
-                        if answer.is_ok_and(|answer| answer.status == 200) {
-                            acknowledged.lock().unwrap().insert((sender, number));
-                            sent.fetch_add(1, Ordering::Relaxed);
-                            break;
-                        }
-                    }
-                    if stop.load(Ordering::Relaxed) {
-                        return;
-                    }
-                }
-            });
-        }
-        let (mut random, until, mut kills) = (Random::of(seed, SENDERS), deadline(), 0);
-        while kills < kills_max && Instant::now() < until {
-            let enough = sent.load(Ordering::Relaxed) + random.between(1, 30);
-            poll("more records", || (sent.load(Ordering::Relaxed) >= enough).then_some(()));
-            let victim = random.below(nodes.len() as u64) as usize;
-            {
-                let mut node = nodes[victim].lock().unwrap();
-                node.process.kill();
-                *node = cluster.node(roles[victim]);
-            }
-            *addresses.lock().unwrap() = urls();
-            // At ever longer intervals, because an audit reads all records.
-            if u64::is_power_of_two(kills) {
-                let so_far = acknowledged.lock().unwrap().clone();
-                let _paused = addresses.lock().unwrap();
-                audit_acknowledged(&nodes[5].lock().unwrap(), &so_far);
-            }
-            kills += 1;
-        }
-        say(&format!("{kills} kills, {} batches, seed {seed}", sent.load(Ordering::Relaxed)));
-    });
-    let query = nodes[4].lock().unwrap();
-    let acknowledged = acknowledged.into_inner().unwrap();
-    audit(&query, &acknowledged);
-    drop(query);
-    // All nodes start again.
-    drop(nodes);
-    let query = cluster.node("all");
-    query.flush(true);
-    audit(&query, &acknowledged);
-    cluster.succeeds(&["check"]);
-}
+use crate::harness::poll;
+use crate::nodes::Cluster;
+use crate::records::{BATCH_RECORDS, audit, batch};
 
 #[test]
 fn a_suspended_index_node_is_replaced_and_publishes_nothing_late() {

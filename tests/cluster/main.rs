@@ -1,11 +1,12 @@
 //! Several nodes on one machine, with a PostgreSQL server and an S3 server of their own: every
 //! record that any node acknowledged is found on every query node, once, whatever dies.
 //!
-//! `make cluster DURATION=600 SEED=1` kills nodes for longer.
+//! `make cluster DURATION=600 SEED=1` runs the campaign for longer.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod access;
 mod answers;
+mod campaign;
 mod compat;
 mod contract;
 mod copies;

@@ -38,32 +38,18 @@ pub(crate) fn batch(sender: u64, number: u64) -> Vec<Value> {
 
 /// Checks that each acknowledged batch is found once and whole, and no other in part.
 pub(crate) fn audit(node: &Node, acknowledged: &BTreeSet<(u64, u64)>) {
-    for (batch, records) in audit_acknowledged(node, acknowledged) {
-        assert_whole(batch, records);
-    }
-}
-
-fn assert_whole(batch: (u64, u64), mut records: Vec<u64>) {
-    records.sort_unstable();
-    assert_eq!(records, Vec::from_iter(0..BATCH_RECORDS), "batch {batch:?} is lost, or doubled");
-}
-
-/// Checks the acknowledged batches while others arrive. Returns the records of the others.
-pub(crate) fn audit_acknowledged(
-    node: &Node,
-    acknowledged: &BTreeSet<(u64, u64)>,
-) -> BTreeMap<(u64, u64), Vec<u64>> {
-    let mut found: BTreeMap<(u64, u64), Vec<u64>> = BTreeMap::new();
+    let mut found: BTreeMap<(u64, u64), Vec<u64>> =
+        acknowledged.iter().map(|batch| (*batch, Vec::new())).collect();
     for record in node.search("*") {
         let body = record["body"].as_str().unwrap();
         let mut parts = body.split('/').map(|part| part.parse::<u64>().unwrap());
         let [sender, number, at] = [(); 3].map(|()| parts.next().unwrap());
         found.entry((sender, number)).or_default().push(at);
     }
-    for batch in acknowledged {
-        assert_whole(*batch, found.remove(batch).unwrap_or_default());
+    for (batch, mut records) in found {
+        records.sort_unstable();
+        assert_eq!(records, Vec::from_iter(0..BATCH_RECORDS), "{batch:?} is lost, or doubled");
     }
-    found
 }
 
 /// Checks that a server has exactly the first `count` of [`lines`].
