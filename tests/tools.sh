@@ -59,3 +59,17 @@ node=$(dirname "$s3")/node
 mkdir -p "$node"
 cp -pR tests/sdk/node/. "$node"
 npm_install "$node"
+
+tools=$(dirname "$s3")
+mkdir -p "$tools/azurite"
+cp -pR tests/cluster/azurite/. "$tools/azurite"
+npm_install "$tools/azurite"
+
+if ! command -v minio >/dev/null && [ ! -x "$tools/minio/bin/minio" ]; then
+    command -v micromamba >/dev/null || {
+        echo "the tests need MinIO: put minio on the PATH, or micromamba, which installs it" >&2
+        exit 1
+    }
+    micromamba create --quiet --yes --prefix "$tools/minio" --override-channels \
+        --channel conda-forge minio-server=2025.01.20.14.49.07
+fi

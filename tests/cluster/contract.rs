@@ -7,6 +7,9 @@ use needle_storage::{ClusterSettings, contract};
 use crate::harness::{run, stdout_of};
 use crate::nodes::Cluster;
 
+/// Clients of object stores read the environment, so a test runs again in a process that has it.
+const CHILD: &str = "CONTRACT_TEST_CHILD";
+
 #[test]
 fn sqlite_and_local_files_keep_the_contract() {
     contract::of_one_machine(tempfile::tempdir().unwrap().path()).unwrap();
@@ -14,20 +17,19 @@ fn sqlite_and_local_files_keep_the_contract() {
 
 #[test]
 fn postgresql_s3_and_shared_folders_keep_the_contract() {
-    // The client of S3 reads the environment, so the test runs again in a process that has it.
-    const CHILD: &str = "CONTRACT_TEST_CHILD";
     if std::env::var_os(CHILD).is_some() {
         let [store, catalog] =
             ["NEEDLE_STORE", "NEEDLE_CATALOG"].map(|name| std::env::var(name).unwrap());
         return contract::of_cluster(&ClusterSettings { store, catalog, ..Default::default() })
             .unwrap();
     }
-    for cluster in [Cluster::start(), Cluster::on_files()] {
-        let mut again = Command::new(std::env::current_exe().unwrap());
-        again
-            .args(["contract::postgresql", "--nocapture"])
-            .env(CHILD, "1")
-            .envs(cluster.environment());
-        assert!(stdout_of(&run(&mut again)).contains("1 passed"));
-    }
+    assert_kept(&Cluster::start());
+    assert_kept(&Cluster::on_files());
+}
+
+/// Runs the contract on an empty cluster.
+pub(crate) fn assert_kept(cluster: &Cluster) {
+    let mut again = Command::new(std::env::current_exe().unwrap());
+    again.args(["contract::postgresql", "--nocapture"]).env(CHILD, "1").envs(cluster.environment());
+    assert!(stdout_of(&run(&mut again)).contains("1 passed"));
 }

@@ -17,6 +17,7 @@ mod metrics_page;
 mod network;
 mod nodes;
 mod proxy;
+mod real_stores;
 mod records;
 mod recovery;
 mod relay;

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use crate::harness::{
     Answer, Process, needle, post, program, run, search_at, stdout_of, try_get, try_post,
 };
-use crate::servers::{Postgres, S3};
+use crate::servers::{Azurite, Postgres, S3};
 
 /// Short leases, so that a test sees what happens after them.
 const SETTINGS: &str = "[cluster]
@@ -24,20 +24,33 @@ clock_trust_ms = 100
 /// A cluster: its servers, and the settings of its nodes.
 pub(crate) struct Cluster {
     pub(crate) postgres: Postgres,
-    /// Without it, the objects are in the folder.
+    /// Without one of these, the objects are in the folder.
     s3: Option<S3>,
+    azurite: Option<Azurite>,
     pub(crate) folder: TempDir,
 }
 
 impl Cluster {
     pub(crate) fn start() -> Cluster {
-        Cluster { s3: Some(S3::start()), ..Cluster::on_files() }
+        Cluster::on(S3::start())
+    }
+
+    pub(crate) fn on(s3: S3) -> Cluster {
+        Cluster { s3: Some(s3), ..Cluster::on_files() }
+    }
+
+    pub(crate) fn on_azurite() -> Cluster {
+        Cluster { azurite: Some(Azurite::start()), ..Cluster::on_files() }
     }
 
     /// A cluster whose object store is a shared folder.
     pub(crate) fn on_files() -> Cluster {
-        let cluster =
-            Cluster { postgres: Postgres::start(), s3: None, folder: tempfile::tempdir().unwrap() };
+        let cluster = Cluster {
+            postgres: Postgres::start(),
+            s3: None,
+            azurite: None,
+            folder: tempfile::tempdir().unwrap(),
+        };
         cluster.configure(SETTINGS);
         cluster
     }
@@ -113,15 +126,24 @@ impl Cluster {
             ("NEEDLE_CONFIG", self.path("needle.toml")),
             ("NEEDLE_DATA", self.path("data")),
         ];
-        match &self.s3 {
-            None => variables.push(("NEEDLE_STORE", format!("file://{}", self.path("store")))),
-            Some(s3) => variables.extend(
+        match (&self.s3, &self.azurite) {
+            (None, None) => {
+                variables.push(("NEEDLE_STORE", format!("file://{}", self.path("store"))));
+            }
+            (None, Some(azurite)) => variables.extend([
+                ("NEEDLE_STORE", "az://needle/logs".to_owned()),
+                ("AZURE_STORAGE_ENDPOINT", azurite.url()),
+                ("AZURE_ALLOW_HTTP", "true".to_owned()),
+                ("AZURE_STORAGE_ACCOUNT_NAME", "needle".to_owned()),
+                ("AZURE_STORAGE_ACCOUNT_KEY", Azurite::KEY.to_owned()),
+            ]),
+            (Some(s3), _) => variables.extend(
                 [
                     ("NEEDLE_STORE", "s3://needle/logs"),
                     ("AWS_ENDPOINT_URL", &s3.url()),
                     ("AWS_ALLOW_HTTP", "true"),
-                    ("AWS_ACCESS_KEY_ID", "needle"),
-                    ("AWS_SECRET_ACCESS_KEY", "needle"),
+                    ("AWS_ACCESS_KEY_ID", S3::KEY_ID),
+                    ("AWS_SECRET_ACCESS_KEY", S3::SECRET),
                     ("AWS_REGION", "us-east-1"),
                 ]
                 .map(|(name, value)| (name, value.to_owned())),

@@ -1,4 +1,4 @@
-//! Starts PostgreSQL and an S3 server on free ports of the loopback address.
+//! Starts PostgreSQL and object stores on free ports of the loopback address.
 
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
@@ -188,23 +188,50 @@ fn other_user() -> Option<(u32, u32)> {
     numbers.next().zip(numbers.next())
 }
 
-/// An S3 server that keeps everything in memory.
+/// An S3 server with the bucket `needle`.
 pub(crate) struct S3 {
     process: Child,
     pub(crate) port: u16,
+    _folder: Option<TempDir>,
 }
 
 impl S3 {
-    /// Starts with the bucket `needle`.
+    pub(crate) const KEY_ID: &str = "needle";
+    pub(crate) const SECRET: &str = "needle-secret";
+
+    /// Starts moto, which keeps everything in memory and accepts any key.
     pub(crate) fn start() -> S3 {
         let port = free_port();
         let mut command = Command::new(tools::s3_python());
         command.args(["-m", "moto.server", "-H", "127.0.0.1", "-p", &port.to_string()]);
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let server = S3 { process: process.spawn().unwrap(), port };
+        let server = S3 { process: process.spawn().unwrap(), port, _folder: None };
         poll("the S3 server", || try_get(&server.url(), &[]).ok());
         let created = ureq::put(format!("{}/needle", server.url())).send_empty();
         assert!(created.is_ok(), "{created:?}");
+        server
+    }
+
+    /// Starts MinIO. A test that calls this needs "object stores".
+    pub(crate) fn minio() -> S3 {
+        S3::minio_with(S3::SECRET)
+    }
+
+    /// Starts MinIO with another secret key.
+    pub(crate) fn minio_with(secret: &str) -> S3 {
+        let (port, folder) = (free_port(), tempfile::tempdir().unwrap());
+        std::fs::create_dir_all(folder.path().join("data/needle")).unwrap();
+        let mut command = Command::new(tools::minio());
+        command.args(["server", "--quiet", "--address", &format!("127.0.0.1:{port}"), "data"]);
+        command.current_dir(folder.path()).env_clear().env("HOME", folder.path());
+        command.envs([("MINIO_ROOT_USER", S3::KEY_ID), ("MINIO_ROOT_PASSWORD", secret)]);
+        // It opens no second port and calls no other host.
+        command
+            .envs(["MINIO_BROWSER", "MINIO_UPDATE", "MINIO_CALLHOME_ENABLE"].map(|n| (n, "off")));
+        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let server = S3 { process: process.spawn().unwrap(), port, _folder: Some(folder) };
+        let health = format!("{}/minio/health/cluster", server.url());
+        poll("MinIO", || try_get(&health, &[]).ok().filter(|answer| answer.status == 200));
         server
     }
 
@@ -220,6 +247,48 @@ impl S3 {
 }
 
 impl Drop for S3 {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// The emulator of Azure Blob Storage, with the account and the container `needle`.
+pub(crate) struct Azurite {
+    process: Child,
+    port: u16,
+    folder: TempDir,
+}
+
+impl Azurite {
+    /// `needle-secret` in Base64.
+    pub(crate) const KEY: &str = "bmVlZGxlLXNlY3JldA==";
+
+    /// A test that calls this needs "object stores".
+    pub(crate) fn start() -> Azurite {
+        let (port, folder) = (free_port(), tempfile::tempdir().unwrap());
+        let mut command = Command::new("node");
+        command.arg(tools::azurite().join("node_modules/azurite/dist/src/blob/main.js"));
+        command.args(["--blobHost", "127.0.0.1", "--blobPort", &port.to_string()]);
+        command.args(["--disableTelemetry", "--silent"]).current_dir(folder.path());
+        command.env("AZURITE_ACCOUNTS", format!("needle:{}", Azurite::KEY));
+        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let server = Azurite { process: process.spawn().unwrap(), port, folder };
+        poll("Azurite", || try_get(&server.url(), &[]).ok());
+        let mut create = Command::new("node");
+        create.arg(tools::azurite().join("create-container.mjs")).current_dir(server.folder.path());
+        let created = run(create.args([&format!("{}/needle", server.url()), Azurite::KEY]));
+        assert!(created.status.success(), "{created:?}");
+        server
+    }
+
+    /// The address of its account.
+    pub(crate) fn url(&self) -> String {
+        format!("http://127.0.0.1:{}/needle", self.port)
+    }
+}
+
+impl Drop for Azurite {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();

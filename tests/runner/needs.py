@@ -43,6 +43,7 @@ NEEDS = {
     "util-linux": Need("script --version && setpriv --version", "install util-linux"),
     # tests/tools.sh installs them.
     "outside clients": Need("true", "", interop=True),
+    "object stores": Need("true", "", interop=True),
     "public data": Need('test -d "$INTEROP_DATA"', "set DATA to its folder", interop=True),
 }
 

@@ -17,6 +17,19 @@ pub fn node() -> PathBuf {
     installed("node", "make interop")
 }
 
+/// A folder with the files in `tests/cluster/azurite` and their packages.
+pub fn azurite() -> PathBuf {
+    installed("azurite", "make interop")
+}
+
+/// The server of MinIO: the one on the `PATH`, or else that of conda-forge.
+pub fn minio() -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut programs = std::env::split_paths(&path).map(|folder| folder.join("minio"));
+    let found = programs.find(|program| program.is_file());
+    found.unwrap_or_else(|| installed("minio", "make interop").join("bin/minio"))
+}
+
 fn installed(name: &str, command: &str) -> PathBuf {
     let folder = crate::profile_folder().with_file_name("tools").join(name);
     assert!(folder.is_dir(), "{} is missing: run `{command}`", folder.display());
