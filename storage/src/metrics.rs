@@ -1,6 +1,7 @@
 //! Defines the metrics of the store, under Prometheus names.
 
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 
@@ -37,6 +38,44 @@ pub(crate) struct Metrics {
     pub(crate) memtable_bytes: Gauge,
     pub(crate) shards: Gauge,
     pub(crate) shard_bytes: Gauge,
+    step_failures: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+/// A step of the work that runs in the background.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Flush,
+    Purge,
+    DiskLimit,
+    Merge,
+    Garbage,
+    IdIndex,
+    /// The others are steps of a cluster.
+    Session,
+    CatchUp,
+    Lease,
+    Journal,
+    UnlistedLog,
+}
+
+impl Step {
+    const NAMES: [&str; 11] = [
+        "flush",
+        "purge",
+        "disk_limit",
+        "merge",
+        "garbage",
+        "id_index",
+        "session",
+        "catch_up",
+        "lease",
+        "journal",
+        "unlisted_log",
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        Step::NAMES[self as usize]
+    }
 }
 
 impl Metrics {
@@ -47,8 +86,25 @@ impl Metrics {
         metrics.register_shard_writes(storage);
         metrics.register_limits(storage);
         metrics.register_sizes(storage);
+        metrics.register_steps(storage);
         metrics.register_id_index(registry.sub_registry_with_prefix("needle_directory"));
         metrics
+    }
+
+    pub(crate) fn count_failure(&self, step: Step) {
+        self.step_failures.get_or_create(&[("step", step.name())]).inc();
+    }
+
+    fn register_steps(&self, storage: &mut Registry) {
+        // `increase` in Prometheus misses the first event of a series that starts with it.
+        for name in Step::NAMES {
+            self.step_failures.get_or_create(&[("step", name)]).inc_by(0);
+        }
+        storage.register(
+            "step_failures",
+            "Steps of the background work that failed and will be retried",
+            self.step_failures.clone(),
+        );
     }
 
     fn register_wal(&self, storage: &mut Registry) {

@@ -1,4 +1,5 @@
-//! Checks every object that the catalog of a cluster lists. Its nodes may be running.
+//! Checks every object that the catalog of a cluster lists, and looks for those that it lacks. The
+//! nodes may be running.
 
 use std::collections::BTreeSet;
 
@@ -6,12 +7,14 @@ use object_store::ObjectStore;
 
 use super::record_ids::RecordIds;
 use super::shards::read_whole;
-use super::{Check, CheckReport, REPAIR, RESTORE};
+use super::{Check, CheckReport, REPAIR, RESTORE, UnlistedShard, unlisted_shards};
 use crate::disk::LocalDisk;
 use crate::id_index::VerifiedRuns;
 use crate::layout::ID_INDEX_DIR;
 use crate::local_object_store::is_lost;
-use crate::store::cluster::{ClusterAdmin, ClusterSettings, LogObject, log_object};
+use crate::store::cluster::{
+    ClusterAdmin, ClusterSettings, JournalError, LogObject, log_object, unlisted,
+};
 use crate::store::open::OpenError;
 use crate::wal::Frame;
 
@@ -37,11 +40,47 @@ pub fn check_cluster(settings: &ClusterSettings) -> Result<CheckReport, OpenErro
         runs.complaints.iter().for_each(|(path, found)| check.report.damage(path, found, REPAIR));
         state.log_objects.iter().try_for_each(|object| check.log_object(object))?;
         state.shards.iter().for_each(|shard| check.shard(&shard.path, Some(shard), Some(&runs)));
+        check.unlisted_log_objects(&cluster)?;
+        for (path, shard) in unlisted_shards(&cluster, &state)? {
+            check.unlisted_shard(path, shard);
+        }
+        match cluster.journal.read() {
+            Err(JournalError::Damaged { path, found }) => check.report.damage(path, found, REPAIR),
+            journal => drop(journal?),
+        }
         Ok(check.report)
     })
 }
 
 impl Check<'_> {
+    fn unlisted_log_objects(&mut self, cluster: &ClusterAdmin) -> Result<(), OpenError> {
+        for object in unlisted::in_doubt(&cluster.objects, &cluster.catalog)? {
+            match object.read(&self.objects)? {
+                Some(Ok((_, frames))) => match cluster.catalog.new_records(&frames)? {
+                    0 => {}
+                    records => self.report.damage(object.path(), not_listed(records), REPAIR),
+                },
+                Some(Err(damage)) => self.report.damage(object.path(), damage, REPAIR),
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn unlisted_shard(&mut self, path: String, shard: UnlistedShard) {
+        match shard {
+            UnlistedShard::Missing(shard) => {
+                self.report.damage(path, not_listed(shard.rows), REPAIR);
+            }
+            UnlistedShard::Damaged(damage) => self.report.damage(path, damage, REPAIR),
+            UnlistedShard::Copy => self.report.note(
+                path,
+                "is not in the catalog, and other objects have its records",
+                "`needle repair` moves it away",
+            ),
+        }
+    }
+
     fn log_object(&mut self, object: &LogObject) -> Result<(), OpenError> {
         let path = log_object::path(object.session, object.number).to_string();
         self.report.bytes += object.bytes;
@@ -57,6 +96,10 @@ impl Check<'_> {
         }
         Ok(())
     }
+}
+
+fn not_listed(records: u64) -> String {
+    format!("is not in the catalog, so queries do not find {records} records")
 }
 
 /// The description of a log object's decoder and its frames, or its damage.

@@ -8,6 +8,7 @@ mod record_ids;
 mod shards;
 #[cfg(test)]
 pub(crate) mod tests;
+mod unlisted_shards;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -30,6 +31,7 @@ pub use cluster::check_cluster;
 pub(crate) use cluster::read_log_object;
 use record_ids::RecordIds;
 pub(crate) use shards::read_whole;
+pub(crate) use unlisted_shards::{UnlistedShard, unlisted_shards};
 
 /// The result of a check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]

@@ -34,6 +34,14 @@ impl RecordIds {
         twice.map(|(number, other)| (number, self.owners[other].as_str()))
     }
 
+    /// Whether one of these ids was added.
+    pub(super) fn has_any(&self, numbers: &[u64]) -> bool {
+        let has = |number| {
+            self.ranges.range(..=number).next_back().is_some_and(|(_, (last, _))| *last >= number)
+        };
+        numbers.iter().copied().any(has)
+    }
+
     fn add_range(&mut self, (first, last): (u64, u64), own: usize) -> Option<(u64, usize)> {
         let before = self.ranges.range(..=last).next_back().filter(|(_, (end, _))| *end >= first);
         let twice = before.map(|(start, (_, other))| (first.max(*start), *other));

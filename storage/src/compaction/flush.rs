@@ -30,7 +30,7 @@ pub(crate) enum FlushError {
     Build { path: String, error: ShardError },
     #[error("reading shard {path}: {error}")]
     Read { path: String, error: ShardError },
-    #[error("writing shard: {0}")]
+    #[error("the object store failed: {0}")]
     Put(#[from] object_store::Error),
     #[error(transparent)]
     Catalog(#[from] CatalogError),

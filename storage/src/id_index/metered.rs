@@ -50,12 +50,28 @@ impl MeteredIdIndex {
         MeteredIdIndex { index, metrics }
     }
 
-    /// Applies a change of that list.
-    pub(crate) fn follow(&self, is_whole: bool, added: &[RunSize], removed: &[u64]) {
-        if is_whole || !added.is_empty() || !removed.is_empty() {
-            self.complain(&self.index.follow(is_whole, added, removed));
-            self.measure();
+    /// Applies a change of that list. New runs are opened only if it `may_read`. Returns whether
+    /// no read has failed.
+    pub(crate) fn follow(
+        &self,
+        is_whole: bool,
+        added: &[RunSize],
+        removed: &[u64],
+        may_read: bool,
+    ) -> bool {
+        if !is_whole && added.is_empty() && removed.is_empty() {
+            return true;
         }
+        let followed = self.index.follow(is_whole, added, removed, may_read);
+        self.measure();
+        followed.inspect_err(|error| self.complain(&[error.to_string()])).is_ok()
+    }
+
+    /// Opens the listed runs that could not be read so far.
+    pub(crate) fn open_remaining(&self) -> Result<(), IdIndexError> {
+        let opened = self.index.open_remaining();
+        self.measure();
+        opened
     }
 
     /// Writes a run with the keys of new shards, which the caller publishes with them.

@@ -91,6 +91,8 @@ pub(crate) struct IdIndex {
     /// In a cluster: the list of runs, which every node follows. It also decides when objects are
     /// deleted.
     registry: Option<Arc<dyn RunRegistry>>,
+    /// Runs of that list which could not be read yet.
+    unopened: Mutex<Vec<RunSize>>,
 }
 
 /// The runs that lookups read.
@@ -260,6 +262,7 @@ impl IdIndex {
             merging: Mutex::default(),
             leaving: Mutex::new(copies),
             registry: None,
+            unopened: Mutex::default(),
         };
         id_index.collect();
         Ok((id_index, unreadable))

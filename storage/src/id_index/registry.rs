@@ -24,7 +24,7 @@ pub(crate) trait RunRegistry: Send + Sync + Debug {
 }
 
 /// The objects of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct RunSize {
     pub(crate) run: u64,
     /// Length of its main object.
@@ -67,31 +67,60 @@ impl IdIndex {
             merging: Mutex::default(),
             leaving: Mutex::default(),
             registry: Some(registry),
+            unopened: Mutex::default(),
         }
     }
 
-    /// Applies a change of the list: all runs are new if it `is_whole`. Returns the errors of runs
-    /// that cannot be read; their shards are searched one by one.
-    pub(super) fn follow(&self, is_whole: bool, added: &[RunSize], removed: &[u64]) -> Vec<String> {
+    /// Applies a change of the list: all runs are new if it `is_whole`. It opens new runs if it
+    /// `may_read`, up to the first that fails. The shards of an unopened run are searched one by
+    /// one until [`IdIndex::open_remaining`] succeeds.
+    pub(super) fn follow(
+        &self,
+        is_whole: bool,
+        added: &[RunSize],
+        removed: &[u64],
+        may_read: bool,
+    ) -> Result<(), IdIndexError> {
         let known = self.runs();
-        let is_known = |run: u64| known.all.iter().any(|known| known.header.run == run);
-        let (mut opened, mut unreadable) = (Vec::new(), Vec::new());
-        for size in added.iter().filter(|size| !is_known(size.run)) {
-            match Run::open(&self.folder, size.run, &size.files()) {
-                Ok(run) => opened.push(Arc::new(run)),
-                Err(error) => unreadable.push(error.to_string()),
-            }
-        }
-        let stays = |run: &u64| {
-            !removed.contains(run) && (!is_whole || added.iter().any(|size| size.run == *run))
+        let mut new: Vec<RunSize> = added.to_vec();
+        new.retain(|size| known.all.iter().all(|known| known.header.run != size.run));
+        let mut opened = Vec::new();
+        let read = new.iter().filter(|_| may_read).try_for_each(|size| {
+            Run::open(&self.folder, size.run, &size.files()).map(|run| opened.push(run))
+        });
+        let stays = |run: u64| {
+            !removed.contains(&run) && (!is_whole || added.iter().any(|size| size.run == run))
         };
+        let mut unopened = self.unopened.lock();
+        unopened.retain(|size| stays(size.run) && !new.contains(size));
+        unopened.extend(&new[opened.len()..]);
+        self.change_runs(stays, opened);
+        read
+    }
+
+    /// Tries the runs again that could not be opened. Returns the first error.
+    pub(super) fn open_remaining(&self) -> Result<(), IdIndexError> {
+        let (remaining, mut result) = (self.unopened.lock().clone(), Ok(()));
+        for size in remaining {
+            result = result.and(Run::open(&self.folder, size.run, &size.files()).map(|run| {
+                let mut unopened = self.unopened.lock();
+                // The list may have lost the run meanwhile.
+                if let Some(at) = unopened.iter().position(|known| *known == size) {
+                    unopened.remove(at);
+                    self.change_runs(|_| true, vec![run]);
+                }
+            }));
+        }
+        result
+    }
+
+    fn change_runs(&self, stays: impl Fn(u64) -> bool, mut opened: Vec<Run>) {
         let mut runs = self.runs.write();
         let mut all = runs.all.clone();
-        all.retain(|run| stays(&run.header.run));
+        all.retain(|run| stays(run.header.run));
         opened.retain(|new| all.iter().all(|run| run.header.run != new.header.run));
-        all.extend(opened);
+        all.extend(opened.into_iter().map(Arc::new));
         *runs = Arc::new(Runs::of(all));
-        unreadable
     }
 
     /// Deletes the objects of a run that is no longer listed.

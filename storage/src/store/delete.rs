@@ -24,12 +24,8 @@ impl StoreInner {
         terms: &[IdTerm],
     ) -> Result<DeletionResult, String> {
         let _one_at_a_time = self.deleting.lock();
-        if let Some(node) = &self.cluster {
-            node.catch_up(self);
-            if let Some(reason) = &self.state.read().outdated {
-                return Err(format!("nothing was deleted, because {reason}"));
-            }
-        }
+        let prepared = self.mode.prepare_deletion(self);
+        prepared.map_err(|reason| format!("nothing was deleted, because {reason}"))?;
         let snapshot = self.snapshot(tenant);
         let (records, coverage) = snapshot.count_with(terms);
         if records > 0 || !coverage.failures.is_empty() {
@@ -46,6 +42,10 @@ impl StoreInner {
             self.measure(&state);
             self.metrics.records_deleted.inc_by(records);
         }
+        // Also without a new tombstone, because the caller may repeat a deletion that failed here.
+        let secured = self.mode.secure_deletions();
+        secured
+            .map_err(|reason| format!("the deletion is not durable yet: {reason}; repeat it"))?;
         Ok(DeletionResult { records, coverage })
     }
 }

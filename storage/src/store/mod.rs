@@ -20,13 +20,14 @@ use crate::model::{IdTerm, RecordId, Tenant};
 use crate::read::ShardCache;
 use crate::read::snapshot::{Snapshot, SnapshotPart};
 use crate::settings::StoreSettings;
-use crate::wal::{RawRequest, SeqNo, SharedDecoder, Wal};
+use crate::wal::{RawRequest, SharedDecoder};
 use accounting::{AccountLabels, RecordAccounting};
 use cluster::{ClusterReport, ClusterSettings, Node, PeerSettings};
 use dedup::{DedupState, DedupWindow};
 use delete::DeletionResult;
 use group_commit::{CommitQueue, PendingWrite};
 use maintenance::{DiskReserve, MaintenanceState, Replay, Wakeup};
+use mode::{Mode, Thread};
 use open::{OpenError, OpenedStore};
 use write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};
 
@@ -37,6 +38,8 @@ const ADMIT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// All accepted records.
 pub struct Store {
     pub(crate) shared: Arc<StoreInner>,
+    /// For the questions that only a cluster has; none on one machine.
+    node: Option<Arc<Node>>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -45,8 +48,7 @@ pub(crate) struct StoreInner {
     pub(crate) settings: StoreSettings,
     pub(crate) shard_writer: ShardWriter,
     pub(crate) state: RwLock<StoreState>,
-    pub(crate) wal: Mutex<Box<dyn Wal>>,
-    pub(crate) last_sequence: Mutex<SeqNo>,
+    pub(crate) mode: Arc<dyn Mode>,
     pub(crate) queue: CommitQueue,
     pub(crate) queued_bytes: AtomicUsize,
     pub(crate) memtable_bytes: AtomicUsize,
@@ -81,8 +83,6 @@ pub(crate) struct StoreInner {
     pub(crate) flush_wakeup: Wakeup,
     /// Set when there are new batches in memory that may be coalesced.
     pub(crate) coalesce_wakeup: Wakeup,
-    /// The cluster that this store is a part of; none on one machine.
-    pub(crate) cluster: Option<Node>,
     _lock: FolderLock,
 }
 
@@ -125,12 +125,12 @@ impl Store {
         let opened = open::recover(settings, &decode, &disk, clock, &metrics)?;
         let replay_bytes = opened.replay.as_ref().map_or(0, Replay::bytes);
         let is_short = replay_bytes <= settings.blocking_replay_bytes_max;
-        let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics, None));
+        let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
         shared.measure(&shared.state.read());
         // The replay thread retries what fails here.
         while is_short && shared.tick_replay().is_ok_and(|has_more| has_more) {}
         let threads = start_threads(&shared)?;
-        Ok(Arc::new(Store { shared, threads: Mutex::new(threads) }))
+        Ok(Arc::new(Store { shared, node: None, threads: Mutex::new(threads) }))
     }
 
     /// Opens the store of a node of a cluster. The data folder of `settings` holds only a cache.
@@ -148,13 +148,12 @@ impl Store {
         registry.register_collector(Box::new(accounting.clone()));
         let metrics = Metrics::register(registry);
         let node = Node::join(cluster, peers, &cache, decode, registry);
-        let node = node.map_err(OpenError::Cluster)?;
+        let node = Arc::new(node.map_err(OpenError::Cluster)?);
         let clock = Arc::new(SystemClock::default());
         let opened = cluster::open(&node, settings, lock, &disk, clock, &metrics)?;
-        let inner = StoreInner::new(settings, opened, disk, accounting, metrics, Some(node));
-        let shared = Arc::new(inner);
-        let threads = start_node_threads(&shared)?;
-        Ok(Arc::new(Store { shared, threads: Mutex::new(threads) }))
+        let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
+        let threads = start_threads(&shared)?;
+        Ok(Arc::new(Store { shared, node: Some(node), threads: Mutex::new(threads) }))
     }
 
     /// Accepts a request. When this returns `Ok`, its records are on disk, once, and every query
@@ -243,27 +242,24 @@ impl Store {
     /// Makes every record readable that was acknowledged before this call, by any node of the
     /// cluster. Blocks on the network. On one machine there is nothing to do.
     pub fn catch_up(&self) {
-        if let Some(node) = &self.shared.cluster {
-            node.catch_up(&self.shared);
-        }
+        self.shared.mode.catch_up(&self.shared);
     }
 
     /// Requests that this node of a cluster has written lately, for the nodes that read them.
     pub fn written_log_object(&self, session: u64, number: u64) -> Option<bytes::Bytes> {
-        self.shared.cluster.as_ref()?.written(session, number)
+        self.node.as_ref()?.written(session, number)
     }
 
     /// The nodes of the cluster; none on one machine. Blocks on the network.
     pub fn cluster_report(&self) -> Option<Result<ClusterReport, String>> {
-        let node = self.shared.cluster.as_ref()?;
+        let node = self.node.as_ref()?;
         Some(node.catalog.report().map_err(|error| error.to_string()))
     }
 
     /// The addresses of the query nodes that can share a query, this node first. None on one
     /// machine, or while the catalog does not answer. Blocks on the network.
     pub fn query_nodes(&self) -> Vec<String> {
-        let node =
-            self.shared.cluster.as_ref().filter(|_| self.shared.state.read().outdated.is_none());
+        let node = self.node.as_ref().filter(|_| self.shared.state.read().outdated.is_none());
         node.and_then(|node| node.query_nodes().ok()).unwrap_or_default()
     }
 
@@ -286,13 +282,7 @@ impl Store {
     /// Flushes all records in memory, also those that are still to be replayed, and waits for it.
     pub async fn flush(&self) -> Result<(), String> {
         let shared = self.shared.clone();
-        let flushed = tokio::task::spawn_blocking(move || {
-            if let Some(node) = &shared.cluster {
-                return node.flush_all(&shared);
-            }
-            shared.wait_replayed()?;
-            shared.flush_all().map_err(|error| error.to_string())
-        });
+        let flushed = tokio::task::spawn_blocking(move || shared.mode.flush_all(&shared));
         flushed.await.map_err(|error| error.to_string())?
     }
 
@@ -313,13 +303,7 @@ impl Store {
     /// Merges and purges shards until nothing is left to do, and waits for it.
     pub async fn merge(&self) -> Result<(), String> {
         let shared = self.shared.clone();
-        let merged = tokio::task::spawn_blocking(move || {
-            if let Some(node) = &shared.cluster {
-                return node.merge_all(&shared);
-            }
-            while shared.run_maintenance(MergeMode::Full).map_err(|error| error.to_string())? {}
-            Ok(())
-        });
+        let merged = tokio::task::spawn_blocking(move || shared.mode.merge_all(&shared));
         merged.await.map_err(|error| error.to_string())?
     }
 
@@ -435,16 +419,7 @@ impl Store {
                 );
             }
         }
-        if let Some(node) = &self.shared.cluster {
-            return node.leave();
-        }
-        if self.shared.is_replaying() {
-            return tracing::info!("the log was not replayed completely; the next start continues");
-        }
-        if let Err(error) = self.shared.flush_all() {
-            tracing::warn!(%error, "the flush failed; its records stay in the log and are \
-                                    replayed at the next start");
-        }
+        self.shared.mode.stop(&self.shared);
     }
 }
 
@@ -464,7 +439,6 @@ impl StoreInner {
         disk: Arc<dyn Disk>,
         accounting: RecordAccounting,
         metrics: Metrics,
-        cluster: Option<Node>,
     ) -> StoreInner {
         let time = TrustedClock::new(
             opened.shard_writer.clock.as_ref(),
@@ -480,8 +454,7 @@ impl StoreInner {
             settings: settings.clone(),
             accepted: watch::Sender::new(opened.state.next_record),
             state: RwLock::new(opened.state),
-            wal: Mutex::new(opened.wal),
-            last_sequence: Mutex::new(opened.last_sequence),
+            mode: opened.mode,
             queue: CommitQueue::default(),
             queued_bytes: AtomicUsize::new(0),
             memtable_bytes: AtomicUsize::new(0),
@@ -506,7 +479,6 @@ impl StoreInner {
             closed: (Mutex::new(false), Condvar::new()),
             flush_wakeup: Wakeup::default(),
             coalesce_wakeup: Wakeup::default(),
-            cluster,
             _lock: opened.lock,
         }
     }
@@ -528,12 +500,6 @@ impl StoreInner {
         self.coalesce_wakeup.notify();
         *self.closed.0.lock() = true;
         self.closed.1.notify_all();
-    }
-
-    fn run_as_node(&self, run: fn(&Node, &StoreInner)) {
-        if let Some(node) = &self.cluster {
-            run(node, self);
-        }
     }
 
     /// Why the queue is closed.
@@ -570,49 +536,14 @@ impl StoreInner {
     }
 }
 
-/// Starts the threads of the store. The replay thread is started only if there is something left
-/// to replay.
 fn start_threads(shared: &Arc<StoreInner>) -> Result<Vec<JoinHandle<()>>, OpenError> {
-    let mut threads = Vec::new();
-    if shared.is_replaying() {
-        threads.push(spawn("needle-replay", shared, StoreInner::run_replay)?);
-    }
-    threads.push(spawn("needle-commit", shared, StoreInner::run_commit_loop)?);
-    threads.push(spawn("needle-coalesce", shared, StoreInner::run_coalesce_loop)?);
-    threads.push(spawn("needle-flush", shared, StoreInner::run_flush_loop)?);
-    threads.push(spawn("needle-maintain", shared, StoreInner::run_maintenance_loop)?);
-    Ok(threads)
-}
-
-/// Starts the threads of a node: those that its roles need.
-fn start_node_threads(shared: &Arc<StoreInner>) -> Result<Vec<JoinHandle<()>>, OpenError> {
-    let roles = shared.cluster.as_ref().expect("the store is a node").settings.roles;
-    let mut threads = vec![spawn("needle-session", shared, |s| s.run_as_node(Node::run_session))?];
-    if roles.ingest {
-        threads.push(spawn("needle-commit", shared, StoreInner::run_commit_loop)?);
-    }
-    if roles.reads() {
-        threads.push(spawn("needle-follow", shared, |s| s.run_as_node(Node::run_follow_loop))?);
-    }
-    if roles.index {
-        threads.push(spawn("needle-flush", shared, |s| s.run_as_node(Node::run_flush_loop))?);
-        threads.push(spawn("needle-maintain", shared, StoreInner::run_maintenance_loop)?);
-    }
-    Ok(threads)
-}
-
-fn spawn(
-    name: &str,
-    shared: &Arc<StoreInner>,
-    run: fn(&StoreInner),
-) -> Result<JoinHandle<()>, OpenError> {
-    let shared = shared.clone();
-    let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(move || run(&shared));
-    spawned.map_err(|error| OpenError::Unusable {
-        action: "start a thread for",
-        path: name.into(),
-        error,
-    })
+    let start = |(name, run): Thread| {
+        let shared = shared.clone();
+        let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(move || run(&shared));
+        let action = "start a thread for";
+        spawned.map_err(|error| OpenError::Unusable { action, path: name.into(), error })
+    };
+    shared.mode.clone().threads(shared).into_iter().map(start).collect()
 }
 
 pub(crate) mod accounting;
@@ -621,7 +552,9 @@ pub(crate) mod dead_letter;
 pub(crate) mod dedup;
 pub(crate) mod delete;
 pub(crate) mod group_commit;
+mod local;
 pub(crate) mod maintenance;
+mod mode;
 pub(crate) mod open;
 #[cfg(test)]
 pub(crate) mod tests;

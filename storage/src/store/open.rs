@@ -28,9 +28,11 @@ use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::settings::{Durability, StoreSettings};
 use crate::shard::ShardMeta;
+use crate::store::local::OneMachine;
+use crate::store::mode::Mode;
 use crate::wal::{
     PostponedFolder, PostponedFrame, RecoveredLog, RecoveryReport, ReplayReader, SegmentedWal,
-    SeqNo, SharedDecoder, Wal, WalConfig, WalError,
+    SeqNo, SharedDecoder, WalConfig, WalError,
 };
 
 /// Why a data folder could not be opened.
@@ -152,8 +154,7 @@ pub(crate) struct OpenedStore {
     pub(crate) lock: FolderLock,
     pub(crate) shard_writer: ShardWriter,
     pub(crate) state: StoreState,
-    pub(crate) wal: Box<dyn Wal>,
-    pub(crate) last_sequence: SeqNo,
+    pub(crate) mode: Arc<dyn Mode>,
     pub(crate) window: Arc<DedupWindow>,
     /// Files of replaced shards.
     pub(crate) garbage: Vec<ObsoleteFile>,
@@ -222,14 +223,12 @@ pub(crate) fn recover(
         settings.memory_limit_bytes.unwrap_or(u64::MAX),
     );
     state.replay = replay.progress(log.first.map_or(state.next_record, |(_, record)| record));
-    let last_sequence = log.report.last;
     Ok(OpenedStore {
         lock,
         garbage,
         retention,
         state,
-        wal: Box::new(log.wal),
-        last_sequence,
+        mode: Arc::new(OneMachine::new(Box::new(log.wal), log.report.last)),
         window: log.window,
         shard_writer,
         replay: Some(replay),

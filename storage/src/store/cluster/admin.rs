@@ -1,33 +1,31 @@
 //! Gives `check`, `repair`, `backup` and `restore` access to a cluster. They talk to the catalog
 //! and the object store, and need no running node.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, mpsc};
-use std::time::Duration;
 
+use futures::TryStreamExt as _;
 use futures::executor::block_on;
 use object_store::ObjectStore;
 
 use super::cache::CacheCounts;
-use super::catalog::{LOST, NEXT_VERSION, PostgresCatalog, insert_shard, unsigned};
+use super::catalog::{LOST, NEXT_VERSION, PostgresCatalog, unsigned};
 use super::changes::Changes;
-use super::commit::{self, LoggedRequest};
-use super::database::{CallError, Connection};
 use super::files::SharedFiles;
+use super::history::CommitId;
+use super::install::{COUNT_UNFLUSHED, NewContents};
+use super::journal::{Journal, JournalError, JournalState};
 use super::lineage::{Marker, WRONG_CATALOG, WRONG_STORE};
 use super::metrics::{ClusterMetrics, ObjectRequests};
 use super::network::Network;
 use super::objects;
 use super::session::SIGNS_PER_LEASE;
 use super::settings::{ClusterSettings, NodeRoles};
-use crate::catalog::{CatalogError, Tombstone};
-use crate::model::{RecordId, UnixNanos};
-use crate::shard::ShardMeta;
+use crate::catalog::CatalogError;
+use crate::model::UnixNanos;
+use crate::ownership::shard_name;
 use crate::store::open::OpenError;
-use crate::wal::{AcceptedRequest, Frame, RequestDigest};
-
-/// How long the transaction that fills a catalog may take.
-const INSTALL_TIMEOUT: Duration = Duration::from_secs(3_600);
+use crate::wal::AcceptedRequest;
 
 /// An object store, and the threads that talk to it.
 pub(crate) struct ObjectsAt {
@@ -47,27 +45,8 @@ impl ObjectsAt {
 pub(crate) struct ClusterAdmin {
     pub(crate) catalog: Arc<PostgresCatalog>,
     pub(crate) objects: Arc<dyn ObjectStore>,
+    pub(crate) journal: Box<Journal>,
     pub(super) settings: ClusterSettings,
-}
-
-/// What a restore or a repair puts into the catalog.
-#[derive(Debug, Default)]
-pub(crate) struct NewContents {
-    /// These replace all shards.
-    pub(crate) shards: Vec<ShardMeta>,
-    /// The versions of the listed log objects that stay.
-    pub(crate) kept_log_objects: Vec<u64>,
-    /// Log objects to list: session, number and length, and the headers of the frames.
-    pub(crate) new_log_objects: Vec<([u64; 3], Vec<Frame>)>,
-    pub(crate) new_tombstones: Vec<Tombstone>,
-    /// Requests whose records are stored.
-    pub(crate) seen: Vec<RequestDigest>,
-    /// Objects that the index nodes delete.
-    pub(crate) garbage: Vec<String>,
-    /// Record ids, numbers in names, and flush ids go on from these.
-    pub(crate) next_record: RecordId,
-    pub(crate) last_number: u64,
-    pub(crate) last_flush_id: u32,
 }
 
 impl ClusterAdmin {
@@ -75,11 +54,9 @@ impl ClusterAdmin {
         let ObjectsAt { objects, network } = ObjectsAt::open(&settings.store)?;
         let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default());
         let settings = ClusterSettings { roles: NodeRoles::NONE, ..settings.clone() };
-        Ok(ClusterAdmin {
-            catalog: Arc::new(catalog.map_err(OpenError::Cluster)?),
-            objects,
-            settings,
-        })
+        let catalog = Arc::new(catalog.map_err(OpenError::Cluster)?);
+        let journal = Box::new(Journal::new(objects.clone(), catalog.clone()));
+        Ok(ClusterAdmin { catalog, objects, journal, settings })
     }
 
     pub(crate) fn files(&self) -> SharedFiles {
@@ -95,7 +72,11 @@ impl ClusterAdmin {
         match marker {
             None => refused(WRONG_STORE),
             Some(marker) if marker.lineage == own.lineage => {
-                Ok((is_lost || own.version < marker.version).then_some(LOST))
+                let is_behind = match self.journalled_commit()? {
+                    Some(commit) => !self.catalog.has_commit(commit)?,
+                    None => false,
+                };
+                Ok((is_lost || is_behind || own.version < marker.version).then_some(LOST))
             }
             Some(_) if self.catalog.is_new()? => Ok(Some(WRONG_CATALOG)),
             Some(_) => refused(WRONG_CATALOG),
@@ -182,70 +163,70 @@ impl ClusterAdmin {
     }
 
     /// Fills a catalog that is empty or takes no writes, in one transaction. Running nodes then
-    /// read all of it again, and the index nodes rebuild the id index.
+    /// read all of it again, and the index nodes complete the id index.
     pub(crate) fn install(&self, contents: &NewContents) -> Result<(), OpenError> {
         let lineage = match block_on(Marker::list(&self.objects))?.pop() {
             Some(marker) => marker.lineage,
             None => self.catalog.marker()?.0.lineage,
         };
         block_on(Marker { lineage: lineage.clone(), version: 0 }.write(&self.objects))?;
-        let installed =
-            self.catalog.database.transaction_within(INSTALL_TIMEOUT, async |connection| {
-                install(connection, &lineage, contents).await
-            });
-        Ok(installed.map_err(|error| self.catalog.failed(error))?)
+        self.catalog.install(&lineage, self.journalled_commit()?, contents)?;
+        Ok(self.journal.write_whole()?)
+    }
+
+    /// The last commit in the journal; none if there is no journal, or if it is damaged.
+    fn journalled_commit(&self) -> Result<Option<CommitId>, JournalError> {
+        match self.journal.last_commit() {
+            Err(JournalError::Damaged { .. }) => Ok(None),
+            commit => commit,
+        }
+    }
+
+    /// The newest state that is known to be whole: that of the catalog, unless the journal is
+    /// ahead of it. None if there is no journal, or if nodes of format 1 have run after it.
+    pub(crate) fn last_whole_state(&self) -> Result<Option<JournalState>, JournalError> {
+        let Some(mut known) = self.journal.read()? else { return Ok(None) };
+        let markers = block_on(Marker::list(&self.objects))?;
+        if markers.iter().any(|marker| marker.version > known.state.version) {
+            return Ok(None);
+        }
+        if self.catalog.has_commit(known.state.commit())? {
+            (known.state, known.settled) = self.journal.changes(0)?;
+        }
+        Ok(Some(known))
+    }
+
+    /// The shards in the object store that are in no table of the catalog.
+    pub(crate) fn unlisted_shards(&self) -> Result<Vec<String>, OpenError> {
+        let listing = self.objects.list(None).map_ok(|object| String::from(object.location));
+        let mut paths: Vec<String> = block_on(listing.try_collect())?;
+        paths.retain(|path| shard_name(path).is_some());
+        let unknown = "select path from unnest($1) as stored (path)
+            where not exists (select from shards where path = stored.path)
+                and not exists (select from drafts where path = stored.path)";
+        let mut unlisted = Vec::new();
+        for paths in paths.chunks(10_000) {
+            let rows = self.catalog.transaction(async |c| c.query(unknown, &[&paths]).await)?;
+            unlisted.extend(rows.iter().map(|row| row.get::<_, String>(0)));
+        }
+        Ok(unlisted)
+    }
+
+    /// For each log object that the catalog lists and this state does not know, the places of
+    /// the requests in it that were stored before.
+    pub(crate) fn logged_after(
+        &self,
+        known: &JournalState,
+    ) -> Result<HashMap<(u64, u64), Vec<i64>>, CatalogError> {
+        let all = "select session, number, repeated from log_objects";
+        let rows = self.catalog.transaction(async |connection| connection.query(all, &[]).await)?;
+        let listed = rows.iter().map(|row| ((unsigned(row, 0), unsigned(row, 1)), row.get(2)));
+        Ok(listed.filter(|(name, _)| !known.is_settled(*name)).collect())
     }
 }
 
-const COUNT_UNFLUSHED: &str = "update head set unflushed_bytes =
-    (select coalesce(sum(memory), 0) from log_objects where flushed is null)";
-
-async fn install(
-    connection: &mut Connection,
-    lineage: &str,
-    contents: &NewContents,
-) -> Result<(), CallError> {
-    // The time in microseconds is above every version that a node has seen and the catalog lost.
-    let beginning = "update head set lineage = $1, lost = false,
-            next_record = greatest(next_record, $2),
-            version = greatest(version + 1, (extract(epoch from now()) * 1e6)::bigint)
-        where lost or next_record = 1 returning version";
-    let head = connection.query(beginning, &[&lineage, &(contents.next_record.0 as i64)]).await?;
-    let in_use = || CallError::Refused("the cluster has accepted records meanwhile".to_owned());
-    let version: i64 = head.first().ok_or_else(in_use)?.get(0);
-    let emptying = "set local statement_timeout = 0; update head set forgotten = version, history_from = version;
-       
-        delete from shards; delete from id_runs; delete from drafts; delete from claims;
-        delete from leases; update log_objects set claim = null, claimed_until = null";
-    connection.run(emptying).await?;
-    let skipping = "select setval('numbers', nextval('numbers') + $1),
-        setval('flush_ids', greatest(nextval('flush_ids'), $2))";
-    let (number, flush_id) = (contents.last_number as i64, i64::from(contents.last_flush_id));
-    connection.query(skipping, &[&number, &flush_id]).await?;
-    for shard in &contents.shards {
-        insert_shard(connection, shard, version).await?;
+impl From<JournalError> for OpenError {
+    fn from(error: JournalError) -> OpenError {
+        OpenError::Catalog(error.to_string())
     }
-    for Tombstone { tenant, term, before, .. } in &contents.new_tombstones {
-        let adding = "insert into tombstones values (default, $1, $2, $3, 0)";
-        connection.query(adding, &[&tenant.as_str(), &term.as_bytes(), &(before.0 as i64)]).await?;
-    }
-    let seen: Vec<&[u8]> = contents.seen.iter().map(|digest| &digest[..]).collect();
-    connection
-        .query("insert into seen select unnest($1::bytea[]) on conflict do nothing", &[&seen])
-        .await?;
-    connection
-        .query("insert into drafts select unnest($1::text[]), 0", &[&contents.garbage])
-        .await?;
-    let kept: Vec<i64> = contents.kept_log_objects.iter().map(|version| *version as i64).collect();
-    connection.query("delete from log_objects where version <> all($1)", &[&kept]).await?;
-    for (object, frames) in &contents.new_log_objects {
-        let request = |frame: &Frame| LoggedRequest {
-            digest: frame.digest,
-            records: frame.record_count.into(),
-            memory: frame.payload_bytes() as u64,
-        };
-        let requests: Vec<LoggedRequest> = frames.iter().map(request).collect();
-        commit::list(connection, object.map(|number| number as i64), &requests).await?;
-    }
-    connection.run(COUNT_UNFLUSHED).await
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use tokio_postgres::Row;
 
 use super::address::CatalogAddress;
-use super::database::{CallError, Connection, Database};
+use super::database::{CallError, Connection, Database, Head};
+use super::history::CommitId;
 use super::metrics::ClusterMetrics;
 use super::network::Network;
 use super::settings::ClusterSettings;
@@ -75,6 +76,36 @@ impl PostgresCatalog {
         }
     }
 
+    pub(super) fn head(&self, timeout: Duration) -> Result<Head, CatalogError> {
+        self.database.head(timeout).map_err(|error| self.failed(error))
+    }
+
+    /// Runs statements that all read the same state.
+    pub(super) fn snapshot<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CatalogError> {
+        self.database.snapshot(work).map_err(|error| self.failed(error))
+    }
+
+    /// Whether a commit is in the history of the catalog.
+    pub(crate) fn has_commit(
+        &self,
+        CommitId { version, stamp }: CommitId,
+    ) -> Result<bool, CatalogError> {
+        let finding = "select from history where version = $1 and stamp = $2";
+        let version = version as i64;
+        self.transaction(async |c| Ok(!c.query(finding, &[&version, &stamp]).await?.is_empty()))
+    }
+
+    /// Stops all writes unless a commit is in the history. Returns whether writes are stopped.
+    pub(super) fn stop_writes_without(&self, commit: CommitId) -> Result<bool, CatalogError> {
+        self.transaction(async |connection| {
+            connection.run(&history::stop_writes_if(&history::is_missing(commit))).await?;
+            Ok(connection.head().await?.is_lost)
+        })
+    }
+
     /// Keeps all nodes from writing until a repair.
     pub(crate) fn stop_writes(&self) -> Result<(), CatalogError> {
         self.transaction(async |connection| connection.run(&history::stop_writes_if("true")).await)
@@ -95,23 +126,47 @@ impl PostgresCatalog {
         work: impl AsyncFnOnce(&mut Connection) -> Result<(), CallError>,
     ) -> Result<(), CatalogError> {
         let session = self.session();
+        let mut is_refused = false;
         let published = self.transaction(async |connection| {
             let taking = "delete from drafts where path = any($1) and session = $2 returning path";
             if !is_open(connection, session).await?
                 || connection.query(taking, &[&drafts, &session]).await?.len() < drafts.len()
             {
+                is_refused = true;
                 return Err(CallError::Refused("this node was silent for too long".to_owned()));
             }
             work(connection).await
         });
         if published.is_err() {
-            // If only the answer was lost, there are no such drafts. If this fails too, they are
-            // deleted with the session.
-            let giving_up = "update drafts set session = 0 where path = any($1)";
-            let _ =
-                self.transaction(async |connection| connection.query(giving_up, &[&drafts]).await);
+            // If this fails too, the drafts are deleted with the session.
+            let giving_up = match is_refused {
+                // They may have been deleted before a late write created their objects.
+                true => {
+                    "insert into drafts select unnest($1), 0
+                    on conflict (path) do update set session = 0 where drafts.session = $2"
+                }
+                // If only the answer was lost, there are no such drafts.
+                false => "update drafts set session = 0 where path = any($1) and session = $2",
+            };
+            let _ = self.transaction(async |connection| {
+                connection.query(giving_up, &[&drafts, &session]).await
+            });
         }
         published
+    }
+
+    /// Lists a shard that is in the object store and in no table.
+    pub(crate) fn relist(&self, shard: &ShardMeta) -> Result<(), CatalogError> {
+        self.transaction(async |connection| {
+            let version: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
+            insert_shard(connection, shard, version).await
+        })
+    }
+
+    /// Has the index nodes delete an object that is in no table.
+    pub(crate) fn discard(&self, path: &str) -> Result<(), CatalogError> {
+        let noting = "insert into drafts values ($1, 0) on conflict do nothing";
+        self.transaction(async |connection| connection.query(noting, &[&path]).await.map(drop))
     }
 
     /// Whether the cluster has never held a record.
@@ -398,7 +453,7 @@ pub(super) async fn insert_shard(
         .map(drop)
 }
 
-async fn insert_run(
+pub(super) async fn insert_run(
     connection: &mut Connection,
     run: &RunSize,
     version: i64,

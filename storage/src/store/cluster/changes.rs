@@ -1,35 +1,45 @@
 //! Reads what changed in the catalog since a version.
 
+use std::collections::HashSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
 use super::catalog::{LOST, PostgresCatalog, SELECT_SHARDS, shard, tombstones, unsigned};
-use super::database::{CALL_TIMEOUT, CallError, Connection};
+use super::database::{CallError, Connection};
+use super::history::CommitId;
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
 use crate::model::RecordId;
 use crate::shard::ShardMeta;
 
 /// Requests of senders that an ingest node wrote as one object.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogObject {
     pub(crate) version: u64,
     pub(crate) session: u64,
     pub(crate) number: u64,
     pub(crate) bytes: u64,
     pub(crate) record_first: RecordId,
+    pub(crate) records: u64,
+    /// Memory that its records take on a node.
+    pub(crate) memory: u64,
     /// Requests in it that were stored before, by their place.
     pub(crate) repeated: Vec<u64>,
 }
 
-/// The state of the catalog, as the difference to an earlier version.
-#[derive(Debug, Default)]
+/// The state of the catalog, as the difference to an earlier version. The journal stores it as JSON.
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Changes {
     pub(crate) version: u64,
     /// Tells this version from one with the same number in another history.
-    #[expect(dead_code)]
     pub(crate) stamp: i64,
     pub(crate) next_record: RecordId,
     /// Index nodes flush log objects up to this version at once.
+    #[serde(skip)]
     pub(crate) flush_to: u64,
     /// The version at which a caller asked to merge all shards, if that is not done.
+    #[serde(skip)]
     pub(crate) merge_wanted: Option<u64>,
     /// Whether this is the whole state, because the earlier version is unknown or forgotten.
     pub(crate) is_whole: bool,
@@ -45,13 +55,43 @@ pub(crate) struct Changes {
     pub(crate) tombstones: Option<Vec<Tombstone>>,
 }
 
+impl Changes {
+    pub(crate) fn commit(&self) -> CommitId {
+        CommitId { version: self.version, stamp: self.stamp }
+    }
+
+    /// Applies the changes that followed this state.
+    pub(super) fn apply(&mut self, later: Changes) {
+        if later.is_whole {
+            *self = later;
+            return;
+        }
+        (self.version, self.stamp, self.next_record) =
+            (later.version, later.stamp, later.next_record);
+        let flushed: HashSet<u64> = later.flushed.into_iter().collect();
+        self.log_objects.retain(|object| !flushed.contains(&object.version));
+        self.log_objects.extend(later.log_objects);
+        let removed: HashSet<String> = later.removed_shards.into_iter().collect();
+        self.shards.retain(|shard| !removed.contains(&shard.path));
+        self.shards.extend(later.shards);
+        self.runs.retain(|run| !later.removed_runs.contains(&run.run));
+        self.runs.extend(later.runs);
+        self.tombstones = later.tombstones.or(self.tombstones.take());
+    }
+}
+
 const HEAD: &str = "select version, next_record, flush_to, forgotten, tombstones,
     nullif(merge_wanted, merge_done) from head";
 
 impl PostgresCatalog {
-    /// What changed since a version; none if nothing did.
-    pub(crate) fn changes(&self, since: u64) -> Result<Option<Changes>, CatalogError> {
-        let head = self.database.head(CALL_TIMEOUT).map_err(|error| self.failed(error))?;
+    /// What changed since a version; none if nothing did. The catalog has `patience` for its first
+    /// answer.
+    pub(crate) fn changes(
+        &self,
+        since: u64,
+        patience: Duration,
+    ) -> Result<Option<Changes>, CatalogError> {
+        let head = self.head(patience)?;
         if head.is_lost {
             return Err(self.failed(CallError::Refused(LOST.to_owned())));
         }
@@ -61,12 +101,11 @@ impl PostgresCatalog {
 
     /// What changed since a version, also if the catalog has lost transactions.
     pub(crate) fn read_changes(&self, since: u64) -> Result<Changes, CatalogError> {
-        let changes = self.database.snapshot(async |connection| read(connection, since).await);
-        changes.map_err(|error| self.failed(error))
+        self.snapshot(async |connection| read(connection, since).await)
     }
 }
 
-async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallError> {
+pub(super) async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallError> {
     let head = connection.one(HEAD, &[]).await?;
     let (version, forgotten) = (unsigned(&head, 0), unsigned(&head, 3));
     let is_whole = since == 0 || since < forgotten || since > version;
@@ -80,7 +119,8 @@ async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallEr
         is_whole,
         ..Changes::default()
     };
-    let unflushed = "select version, session, number, record_first, repeated, bytes
+    let unflushed = "select version, session, number, record_first, repeated, bytes, records,
+            memory
         from log_objects where version > $1 and flushed is null order by version";
     for row in connection.query(unflushed, &[&known]).await? {
         changes.log_objects.push(LogObject {
@@ -89,6 +129,8 @@ async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallEr
             number: unsigned(&row, 2),
             record_first: RecordId(unsigned(&row, 3)),
             bytes: unsigned(&row, 5),
+            records: unsigned(&row, 6),
+            memory: unsigned(&row, 7),
             repeated: row.get::<_, Vec<i64>>(4).into_iter().map(|place| place as u64).collect(),
         });
     }

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::catalog::{PostgresCatalog, unsigned};
+use super::catalog::{PostgresCatalog, is_open, unsigned};
 use crate::catalog::CatalogError;
 
 /// Log objects that this node flushes.
@@ -37,6 +37,10 @@ impl PostgresCatalog {
         let wanted: Vec<i64> = versions.iter().map(|version| *version as i64).collect();
         let (session, seconds) = (self.session(), period.as_secs_f64());
         self.transaction(async |connection| {
+            // A closed session could not publish.
+            if !is_open(connection, session).await? {
+                return Ok(None);
+            }
             // The conditions are on the locked row alone, because PostgreSQL checks these again
             // when the row has changed while the lock was awaited
             // (https://www.postgresql.org/docs/current/transaction-iso.html#XACT-READ-COMMITTED).

@@ -3,9 +3,8 @@
 //!
 //! What follows if a process dies, or if an answer is lost:
 //!
-//! - before the commit: nothing is stored; the sender repeats, and the object is deleted later;
-//! - during the commit: the transaction is repeated; the name of the object is unique, so it is
-//!   listed once;
+//! - before the commit: the sender repeats; `unlisted.rs` decides about the object;
+//! - during the commit: the transaction is repeated, and finds the object listed;
 //! - after the commit: the sender repeats, and the digest of its request is known on every node.
 
 use std::time::{Duration, Instant};
@@ -13,14 +12,15 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 
-use super::catalog::{PostgresCatalog, is_open, unsigned};
+use super::catalog::{LOST, PostgresCatalog, unsigned};
 use super::database::{CallError, Connection};
 use super::{Node, log_object};
+use crate::catalog::CatalogError;
 use crate::model::RecordId;
 use crate::store::StoreInner;
 use crate::store::group_commit::{PendingWrite, refuse};
 use crate::store::write_request::AppendError;
-use crate::wal::{RequestDigest, SeqNo};
+use crate::wal::{Frame, RequestDigest, SeqNo};
 
 /// How long a group waits for the object store, and then for the catalog. Senders get an error
 /// before they give up by themselves: exporters wait for 10 s
@@ -42,9 +42,19 @@ pub(super) struct LoggedRequest {
     pub(super) memory: u64,
 }
 
+impl LoggedRequest {
+    /// A request of an object that another process wrote. Its memory is an estimate.
+    pub(super) fn of_frame(frame: &Frame) -> LoggedRequest {
+        let (records, memory) = (frame.record_count.into(), frame.payload_bytes() as u64);
+        LoggedRequest { digest: frame.digest, records, memory }
+    }
+}
+
 /// A log object that is in the catalog.
 #[derive(Debug)]
 pub(super) struct Committed {
+    /// Its session and its number.
+    pub(super) name: (u64, u64),
     pub(super) version: u64,
     pub(super) record_first: RecordId,
     /// Requests that were stored before, by their place.
@@ -55,7 +65,7 @@ pub(super) struct Committed {
 
 impl Node {
     /// Lets requests gather after a write, because object stores charge for each write.
-    pub(crate) fn gather(&self, store: &StoreInner) {
+    pub(super) fn wait_for_next_write(&self, store: &StoreInner) {
         let interval = Duration::from_millis(self.settings.commit_interval_ms);
         let (now, burst) = (Instant::now(), interval * BURST_WRITES);
         let mut paid_until = self.writes_paid_until.lock();
@@ -65,7 +75,7 @@ impl Node {
     }
 
     /// Stores a group of requests and answers their senders.
-    pub(crate) fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>) {
+    pub(super) fn commit_group(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         match self.write(&group) {
             Ok(committed) => {
                 *store.last_append_failure.lock() = None;
@@ -86,10 +96,16 @@ impl Node {
     fn write(&self, group: &[PendingWrite]) -> Result<Committed, String> {
         // A node that was silent for too long writes again in a new session.
         for _ in 0..2 {
+            // First, so that an outage of the catalog leaves one object in doubt, and not one for
+            // each retry of a sender.
+            self.settle_refused().map_err(|error| error.to_string())?;
             let (session, number) = self.session.next_object();
-            match self.write_as(session, number, group)? {
-                Some(committed) => return Ok(committed),
-                None => self.start_again(session).map_err(|error| error.to_string())?,
+            let written = self.write_as(session, number, group);
+            if !matches!(written, Ok(Some(_))) {
+                *self.session.refused.lock() = Some((session, number));
+            }
+            if let Some(committed) = written? {
+                return Ok(committed);
             }
         }
         Err("the other nodes gave this one up twice: retry".to_owned())
@@ -148,7 +164,7 @@ impl Node {
         store.accounting.number(next.0 - committed.record_first.0);
         if self.settings.roles.reads() {
             // This node need not read the object again.
-            self.follower.offer(committed.version, batches);
+            self.follower.offer(&committed, batches);
         } else {
             store.set_memtable_bytes(committed.unflushed_bytes as usize);
         }
@@ -173,21 +189,21 @@ impl PostgresCatalog {
         let deadline = Instant::now() + COMMIT_WAIT_MAX;
         loop {
             let committed = self.database.transaction_within(COMMIT_WAIT_MAX, async |connection| {
-                if !is_open(connection, session as i64).await? {
-                    return Ok(None);
+                match writer(connection, object[0]).await? {
+                    // An earlier try has lost its answer, or another node has listed the object.
+                    Writer { settled, .. } if settled >= object[1] => {
+                        listed(connection, object, requests.len()).await.map(Some)
+                    }
+                    Writer { is_open: true, .. } => {
+                        list(connection, object, requests).await.map(Some)
+                    }
+                    Writer { is_open: false, .. } => Ok(None),
                 }
-                list(connection, object, requests).await.map(Some)
             });
             let error = match committed {
                 Ok(committed) => return Ok(committed),
                 Err(error) => error,
             };
-            // An earlier try was committed, and its answer was lost.
-            if error.is(&tokio_postgres::error::SqlState::UNIQUE_VIOLATION)
-                && let Ok(committed) = self.database.transaction(async |c| listed(c, object).await)
-            {
-                return Ok(Some(committed));
-            }
             let is_final = matches!(error, CallError::Refused(_));
             if is_final || Instant::now() >= deadline {
                 return Err(self.failed(error).to_string());
@@ -195,6 +211,51 @@ impl PostgresCatalog {
             std::thread::sleep(RETRY_AFTER);
         }
     }
+
+    /// Notes that the senders of an object got an error, unless it is listed. Returns whether the
+    /// session is open.
+    pub(super) fn refuse_log_object(
+        &self,
+        session: u64,
+        number: u64,
+    ) -> Result<bool, CatalogError> {
+        let (session, number) = (session as i64, number as i64);
+        let refused = self.database.transaction_within(COMMIT_WAIT_MAX, async |connection| {
+            let Writer { is_open, settled } = writer(connection, session).await?;
+            // The catalog of a closed session may lack earlier objects that were acknowledged.
+            if is_open || settled + 1 == number {
+                settle(connection, session, number).await?;
+            }
+            Ok(is_open)
+        });
+        refused.map_err(|error| self.failed(error))
+    }
+}
+
+/// A session that writes log objects. It stays as it is until the transaction ends.
+struct Writer {
+    is_open: bool,
+    settled: i64,
+}
+
+async fn writer(connection: &mut Connection, session: i64) -> Result<Writer, CallError> {
+    let locking =
+        "select exists (select from nodes where session = $1 and closed is null for share),
+        coalesce((select settled from log_writers where session = $1 for update), 0)";
+    let row = connection.one(locking, &[&session]).await?;
+    Ok(Writer { is_open: row.get(0), settled: row.get(1) })
+}
+
+/// Settles the objects of a session up to this number. Returns false if they are settled already.
+pub(super) async fn settle(
+    connection: &mut Connection,
+    session: i64,
+    number: i64,
+) -> Result<bool, CallError> {
+    let settling = "insert into log_writers values ($1, $2)
+        on conflict (session) do update set settled = $2, updated = now()
+        where log_writers.settled < $2 returning settled";
+    Ok(!connection.query(settling, &[&session, &number]).await?.is_empty())
 }
 
 /// The object is given by its session, its number and its length.
@@ -210,14 +271,18 @@ pub(super) async fn list(
     let listing = "with next as (
             update head set version = version + 1, next_record = next_record + $4,
                 unflushed_bytes = unflushed_bytes + $5
+            where not lost
             returning version, next_record - $4 as record_first, unflushed_bytes)
         insert into log_objects
             (version, session, number, bytes, record_first, records, memory, repeated)
         select version, $1, $2, $3, record_first, $4, $5, $6 from next
         returning version, record_first, (select unflushed_bytes from next)";
-    let row =
-        connection.one(listing, &[&session, &number, &bytes, &records, &memory, &repeated]).await?;
+    let rows = connection
+        .query(listing, &[&session, &number, &bytes, &records, &memory, &repeated])
+        .await?;
+    let row = rows.into_iter().next().ok_or_else(|| CallError::Refused(LOST.to_owned()))?;
     Ok(Committed {
+        name: (session as u64, number as u64),
         version: unsigned(&row, 0),
         record_first: RecordId(unsigned(&row, 1)),
         repeated: repeated.into_iter().map(|place| place as u64).collect(),
@@ -247,18 +312,27 @@ async fn repeated(
     Ok((0..).zip(requests).filter(|(_, request)| is_repeated(request)).map(|(at, _)| at).collect())
 }
 
-/// What the catalog says of an object that it lists.
+/// What the catalog says of an object that it has listed. If it has forgotten the object, its
+/// records are in shards, and all its requests count as stored before.
 async fn listed(
     connection: &mut Connection,
     [session, number, _]: [i64; 3],
+    requests: usize,
 ) -> Result<Committed, CallError> {
-    let reading = "select log_objects.version, record_first, repeated, unflushed_bytes
-        from log_objects, head where session = $1 and number = $2";
+    let reading = "select coalesce(log_objects.version, 0), coalesce(record_first, 0), repeated,
+            unflushed_bytes, lost
+        from head left join log_objects on session = $1 and number = $2";
     let row = connection.one(reading, &[&session, &number]).await?;
+    if row.get(4) {
+        return Err(CallError::Refused(LOST.to_owned()));
+    }
+    let repeated: Option<Vec<i64>> = row.get(2);
+    let repeated = repeated.unwrap_or_else(|| (0..requests as i64).collect());
     Ok(Committed {
+        name: (session as u64, number as u64),
         version: unsigned(&row, 0),
         record_first: RecordId(unsigned(&row, 1)),
-        repeated: row.get::<_, Vec<i64>>(2).into_iter().map(|place| place as u64).collect(),
+        repeated: repeated.into_iter().map(|place| place as u64).collect(),
         unflushed_bytes: unsigned(&row, 3),
     })
 }

@@ -283,6 +283,7 @@ impl Database {
     }
 
     fn end(&self, connection: Connection, found: &[CommitId], head: Head) {
+        self.metrics.catalog_lost.set(head.is_lost.into());
         if !head.is_lost {
             self.seen.advance(found, head.commit);
         }

@@ -14,6 +14,7 @@ use super::follow::Unflushed;
 use crate::catalog::{Catalog as _, Checkpoint, FlushCommit};
 use crate::compaction::{FlushError, FlushOutput, ShardNumbers as _};
 use crate::memtable::ImmutableMemtable;
+use crate::metrics::Step;
 use crate::store::StoreInner;
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::SeqNo;
@@ -28,7 +29,7 @@ impl Node {
         while !store.is_closing() {
             store.flush_wakeup.wait_for(FLUSH_CHECK_INTERVAL);
             let flushed = catch_unwind(AssertUnwindSafe(|| {
-                self.catch_up(store);
+                self.follow_now(store);
                 while self.flush_due(store)? {}
                 Ok::<(), FlushError>(())
             }));
@@ -38,6 +39,7 @@ impl Node {
                 Err(_) => Some("background work failed and was restarted".to_owned()),
             };
             if let Some(reason) = &reason {
+                store.metrics.count_failure(Step::Flush);
                 tracing::warn!(%reason, "a flush failed and will be retried; its records stay in \
                                          the log");
                 store.closed_within(FLUSH_CHECK_INTERVAL * 4);
@@ -72,7 +74,7 @@ impl Node {
             // A claim that cannot be given back expires.
             let _ = self.catalog.release(&claim);
         }
-        self.catch_up(store);
+        self.follow_now(store);
         flushed.map(|()| true)
     }
 
@@ -106,6 +108,7 @@ impl Node {
         self.catalog.announce(path.as_ref())?;
         block_on(self.objects.put(&path, note.into()))?;
         let id_run = store.shard_writer.id_index.write(&keys).unwrap_or_else(|error| {
+            store.metrics.count_failure(Step::IdIndex);
             tracing::warn!(%error, "a new shard is not in the id index yet");
             None
         });

@@ -1,5 +1,5 @@
 //! Names the log objects whose records are in the shards of a flush. The note stays in the object
-//! store as long as these log objects do. Only a repair without a current catalog reads it.
+//! store as long as these log objects do. Only a repair without a journal reads it.
 
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
@@ -15,8 +15,13 @@ pub(crate) struct FlushNote {
 }
 
 /// The folder of all notes.
-pub(crate) fn folder() -> Path {
+fn folder() -> Path {
     Path::from_iter([SYSTEM_DIR, "flushes"])
+}
+
+/// The claim whose note this is.
+pub(crate) fn claim_of(note: &Path) -> Option<u64> {
+    note.filename()?.parse().ok().filter(|claim| path(*claim) == *note)
 }
 
 /// The note of a claim.

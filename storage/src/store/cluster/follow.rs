@@ -14,16 +14,24 @@ use object_store::ObjectStoreExt as _;
 use parking_lot::Mutex;
 
 use super::changes::{Changes, LogObject};
+use super::commit::Committed;
+use super::database::CALL_TIMEOUT;
 use super::{Node, log_object};
 use crate::catalog::CatalogError;
 use crate::memtable::{DataGap, MemBatch, StoreState};
-use crate::model::UnixNanos;
+use crate::metrics::Step;
+use crate::model::{RecordId, UnixNanos};
 use crate::shard::ShardMeta;
 use crate::store::StoreInner;
 
 /// Log objects that are read at once.
 const READS_AT_ONCE: usize = 16;
-/// After a failure, queries are answered from the copy for this long before the next try.
+/// How long a query waits for an answer of the catalog or of the object store. Later queries do not
+/// wait for the same one, until it answers again.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Enough for the node that wrote a log object to send it.
+const PEER_PATIENCE: Duration = Duration::from_millis(300);
+/// How often a node tries again to read an object.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often a node looks for changes when no query does: tails show new records that fast.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(250);
@@ -36,8 +44,12 @@ pub(super) struct Follower {
     copy: Mutex<CatalogCopy>,
     /// The version of the copy, for threads that must not wait for a round.
     version: AtomicU64,
-    /// The records of log objects that this node has written, by version.
-    own: Mutex<HashMap<u64, Vec<MemBatch>>>,
+    /// The records of log objects that this node has written, by session and number.
+    own: Mutex<HashMap<(u64, u64), OwnObject>>,
+    /// Whether the last round has failed.
+    is_outdated: AtomicBool,
+    /// Whether the object store has left a read without an answer, and has answered none since.
+    is_store_slow: AtomicBool,
     /// The versions that snapshots may still read.
     read_versions: Mutex<Vec<Weak<u64>>>,
     /// Whether the next round reads the whole catalog.
@@ -54,16 +66,33 @@ struct CatalogCopy {
     flush_to: u64,
     shards: HashMap<String, Arc<ShardMeta>>,
     log_objects: BTreeMap<u64, UnflushedObject>,
-    /// When log objects last failed to be read.
-    read_failed: Option<Instant>,
-    failure: Option<Failure>,
+    /// Since when the catalog does not answer.
+    outdated_since: Option<UnixNanos>,
 }
 
-/// Since when the copy is out of date.
+impl CatalogCopy {
+    /// Keeps what was read of those objects that are still unread.
+    fn set_batches(&mut self, read: Vec<(&LogObject, Batches)>) {
+        for (object, batches) in read {
+            if let Some(known) = self.log_objects.get_mut(&object.version)
+                && known.object == *object
+                && known.batches.is_err()
+            {
+                known.batches = batches;
+            }
+        }
+    }
+}
+
+/// The records of a log object, or why they cannot be read.
+type Batches = Result<Vec<Arc<MemBatch>>, String>;
+
+/// The records of a log object that this node has written.
 #[derive(Debug)]
-struct Failure {
-    since: UnixNanos,
-    last_try: Instant,
+struct OwnObject {
+    version: u64,
+    first: RecordId,
+    batches: Vec<MemBatch>,
 }
 
 /// A log object whose records are in no shard.
@@ -72,8 +101,7 @@ struct UnflushedObject {
     object: LogObject,
     /// When this node first saw it, by the monotonic clock.
     since: Duration,
-    /// Its records, or why they cannot be read. Then the next round tries again.
-    batches: Result<Vec<Arc<MemBatch>>, String>,
+    batches: Batches,
 }
 
 /// The log objects that can be flushed.
@@ -91,10 +119,11 @@ pub(super) struct Unflushed {
 
 impl Follower {
     /// Keeps the records of a log object that this node has written, for the next round.
-    pub(super) fn offer(&self, version: u64, batches: Vec<MemBatch>) {
+    pub(super) fn offer(&self, committed: &Committed, batches: Vec<MemBatch>) {
+        let (version, first) = (committed.version, committed.record_first);
         let mut own = self.own.lock();
         if self.version.load(Ordering::Acquire) < version {
-            own.insert(version, batches);
+            own.insert(committed.name, OwnObject { version, first, batches });
         }
     }
 
@@ -128,108 +157,159 @@ impl Follower {
 }
 
 impl Node {
-    /// Looks for changes until the store closes.
-    pub(crate) fn run_follow_loop(&self, store: &StoreInner) {
+    /// Looks for changes until the store closes. After a failure of the catalog, only this thread
+    /// tries again.
+    pub(super) fn run_follow_loop(&self, store: &StoreInner) {
         while !store.is_closing() {
             store.closed_within(FOLLOW_INTERVAL);
-            self.catch_up(store);
+            if self.follower.is_outdated.load(Ordering::Acquire) {
+                self.run_round(store, &mut self.follower.copy.lock(), CALL_TIMEOUT);
+            } else {
+                self.follow_now(store);
+            }
         }
     }
 
     /// Brings the node's copy up to date with everything that was committed before this call.
-    /// Callers that arrive during a round share the next. After a failure, responses say since when
-    /// records may be missing.
-    pub(crate) fn catch_up(&self, store: &StoreInner) {
+    /// Callers that arrive during a round share the next. After a failure it returns at once, and
+    /// responses say since when records may be missing.
+    pub(super) fn follow_now(&self, store: &StoreInner) {
         let begun = self.follower.rounds.load(Ordering::Acquire);
-        let mut copy = self.follower.copy.lock();
-        let is_recent = |failure: &Failure| failure.last_try.elapsed() < RETRY_AFTER;
-        if copy.round > begun || copy.failure.as_ref().is_some_and(is_recent) {
+        while !self.follower.is_outdated.load(Ordering::Acquire) {
+            let Some(mut copy) = self.follower.copy.try_lock_for(FOLLOW_INTERVAL) else { continue };
+            if copy.round <= begun && copy.outdated_since.is_none() {
+                self.run_round(store, &mut copy, PATIENCE);
+            }
             return;
         }
+    }
+
+    fn run_round(&self, store: &StoreInner, copy: &mut CatalogCopy, patience: Duration) {
         let round = self.follower.rounds.fetch_add(1, Ordering::AcqRel) + 1;
         self.metrics.catch_ups.inc();
-        match self.follow(store, &mut copy) {
+        match self.follow(store, copy, patience) {
             Ok(()) => {
-                if copy.failure.take().is_some() {
+                if copy.outdated_since.take().is_some() {
                     tracing::info!("the catalog answers again");
                     store.state.write().outdated = None;
                 }
             }
             Err(error) => {
-                let since = copy.failure.as_ref().map(|failure| failure.since);
-                let since = since.unwrap_or_else(|| store.shard_writer.clock.now());
-                let reason = error.to_string();
-                if copy.failure.is_none() {
-                    tracing::warn!(%reason, "queries are answered from a copy of the catalog");
-                }
+                store.metrics.count_failure(Step::CatchUp);
+                let since = *copy.outdated_since.get_or_insert_with(|| {
+                    tracing::warn!(reason = %error, "queries are answered from a copy of the catalog");
+                    store.shard_writer.clock.now()
+                });
                 let time = DateTime::from_timestamp_nanos(since.saturating_i64());
                 store.state.write().outdated = Some(format!(
-                    "records accepted since {} may be missing: {reason}",
+                    "records accepted since {} may be missing: {error}",
                     time.format("%Y-%m-%dT%H:%M:%SZ")
                 ));
-                copy.failure = Some(Failure { since, last_try: Instant::now() });
             }
         }
+        self.follower.is_outdated.store(copy.outdated_since.is_some(), Ordering::Release);
         copy.round = round;
     }
 
-    fn follow(&self, store: &StoreInner, copy: &mut CatalogCopy) -> Result<(), CatalogError> {
+    fn follow(
+        &self,
+        store: &StoreInner,
+        copy: &mut CatalogCopy,
+        patience: Duration,
+    ) -> Result<(), CatalogError> {
         if self.follower.is_forgotten.swap(false, Ordering::AcqRel) {
             copy.version = 0;
         }
-        let Some(changes) = self.catalog.changes(copy.version)? else {
-            if copy.read_failed.is_some_and(|failed| failed.elapsed() >= RETRY_AFTER) {
-                self.read_log_objects(copy);
-                let mut state = store.state.write();
-                install_records(&mut state, copy);
-                store.measure(&state);
-            }
-            return Ok(());
-        };
-        let now = store.shard_writer.clock.monotonic();
+        let Some(changes) = self.catalog.changes(copy.version, patience)? else { return Ok(()) };
+        let since = store.shard_writer.clock.monotonic();
         if changes.is_whole {
             copy.log_objects.clear();
             copy.shards.clear();
         }
         changes.flushed.iter().for_each(|version| _ = copy.log_objects.remove(version));
+        let mut unread = Vec::new();
         for object in &changes.log_objects {
-            let unread = Err("not read yet".to_owned());
-            let added = UnflushedObject { object: object.clone(), since: now, batches: unread };
-            copy.log_objects.insert(object.version, added);
+            let own = self.follower.own.lock().remove(&(object.session, object.number));
+            // A repair may have given the records other ids.
+            let own =
+                own.filter(|own| own.version == object.version && own.first == object.record_first);
+            let batches = own.map(|own| log_object::join(own.batches)).ok_or_else(|| {
+                unread.push(object.clone());
+                "the object store does not answer".to_owned()
+            });
+            copy.log_objects
+                .insert(object.version, UnflushedObject { object: object.clone(), since, batches });
         }
-        self.read_log_objects(copy);
+        let is_slow = self.follower.is_store_slow.load(Ordering::Acquire);
+        copy.set_batches(
+            self.read_log_objects(&unread, if is_slow { PEER_PATIENCE } else { PATIENCE }),
+        );
         self.install(store, copy, changes);
         Ok(())
     }
 
-    /// Reads the records of log objects that are not in memory.
-    fn read_log_objects(&self, copy: &mut CatalogCopy) {
-        let mut own = self.follower.own.lock();
-        let mut unread: Vec<&mut UnflushedObject> = Vec::new();
-        for (version, object) in &mut copy.log_objects {
-            match own.remove(version) {
-                Some(batches) => object.batches = Ok(log_object::join(batches)),
-                None if object.batches.is_err() => unread.push(object),
-                None => {}
+    /// Reads what a round could not read, until the store closes. No query waits for it.
+    pub(super) fn run_reread_loop(&self, store: &StoreInner) {
+        while !store.is_closing() {
+            store.closed_within(RETRY_AFTER);
+            if self.follower.is_store_slow.load(Ordering::Acquire) && self.store_answers() {
+                self.follower.is_store_slow.store(false, Ordering::Release);
+            }
+            if let Err(error) = self.journal.verify_once() {
+                tracing::debug!(%error, "the catalog is not compared with the journal yet");
+                store.metrics.count_failure(Step::Journal);
+            }
+            let unread: Vec<LogObject> = {
+                let copy = self.follower.copy.lock();
+                let unread = copy.log_objects.values().filter(|object| object.batches.is_err());
+                unread.map(|unread| unread.object.clone()).collect()
+            };
+            if !unread.is_empty() {
+                let read = self.read_log_objects(&unread, Duration::MAX);
+                if read.iter().any(|(_, batches)| batches.is_err()) {
+                    store.metrics.count_failure(Step::CatchUp);
+                }
+                let mut copy = self.follower.copy.lock();
+                copy.set_batches(read);
+                let mut state = store.state.write();
+                install_records(&mut state, &copy);
+                store.measure(&state);
+            }
+            if let Err(error) = store.shard_writer.id_index.open_remaining() {
+                tracing::debug!(%error, "a run of the id index still cannot be read");
+                store.metrics.count_failure(Step::IdIndex);
             }
         }
-        drop(own);
-        let sessions = unread.iter().map(|unread| unread.object.session);
-        if let Err(error) = self.peers.learn(&self.catalog, sessions) {
+    }
+
+    /// Reads and decodes log objects. It gives up when none has arrived for `patience`.
+    fn read_log_objects<'a>(
+        &self,
+        objects: &'a [LogObject],
+        patience: Duration,
+    ) -> Vec<(&'a LogObject, Batches)> {
+        if let Err(error) = self.peers.learn(&self.catalog, objects.iter().map(|one| one.session)) {
             tracing::debug!(%error, "the addresses of other nodes are unknown");
         }
-        let reads =
-            unread.iter().map(|unread| self.read(unread.object.session, unread.object.number));
-        let read: Vec<Result<Bytes, object_store::Error>> =
-            self.network.wait(stream::iter(reads).buffered(READS_AT_ONCE).collect());
-        for (unread, read) in unread.into_iter().zip(read) {
-            let decoded = read
-                .map_err(|error| error.to_string())
-                .and_then(|bytes| self.decoders.decode(bytes, &unread.object));
-            unread.batches = decoded.map(log_object::join);
+        let reads = objects.iter().map(async |one| (one, self.read(one.session, one.number).await));
+        let (mut reads, mut read) =
+            (stream::iter(reads).buffer_unordered(READS_AT_ONCE), Vec::new());
+        self.network.wait(async {
+            while let Ok(Some(next)) = tokio::time::timeout(patience, reads.next()).await {
+                read.push(next);
+            }
+        });
+        if read.len() < objects.len() {
+            self.follower.is_store_slow.store(true, Ordering::Release);
         }
-        let has_unread = copy.log_objects.values().any(|object| object.batches.is_err());
-        copy.read_failed = has_unread.then(Instant::now);
+        let decoded = read.into_iter().map(|(object, bytes)| {
+            let bytes = bytes.map_err(|error| error.to_string());
+            (
+                object,
+                bytes.and_then(|bytes| self.decoders.decode(bytes, object)).map(log_object::join),
+            )
+        });
+        decoded.collect()
     }
 
     /// Reads a log object from the node that wrote it, or else from the object store.
@@ -253,7 +333,7 @@ impl Node {
         (copy.version, copy.flush_to) = (changes.version, changes.flush_to);
         let mut own = self.follower.own.lock();
         self.follower.version.store(changes.version, Ordering::Release);
-        own.retain(|version, _| *version > changes.version);
+        own.retain(|_, own| own.version > changes.version);
         drop(own);
         let version = Arc::new(changes.version);
         self.follower.read_versions.lock().push(Arc::downgrade(&version));
@@ -274,7 +354,14 @@ impl Node {
             store.measure(&state);
         }
         // After the shards, because merges drop flushes that belong to no shard.
-        store.shard_writer.id_index.follow(changes.is_whole, &changes.runs, &changes.removed_runs);
+        let (began, may_read) =
+            (Instant::now(), !self.follower.is_store_slow.load(Ordering::Acquire));
+        let id_index = &store.shard_writer.id_index;
+        let is_read =
+            id_index.follow(changes.is_whole, &changes.runs, &changes.removed_runs, may_read);
+        if !is_read && began.elapsed() >= PATIENCE {
+            self.follower.is_store_slow.store(true, Ordering::Release);
+        }
         changes.removed_shards.iter().for_each(|path| store.cache.close(path));
         store.accepted.send_if_modified(|next| {
             std::mem::replace(next, changes.next_record) != changes.next_record

@@ -36,19 +36,22 @@ impl SeenCommits {
 /// A condition on `needle.head`: the catalog lacks one of these commits. Those before
 /// `history_from` do not count, because a repair has dealt with them, or they are very old.
 pub(super) fn lacks(commits: &[CommitId]) -> String {
-    let missing = commits.iter().map(|CommitId { version, stamp }| {
-        format!(
-            " or history_from <= {version} and not exists
-                (select from needle.history where version = {version} and stamp = {stamp})"
-        )
+    let missing = commits.iter().map(|commit| {
+        format!(" or history_from <= {} and {}", commit.version, is_missing(*commit))
     });
     format!("(false{})", missing.collect::<String>())
+}
+
+/// A condition: the catalog lacks this commit, however old it is.
+pub(super) fn is_missing(CommitId { version, stamp }: CommitId) -> String {
+    format!("not exists (select from needle.history where version = {version} and stamp = {stamp})")
 }
 
 /// The statement that stops all writes if a condition on `needle.head` holds.
 pub(super) fn stop_writes_if(condition: &str) -> String {
     format!(
-        "with lost as (update needle.head set lost = true where not lost and {condition} returning 1)
+        "with lost as (
+            update needle.head set lost = true where not lost and {condition} returning 1)
         update needle.nodes set closed = now() where closed is null and exists (select from lost)"
     )
 }

@@ -2,7 +2,8 @@
 //! records, give out names again, and take objects for garbage.
 //!
 //! A catalog has a random *lineage*. The object store has empty *markers*, named after the lineage
-//! and a version that the catalog has reached: version 0, and one of the last seconds.
+//! and a version that the catalog has reached. That is version 0. Index nodes of catalog format 1,
+//! which has no journal, also wrote one of the last seconds.
 
 use futures::TryStreamExt as _;
 use object_store::path::Path;

@@ -27,12 +27,12 @@ const MAGIC: &[u8; 8] = b"NDLOBJ01";
 
 /// The name of an object: no two have the same session and number.
 pub(crate) fn path(session: u64, number: u64) -> Path {
-    folder(session).join(format!("{number:010}"))
+    root().join(format!("{session:010}")).join(format!("{number:010}"))
 }
 
-/// The folder of the objects of a session.
-pub(super) fn folder(session: u64) -> Path {
-    Path::from_iter([SYSTEM_DIR, "log", &format!("{session:010}")])
+/// The folder of all log objects.
+pub(super) fn root() -> Path {
+    Path::from_iter([SYSTEM_DIR, "log"])
 }
 
 /// The session and the number in the name of an object.

@@ -1,7 +1,10 @@
 //! Counts what a node asks of the object store and of the catalog.
 
+use std::sync::atomic::AtomicU64;
+
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::registry::Registry;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::{Registry, Unit};
 
 /// Requests to the object store, as this process sent them.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +22,9 @@ pub(crate) struct ClusterMetrics {
     pub(crate) statements: Counter,
     pub(crate) catch_ups: Counter,
     pub(crate) failures: Counter,
+    pub(crate) recovered_records: Counter,
+    pub(crate) catalog_lost: Gauge,
+    pub(crate) unflushed_age: Gauge<f64, AtomicU64>,
 }
 
 impl ClusterMetrics {
@@ -37,6 +43,22 @@ impl ClusterMetrics {
         ] {
             cluster.register(name, help, counter.clone());
         }
+        cluster.register(
+            "recovered_records",
+            "Records of log objects that the catalog lacked and this node listed",
+            metrics.recovered_records.clone(),
+        );
+        cluster.register(
+            "catalog_lost",
+            "1 while writes are stopped, because the catalog has lost commits and needs a repair",
+            metrics.catalog_lost.clone(),
+        );
+        cluster.register_with_unit(
+            "unflushed_age",
+            "Age of the oldest record of the cluster that is in no shard yet",
+            Unit::Seconds,
+            metrics.unflushed_age.clone(),
+        );
         metrics
     }
 }

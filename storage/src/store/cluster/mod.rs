@@ -22,15 +22,19 @@ mod claim;
 mod commit;
 pub mod contract;
 mod database;
+mod deletion;
 mod files;
 mod flush;
 pub(crate) mod flush_note;
 mod follow;
 mod garbage;
 mod history;
+mod install;
+mod journal;
 mod lineage;
 pub(crate) mod log_object;
 mod metrics;
+mod mode;
 mod network;
 mod objects;
 mod open;
@@ -41,26 +45,30 @@ mod requests;
 mod schema;
 mod session;
 mod settings;
+pub(crate) mod unlisted;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use object_store::ObjectStore;
+use object_store::{ObjectStore, ObjectStoreExt as _};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 
 use crate::disk::LocalDisk;
 
 use crate::wal::SharedDecoder;
-pub(crate) use admin::{ClusterAdmin, NewContents, ObjectsAt};
+pub(crate) use admin::{ClusterAdmin, ObjectsAt};
 use cache::{CacheCounts, CachedStore};
 pub(crate) use catalog::PostgresCatalog;
 pub(crate) use changes::{Changes, LogObject};
 pub use files::{SAVED_SEARCHES_FILE, SharedFiles, TOKENS_FILE};
 use follow::Follower;
+pub(crate) use garbage::run_of;
+pub(crate) use install::NewContents;
+use journal::Journal;
+pub(crate) use journal::{JournalError, JournalState};
 use lineage::{Marker, STORE_IN_USE, WRONG_CATALOG, WRONG_STORE};
 use log_object::Decoders;
 use metrics::ClusterMetrics;
@@ -84,8 +92,9 @@ pub(crate) struct Node {
     session: Session,
     /// Each write of a log object moves this forward by `commit_interval_ms`.
     writes_paid_until: Mutex<Instant>,
-    /// The last version that this node noted in the object store.
-    marked_version: AtomicU64,
+    journal: Journal,
+    /// When this node last looked for log objects that the catalog does not list.
+    log_listed_at: Mutex<Option<Instant>>,
     follower: Follower,
     peers: Peers,
     network: Arc<Network>,
@@ -113,7 +122,9 @@ impl Node {
         let remote = objects::open(&settings.store, &network, metrics.objects.clone())?;
         let cache = CacheCounts::default();
         let catalog = PostgresCatalog::open(settings, network.clone(), metrics.clone())?;
-        let lineage = check_lineage(&catalog, &remote, &network)?;
+        let catalog = Arc::new(catalog);
+        let journal = Journal::new(remote.clone(), catalog.clone());
+        let lineage = check_lineage(&catalog, &journal, &remote, &network)?;
         let unusable = |error| format!("the cache {} cannot be used: {error}", folder.display());
         let disk = Arc::new(LocalDisk);
         let cached = CachedStore::open(
@@ -131,11 +142,12 @@ impl Node {
         let session = session.map_err(|error| error.to_string())?;
         Ok(Node {
             settings: settings.clone(),
-            catalog: Arc::new(catalog),
+            catalog,
             objects,
             decoders: Decoders::new(decoder),
             writes_paid_until: Mutex::new(Instant::now()),
-            marked_version: AtomicU64::new(0),
+            journal,
+            log_listed_at: Mutex::default(),
             session: Session::new(session, advertised),
             follower: Follower::default(),
             peers: Peers::new(peers)?,
@@ -143,6 +155,13 @@ impl Node {
             cache,
             metrics,
         })
+    }
+
+    /// Whether the object store answers a request.
+    fn store_answers(&self) -> bool {
+        let absent = log_object::path(self.catalog.session() as u64, 0);
+        let answer = self.network.wait(self.objects.head(&absent));
+        matches!(answer, Err(object_store::Error::NotFound { .. }))
     }
 
     /// A log object that this node has written lately.
@@ -154,6 +173,7 @@ impl Node {
 /// Fails if the catalog is not that of the object store. Returns the lineage of both.
 fn check_lineage(
     catalog: &PostgresCatalog,
+    journal: &Journal,
     objects: &dyn ObjectStore,
     network: &Network,
 ) -> Result<String, String> {
@@ -169,7 +189,10 @@ fn check_lineage(
     match listed.map(|mut markers| markers.pop()) {
         Err(reason) if own.version == 0 => return Err(reason),
         // A node may start during an outage.
-        Err(reason) => tracing::warn!("{reason}"),
+        Err(reason) => {
+            tracing::warn!("{reason}");
+            return Ok(own.lineage);
+        }
         Ok(None) if own.version == 0 => {
             if network.wait(lineage::has_data_folder(objects)).map_err(|error| unusable(&error))? {
                 return Err(STORE_IN_USE.to_owned());
@@ -187,6 +210,10 @@ fn check_lineage(
             catalog.stop_writes().map_err(|error| error.to_string())?;
         }
         Ok(Some(_)) => {}
+    }
+    // If the catalog lacks the journal's last commit, it opens no session from now on.
+    if let Err(error) = journal.verify_once() {
+        tracing::warn!("{error}");
     }
     Ok(own.lineage)
 }

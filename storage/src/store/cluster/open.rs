@@ -15,7 +15,6 @@ use crate::settings::StoreSettings;
 use crate::store::dedup::DedupWindow;
 use crate::store::maintenance::{DiskReserve, RetentionGuard};
 use crate::store::open::{OpenError, OpenedStore, lock};
-use crate::wal::{Frame, SeqNo, Wal, WalError};
 
 /// Locks the first cache in the data folder that no other node uses. Returns its folder.
 pub(crate) fn lock_cache(
@@ -39,7 +38,7 @@ pub(crate) fn lock_cache(
 
 /// What a node needs beside its connections.
 pub(crate) fn open(
-    node: &Node,
+    node: &Arc<Node>,
     settings: &StoreSettings,
     lock: FolderLock,
     disk: &Arc<dyn Disk>,
@@ -75,34 +74,11 @@ pub(crate) fn open(
             id_index: Arc::new(id_index),
         },
         state: StoreState::default(),
-        wal: Box::new(NoLocalLog),
-        last_sequence: SeqNo(0),
+        mode: node.clone(),
         window: Arc::new(DedupWindow::default()),
         garbage: Vec::new(),
         retention,
         replay: None,
         reserve: DiskReserve::open(disk.clone(), reserve, 0),
     })
-}
-
-/// The log of a node is in the object store, and `commit.rs` writes it.
-#[derive(Debug)]
-struct NoLocalLog;
-
-impl Wal for NoLocalLog {
-    fn append(&mut self, _frames: &[Frame]) -> Result<(), WalError> {
-        Err(WalError::Refused {
-            action: "write",
-            path: "of a node".into(),
-            error: std::io::ErrorKind::Unsupported.into(),
-        })
-    }
-
-    fn forget(&mut self, _through: SeqNo) -> Result<(), WalError> {
-        Ok(())
-    }
-
-    fn oldest(&self) -> SeqNo {
-        SeqNo(u64::MAX)
-    }
 }

@@ -4,14 +4,13 @@
 
 use std::time::{Duration, Instant};
 
-use futures::executor::block_on;
-use object_store::ObjectStoreExt as _;
 use parking_lot::Mutex;
 
+use super::Node;
 use super::catalog::{LOST, PostgresCatalog, unsigned};
 use super::database::CallError;
-use super::{Node, log_object};
 use crate::catalog::CatalogError;
+use crate::metrics::Step;
 use crate::store::StoreInner;
 use crate::wal::SeqNo;
 
@@ -24,6 +23,8 @@ pub(super) struct Session {
     /// Where others reach this node.
     advertised: Option<String>,
     current: Mutex<(u64, u64)>,
+    /// The last object whose write failed, until the catalog knows of it.
+    pub(super) refused: Mutex<Option<(u64, u64)>>,
     /// Since when each sign of life was accepted; none after a failure.
     alive_since: Mutex<Option<Instant>>,
 }
@@ -33,6 +34,7 @@ impl Session {
         Session {
             advertised,
             current: Mutex::new((session, 1)),
+            refused: Mutex::default(),
             alive_since: Mutex::new(Some(Instant::now())),
         }
     }
@@ -85,10 +87,11 @@ impl Node {
             store.closed_within(self.settings.lease() / SIGNS_PER_LEASE);
             let seen_since = store.shard_writer.seen_since();
             store.dedup_window.forget(seen_since, SeqNo(u64::MAX));
-            match self.renew(store) {
+            match self.renew(store).and_then(|()| self.settle_refused()) {
                 Ok(()) => self.retry_after_failure(store),
                 Err(error) => {
                     *self.session.alive_since.lock() = None;
+                    store.metrics.count_failure(Step::Session);
                     tracing::warn!(%error, "the node could not renew its sign of life");
                 }
             }
@@ -100,9 +103,9 @@ impl Node {
         let mut current = self.session.current.lock();
         // Another thread may have noticed it, too.
         if current.0 == closed {
-            tracing::warn!("the node was silent for too long and starts a new session");
             let advertised = self.session.advertised.as_deref();
             *current = (self.catalog.open_session(&self.settings, advertised)?, 1);
+            tracing::warn!("the session of this node was closed, so it has started a new one");
             self.follower.forget();
         }
         Ok(())
@@ -123,23 +126,22 @@ impl Node {
         })
     }
 
-    /// Ends the session, so that others need not wait for its end. Call it when nothing of this
-    /// node is being written any more.
-    pub(crate) fn leave(&self) {
-        if let Err(error) = self.catalog.close_session() {
-            tracing::info!(%error, "the other nodes notice later that this one has stopped");
+    /// After a failed write, tells the catalog that the senders of its object got an error. Starts
+    /// a new session if this one is closed.
+    pub(super) fn settle_refused(&self) -> Result<(), CatalogError> {
+        let Some((session, number)) = *self.session.refused.lock() else { return Ok(()) };
+        if !self.catalog.refuse_log_object(session, number)? {
+            self.start_again(session)?;
         }
+        self.session.refused.lock().take_if(|refused| *refused == (session, number));
+        Ok(())
     }
 
     /// After a failed write, checks whether the object store answers again. A node that is not
     /// ready receives no requests, so it would not notice otherwise.
     fn retry_after_failure(&self, store: &StoreInner) {
-        if store.last_append_failure.lock().is_none() {
-            return;
-        }
-        let absent = log_object::path(self.catalog.session() as u64, 0);
-        if matches!(block_on(self.objects.head(&absent)), Err(object_store::Error::NotFound { .. }))
-        {
+        let has_failed = store.last_append_failure.lock().is_some();
+        if has_failed && self.store_answers() {
             *store.last_append_failure.lock() = None;
         }
     }
@@ -150,9 +152,13 @@ impl Node {
         let lease = self.settings.lease();
         match self.catalog.renew_session(lease, reads_from, &self.cache)? {
             None => self.start_again(self.catalog.session() as u64)?,
-            // Nodes that read have the records in memory, and know their size.
-            Some(_) if reads => {}
-            Some(unflushed_bytes) => store.set_memtable_bytes(unflushed_bytes as usize),
+            Some(Backlog { bytes, age_s }) => {
+                self.metrics.unflushed_age.set(age_s);
+                // Nodes that read have the records in memory, and know their size.
+                if !reads {
+                    store.set_memtable_bytes(bytes as usize);
+                }
+            }
         }
         let alive_since = *self.session.alive_since.lock().get_or_insert_with(Instant::now);
         // After an outage of the catalog every node looks silent: each gets time to return.
@@ -161,6 +167,14 @@ impl Node {
         }
         Ok(())
     }
+}
+
+/// The records of the cluster that are in no shard yet.
+pub(super) struct Backlog {
+    /// Memory that they take on a node.
+    bytes: u64,
+    /// How long the oldest waits.
+    age_s: f64,
 }
 
 impl PostgresCatalog {
@@ -173,9 +187,11 @@ impl PostgresCatalog {
         let (name, roles) = (settings.node_name(), settings.roles.to_string());
         let (program, seconds) = (env!("CARGO_PKG_VERSION"), settings.lease().as_secs_f64());
         let session = self.transaction(async |connection| {
+            // The time, because a catalog that lost commits would give a counted number out again.
             let opening = "insert into nodes
                     (session, name, roles, program, alive_until, peer, reads_from)
-                select nextval('numbers'), $1, $2, $3, now() + $4 * interval '1 second', $5, version
+                select (extract(epoch from clock_timestamp()) * 1e6)::bigint,
+                    $1, $2, $3, now() + $4 * interval '1 second', $5, version
                 from head where not lost for share returning session";
             let rows =
                 connection.query(opening, &[&name, &roles, &program, &seconds, &peer]).await?;
@@ -185,14 +201,13 @@ impl PostgresCatalog {
         Ok(session as u64)
     }
 
-    /// Renews the sign of life. Returns the memory of all unflushed records; none if another node
-    /// has closed this session.
+    /// Renews the sign of life. None if another node has closed this session.
     pub(super) fn renew_session(
         &self,
         lease: Duration,
         reads_from: u64,
         cache: &super::cache::CacheCounts,
-    ) -> Result<Option<u64>, CatalogError> {
+    ) -> Result<Option<Backlog>, CatalogError> {
         let (session, seconds) = (self.session(), lease.as_secs_f64());
         let (hits, misses) = (cache.hits.get() as i64, cache.misses.get() as i64);
         self.transaction(async |connection| {
@@ -200,12 +215,14 @@ impl PostgresCatalog {
                 "update nodes set renewed = now(), alive_until = now() + $2 * interval '1 second',
                     reads_from = $3, cache_hits = $4, cache_misses = $5
                 where session = $1 and closed is null
-                returning (select unflushed_bytes from head)";
+                returning (select unflushed_bytes from head),
+                    coalesce((select extract(epoch from now() - created)::float8 from log_objects
+                        where flushed is null order by version limit 1), 0)";
             let reads_from = reads_from as i64;
             let renewed = connection
                 .query(renewing, &[&session, &seconds, &reads_from, &hits, &misses])
                 .await?;
-            Ok(renewed.first().map(|row| unsigned(row, 0)))
+            Ok(renewed.first().map(|row| Backlog { bytes: unsigned(row, 0), age_s: row.get(1) }))
         })
     }
 

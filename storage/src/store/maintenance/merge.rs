@@ -54,7 +54,7 @@ impl StoreInner {
         shards: &[Arc<ShardMeta>],
     ) -> Option<Arc<ShardMeta>> {
         const FOOTERS_MAX: usize = 64;
-        if self.cluster.is_none() && !self.cache.saw_lacking_terms() {
+        if !self.mode.is_shared() && !self.cache.saw_lacking_terms() {
             return None;
         }
         let unexamined = maintenance

@@ -10,6 +10,7 @@ mod merge;
 mod purge;
 mod replay;
 mod retention_guard;
+mod round;
 #[cfg(test)]
 mod tests;
 mod wakeup;
@@ -25,6 +26,7 @@ use crate::compaction::{FlushError, FlushOutput, MergeMode, TrustedClock};
 use crate::id_index::ShardKeys;
 use crate::layout::SYSTEM_DIR;
 use crate::memtable::ImmutableMemtable;
+use crate::metrics::Step;
 use crate::shard::ShardMeta;
 use crate::store::StoreInner;
 use crate::thread_priority::lower_thread_priority;
@@ -35,10 +37,11 @@ pub(crate) use gc::ObsoleteFile;
 use purge::PurgeState;
 pub(crate) use replay::Replay;
 pub(crate) use retention_guard::RetentionGuard;
+pub(crate) use round::MaintenanceRound;
 pub(crate) use wakeup::Wakeup;
 
 /// How often the flush thread checks for work when nothing wakes it.
-const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the maintenance thread checks for shards to merge, to purge and to delete.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 /// How long an unreadable shard is skipped.
@@ -128,30 +131,9 @@ impl StoreInner {
         }
     }
 
-    /// Flushes until the store closes. A panic ends only the current attempt.
-    pub(crate) fn run_flush_loop(shared: &StoreInner) {
-        lower_thread_priority();
-        while catch_unwind(AssertUnwindSafe(|| shared.flush_when_due())).is_err() {
-            *shared.last_flush_failure.lock() =
-                Some("background work failed and was restarted".to_owned());
-        }
-    }
-
-    fn flush_when_due(&self) {
-        while !self.closing.load(Ordering::Relaxed) {
-            self.flush_wakeup.wait_for(FLUSH_CHECK_INTERVAL);
-            self.dedup_window.forget(self.shard_writer.seen_since(), self.wal.lock().oldest());
-            self.retry_after_full_disk();
-            if let Err(error) = self.tick_flush() {
-                tracing::warn!(%error, "the flush failed and will be retried; its records stay in \
-                                        memory and in the log");
-            }
-        }
-    }
-
     /// After a failed write to the log, checks whether writing works again. A server that is not
     /// ready receives no requests, so it would not notice otherwise.
-    fn retry_after_full_disk(&self) {
+    pub(super) fn retry_after_full_disk(&self) {
         if self.last_append_failure.lock().is_none() || self.poisoned.get().is_some() {
             return;
         }
@@ -252,75 +234,61 @@ impl StoreInner {
         if self.shard_writer.id_index.has_too_many_parts() {
             self.closed.1.notify_all();
         }
-        if let Err(error) = self.wal.lock().forget(through) {
-            tracing::warn!(%error, "an obsolete file of the log could not be deleted; the next \
-                                    flush retries");
-        }
+        self.mode.release_log(through);
     }
 
-    /// Maintains the shards until the store closes, one step at a time. A panic ends only the
-    /// current attempt.
+    /// Maintains the shards until the store closes, one round at a time.
     pub(crate) fn run_maintenance_loop(shared: &StoreInner) {
         lower_thread_priority();
-        while !shared.closing.load(Ordering::Relaxed) {
-            match catch_unwind(AssertUnwindSafe(|| shared.run_maintenance(MergeMode::Background))) {
-                Ok(Ok(true)) => continue,
-                Ok(Ok(false)) => {}
-                Ok(Err(error)) => {
-                    tracing::warn!(%error, "maintenance of shards failed and will be retried");
-                }
-                Err(_) => tracing::error!("maintenance of shards panicked and will be retried"),
+        while !shared.is_closing() {
+            if shared.run_maintenance(MergeMode::Background) != Ok(true) {
+                shared.closed_within(MAINTENANCE_INTERVAL);
             }
-            shared.closed_within(MAINTENANCE_INTERVAL);
         }
     }
 
     /// Runs one maintenance round: purges and merges shards, deletes obsolete files, and maintains
-    /// the id index. Returns whether there was anything to write.
-    pub(crate) fn run_maintenance(&self, effort: MergeMode) -> Result<bool, FlushError> {
-        if let Some(node) = &self.cluster
-            && !node.begin_maintenance(self)?
-        {
-            return Ok(false);
+    /// the id index. Returns whether there was anything to write. A failure is returned only when
+    /// the other steps have nothing left to do.
+    pub(crate) fn run_maintenance(&self, effort: MergeMode) -> Result<bool, String> {
+        let mut round = MaintenanceRound::new(self, effort);
+        if self.mode.begin_maintenance(&mut round) {
+            // First the steps that free space, because the others may fail without it.
+            round.step(Step::Garbage, || self.free_space(Self::tick_gc));
+            round.write(Step::Purge, || self.free_space(Self::tick_purge));
+            round.step(Step::Garbage, || self.free_space(Self::tick_gc));
+            round.write(Step::DiskLimit, || self.free_space(Self::keep_below_limit));
+            if round.failure.is_none() {
+                self.disk_reserve.lock().hold();
+            }
+            if !round.has_written {
+                let effort = round.effort;
+                round.write(Step::Merge, || self.tick_merge(effort));
+                round.step(Step::Garbage, || self.tick_gc());
+            }
+            round.write(Step::IdIndex, || self.tick_id_index());
+            self.mode.end_maintenance(&mut round);
         }
-        let merge_wanted = self.cluster.as_ref().and_then(|node| node.merge_wanted());
-        let effort = if merge_wanted.is_some() { MergeMode::Full } else { effort };
-        // First the steps that free space, because the others may fail without it.
-        let retired = match self.free_space() {
+        match round.failure {
+            Some(failure) if !round.has_written => Err(failure),
+            _ => Ok(round.has_written),
+        }
+    }
+
+    /// Runs a step that frees space, and needs a little space for that.
+    fn free_space(&self, step: fn(&Self) -> Result<bool, FlushError>) -> Result<bool, FlushError> {
+        match step(self) {
+            Err(error @ FlushError::Read { .. }) => Err(error),
             Err(error) if self.disk_reserve.lock().release() => {
                 tracing::warn!(%error, "the disk is full: deleted the reserve file, retrying");
-                self.free_space()
+                step(self)
             }
             result => result,
-        }?;
-        self.disk_reserve.lock().hold();
-        let wrote = retired || self.tick_merge(effort)?;
-        self.tick_gc()?;
-        // An error in the id index only makes lookups slower, and the next round retries.
-        let indexed = self.tick_id_index().unwrap_or_else(|error| {
-            tracing::warn!(%error, "maintenance of the id index failed and will be retried");
-            false
-        });
-        if let Some((node, version)) = self.cluster.as_ref().zip(merge_wanted)
-            && !wrote
-            && !indexed
-        {
-            node.merge_done(version)?;
         }
-        Ok(wrote || indexed)
     }
 
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.load(Ordering::Relaxed)
-    }
-
-    /// Deletes obsolete files, and data that is expired or above the disk limit. Returns whether
-    /// there was any.
-    fn free_space(&self) -> Result<bool, FlushError> {
-        self.tick_gc()?;
-        let retired = self.tick_purge()?;
-        self.tick_gc()?;
-        Ok(self.keep_below_limit()? || retired)
     }
 
     /// Waits for this interval, until there is urgent work, or until the store closes. Returns

@@ -172,9 +172,9 @@ impl StoreInner {
         written: Option<ShardMeta>,
         ended: Vec<Arc<ShardMeta>>,
     ) {
-        if let Some(node) = &self.cluster {
+        if self.mode.is_shared() {
             // The catalog says what queries read, and when files may be deleted.
-            return node.catch_up(self);
+            return self.mode.catch_up(self);
         }
         let mut state = self.state.write();
         state.replace(written, &ended);
@@ -191,7 +191,7 @@ impl StoreInner {
     fn remove_tombstones(&self, maintenance: &MaintenanceState) -> Result<(), FlushError> {
         let lifted: Vec<u64> = {
             let state = self.state.read();
-            if self.cluster.is_some() && !state.unreadable.is_empty() {
+            if self.mode.is_shared() && !state.unreadable.is_empty() {
                 // Records that they hide may be in a log object that this node could not read.
                 return Ok(());
             }

@@ -6,6 +6,8 @@ create table history (
 );
 alter table head add history_from bigint not null default 0;
 update head set history_from = version;
+-- Why the last merge that a caller asked for is not complete.
+alter table head add merge_failure text;
 insert into history (version) select version from head;
 -- Triggers, so that nodes of format 1 keep these tables current until they are upgraded.
 create function note_version() returns trigger language plpgsql as $$

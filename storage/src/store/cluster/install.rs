@@ -1,0 +1,151 @@
+//! Replaces the contents of the catalog, for a restore or a repair.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::catalog::{PostgresCatalog, insert_run, insert_shard};
+use super::changes::LogObject;
+use super::commit::{self, LoggedRequest};
+use super::database::{CallError, Connection};
+use super::history::CommitId;
+use crate::catalog::{CatalogError, Tombstone};
+use crate::id_index::RunSize;
+use crate::model::RecordId;
+use crate::shard::ShardMeta;
+use crate::wal::{Frame, RequestDigest};
+
+/// How long the transaction may take.
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+pub(super) const COUNT_UNFLUSHED: &str = "update head set unflushed_bytes =
+    (select coalesce(sum(memory), 0) from log_objects where flushed is null)";
+
+/// What a restore or a repair puts into the catalog.
+#[derive(Debug, Default)]
+pub(crate) struct NewContents {
+    /// These replace all shards, all runs of the id index and all log objects.
+    pub(crate) shards: Vec<ShardMeta>,
+    pub(crate) runs: Vec<RunSize>,
+    pub(crate) kept_log_objects: Vec<LogObject>,
+    /// Log objects to list: session, number and length, and the headers of the frames.
+    pub(crate) new_log_objects: Vec<([u64; 3], Vec<Frame>)>,
+    /// For each session, the number up to which all other log objects are garbage.
+    pub(crate) settled: BTreeMap<u64, u64>,
+    pub(crate) new_tombstones: Vec<Tombstone>,
+    /// Requests whose records are stored.
+    pub(crate) seen: Vec<RequestDigest>,
+    /// Requests that the catalog knows only from a log object which is listed again.
+    pub(crate) unseen: Vec<RequestDigest>,
+    /// Objects that the index nodes delete.
+    pub(crate) garbage: Vec<String>,
+    /// Record ids, numbers in names, and flush ids go on from these.
+    pub(crate) next_record: RecordId,
+    pub(crate) last_number: u64,
+    pub(crate) last_flush_id: u32,
+}
+
+impl PostgresCatalog {
+    /// Fills a catalog that is empty or takes no writes. Its new history follows `journalled`.
+    pub(super) fn install(
+        &self,
+        lineage: &str,
+        journalled: Option<CommitId>,
+        contents: &NewContents,
+    ) -> Result<(), CatalogError> {
+        let installed = self.database.transaction_within(INSTALL_TIMEOUT, async |connection| {
+            let version = begin_history(connection, lineage, journalled, contents).await?;
+            for shard in &contents.shards {
+                insert_shard(connection, shard, version).await?;
+            }
+            for run in &contents.runs {
+                insert_run(connection, run, version).await?;
+            }
+            let discarding = "insert into drafts select unnest($1), 0 on conflict do nothing";
+            connection.query(discarding, &[&contents.garbage]).await?;
+            add_tombstones(connection, &contents.new_tombstones, version).await?;
+            fill_log(connection, contents).await
+        });
+        installed.map_err(|error| self.failed(error))
+    }
+}
+
+/// Empties the tables, and skips the numbers that lost commits gave out. Returns the new version.
+async fn begin_history(
+    connection: &mut Connection,
+    lineage: &str,
+    journalled: Option<CommitId>,
+    contents: &NewContents,
+) -> Result<i64, CallError> {
+    // The time in microseconds is above every version that a node has seen and the catalog lost.
+    // The other terms hold if the clock of the database has gone back.
+    let beginning = "update head set lineage = $1, lost = false,
+            next_record = greatest(next_record, $2),
+            version = greatest(version + 1, $3 + 1000000, (extract(epoch from now()) * 1e6)::bigint)
+        where lost or next_record = 1 returning version";
+    let next_record = contents.next_record.0 as i64;
+    let last_version = journalled.map_or(0, |commit| commit.version as i64);
+    let head = connection.query(beginning, &[&lineage, &next_record, &last_version]).await?;
+    let in_use = || CallError::Refused("the cluster has accepted records meanwhile".to_owned());
+    let version: i64 = head.first().ok_or_else(in_use)?.get(0);
+    let emptying = "set local statement_timeout = 0;
+        update head set forgotten = version, history_from = version;
+        delete from shards; delete from id_runs; delete from drafts; delete from claims;
+        delete from leases; delete from log_objects; delete from log_writers";
+    connection.run(emptying).await?;
+    if let Some(CommitId { stamp, .. }) = journalled {
+        let following = "insert into history values ($1, $2)
+            on conflict (version) do update set stamp = $2";
+        connection.query(following, &[&last_version, &stamp]).await?;
+    }
+    let skipping = "select setval('numbers', nextval('numbers') + $1),
+        setval('flush_ids', greatest(nextval('flush_ids'), $2))";
+    let (number, flush_id) = (contents.last_number as i64, i64::from(contents.last_flush_id));
+    connection.query(skipping, &[&number, &flush_id]).await?;
+    Ok(version)
+}
+
+async fn add_tombstones(
+    connection: &mut Connection,
+    tombstones: &[Tombstone],
+    version: i64,
+) -> Result<(), CallError> {
+    // A running index node skips the numbers that it has purged, also those of lost commits.
+    let skipping = "select setval('tombstones_number_seq',
+        greatest(nextval('tombstones_number_seq'), $1))";
+    connection.query(skipping, &[&version]).await?;
+    connection.run("update tombstones set number = default").await?;
+    for Tombstone { tenant, term, before, .. } in tombstones {
+        let adding = "insert into tombstones (tenant, term, before_record, deleted_at)
+            select $1, $2, $3, 0 where not exists
+                (select from tombstones where tenant = $1 and term = $2 and before_record = $3)";
+        connection.query(adding, &[&tenant.as_str(), &term.as_bytes(), &(before.0 as i64)]).await?;
+    }
+    Ok(())
+}
+
+async fn fill_log(connection: &mut Connection, contents: &NewContents) -> Result<(), CallError> {
+    let [seen, unseen]: [Vec<&[u8]>; 2] = [&contents.seen, &contents.unseen]
+        .map(|digests| digests.iter().map(|digest| &digest[..]).collect());
+    connection.query("delete from seen where digest = any($1)", &[&unseen]).await?;
+    connection.query("insert into seen select unnest($1) on conflict do nothing", &[&seen]).await?;
+    let (sessions, numbers): (Vec<i64>, Vec<i64>) =
+        contents.settled.iter().map(|(session, number)| (*session as i64, *number as i64)).unzip();
+    let settling = "insert into log_writers select * from unnest($1, $2)";
+    connection.query(settling, &[&sessions, &numbers]).await?;
+    for object in &contents.kept_log_objects {
+        let keeping = "insert into log_objects
+                (version, session, number, record_first, records, bytes, memory, repeated)
+            values ($1[1], $1[2], $1[3], $1[4], $1[5], $1[6], $1[7], $2)";
+        let LogObject { version, session, number, record_first, records, bytes, memory, .. } =
+            *object;
+        let row = [version, session, number, record_first.0, records, bytes, memory];
+        let [row, repeated]: [Vec<i64>; 2] = [&row[..], &object.repeated]
+            .map(|numbers| numbers.iter().map(|number| *number as i64).collect());
+        connection.query(keeping, &[&row, &repeated]).await?;
+    }
+    for (object, frames) in &contents.new_log_objects {
+        let requests: Vec<LoggedRequest> = frames.iter().map(LoggedRequest::of_frame).collect();
+        commit::list(connection, object.map(|number| number as i64), &requests).await?;
+    }
+    connection.run(COUNT_UNFLUSHED).await
+}

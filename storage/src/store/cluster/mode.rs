@@ -1,0 +1,108 @@
+//! Gives the store the behaviour of a node.
+
+use std::sync::Arc;
+
+use super::{Node, unlisted};
+use crate::compaction::MergeMode;
+use crate::metrics::Step;
+use crate::store::StoreInner;
+use crate::store::group_commit::PendingWrite;
+use crate::store::maintenance::MaintenanceRound;
+use crate::store::mode::{Mode, Thread, thread};
+
+/// The name of the lease for maintenance. The catalog refuses `maintenance`, that of format 1.
+const LEASE: &str = "maintenance with journal";
+
+impl Mode for Node {
+    fn threads(self: Arc<Self>, _store: &StoreInner) -> Vec<Thread> {
+        let own = |name, run: fn(&Node, &StoreInner)| {
+            let node = self.clone();
+            thread(name, move |store| run(&node, store))
+        };
+        let roles = self.settings.roles;
+        let mut threads = vec![own("needle-session", Node::run_session)];
+        if roles.ingest {
+            threads.push(thread("needle-commit", StoreInner::run_commit_loop));
+        }
+        if roles.reads() {
+            threads.push(own("needle-follow", Node::run_follow_loop));
+            threads.push(own("needle-reread", Node::run_reread_loop));
+        }
+        if roles.index {
+            threads.push(own("needle-flush", Node::run_flush_loop));
+            threads.push(thread("needle-maintain", StoreInner::run_maintenance_loop));
+        }
+        threads
+    }
+
+    fn is_shared(&self) -> bool {
+        true
+    }
+
+    fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>) {
+        self.commit_group(store, group);
+    }
+
+    fn gather(&self, store: &StoreInner) {
+        self.wait_for_next_write(store);
+    }
+
+    fn catch_up(&self, store: &StoreInner) {
+        self.follow_now(store);
+    }
+
+    fn flush_all(&self, store: &StoreInner) -> Result<(), String> {
+        self.request_flush(store)
+    }
+
+    fn merge_all(&self, store: &StoreInner) -> Result<(), String> {
+        self.request_merge(store)
+    }
+
+    /// One index node at a time maintains the shards.
+    fn begin_maintenance(&self, round: &mut MaintenanceRound<'_>) -> bool {
+        let taking = || self.catalog.lease(LEASE, self.settings.lease());
+        if round.step(Step::Lease, taking) != Some(true) {
+            return false;
+        }
+        self.follow_now(round.store);
+        round.requested_at = *self.follower.merge_wanted.lock();
+        if round.requested_at.is_some() {
+            round.effort = MergeMode::Full;
+        }
+        self.collect_garbage(round);
+        true
+    }
+
+    fn end_maintenance(&self, round: &mut MaintenanceRound<'_>) {
+        if let Some(version) = round.requested_at.filter(|_| !round.has_written) {
+            let failure = round.failure.clone();
+            round.step(Step::Merge, || self.merge_done(version, failure.as_deref()));
+        }
+    }
+
+    /// The catalog may lack acknowledged records without knowing it. Listed later, they would count
+    /// as newer than the deletion.
+    fn prepare_deletion(&self, store: &StoreInner) -> Result<(), String> {
+        self.follow_now(store);
+        if let Some(reason) = &store.state.read().outdated {
+            return Err(reason.clone());
+        }
+        let in_doubt = unlisted::in_doubt(&self.objects, &self.catalog);
+        self.adopt(&in_doubt.map_err(|error| error.to_string())?)?;
+        self.follow_now(store);
+        store.state.read().outdated.clone().map_or(Ok(()), Err)
+    }
+
+    /// A failover may lose a deletion that is only in the catalog.
+    fn secure_deletions(&self) -> Result<(), String> {
+        self.journal.write().map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Ends the session, so that others need not wait for its end.
+    fn stop(&self, _store: &StoreInner) {
+        if let Err(error) = self.settle_refused().and_then(|()| self.catalog.close_session()) {
+            tracing::info!(%error, "the other nodes notice later that this one has stopped");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Defines what differs between one machine and a node of a cluster: where a request becomes
+//! durable, who flushes it, and how queries learn of changes.
+
+use std::sync::Arc;
+
+use super::StoreInner;
+use super::group_commit::PendingWrite;
+use super::maintenance::MaintenanceRound;
+use crate::wal::SeqNo;
+
+/// The name of a thread, and what it does until the store closes.
+pub(crate) type Thread = (&'static str, Box<dyn FnOnce(&StoreInner) + Send>);
+
+pub(crate) fn thread(name: &'static str, run: impl FnOnce(&StoreInner) + Send + 'static) -> Thread {
+    (name, Box::new(run))
+}
+
+/// One machine (`local.rs`) or a node (`cluster/`). All methods may block.
+pub(crate) trait Mode: Send + Sync {
+    /// The threads that the store starts.
+    fn threads(self: Arc<Self>, store: &StoreInner) -> Vec<Thread>;
+
+    /// Whether other processes change the catalog too. Then only [`Mode::catch_up`] changes the
+    /// list of shards that queries read.
+    fn is_shared(&self) -> bool;
+
+    /// Makes a group of requests durable, and answers their senders.
+    fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>);
+
+    /// Lets the next group grow before it is committed.
+    fn gather(&self, _store: &StoreInner) {}
+
+    /// Makes every record readable that any process acknowledged before this call.
+    fn catch_up(&self, _store: &StoreInner) {}
+
+    /// Has all records flushed that are accepted by now, and waits for it.
+    fn flush_all(&self, store: &StoreInner) -> Result<(), String>;
+
+    /// Frees the frames of this process's log up to this one, which are in shards.
+    fn release_log(&self, _through: SeqNo) {}
+
+    /// Has shards merged and purged until nothing is left to do, and waits for it.
+    fn merge_all(&self, store: &StoreInner) -> Result<(), String>;
+
+    /// Runs the first steps of a round. Returns whether this process may run the others.
+    fn begin_maintenance(&self, _round: &mut MaintenanceRound<'_>) -> bool {
+        true
+    }
+
+    /// Runs the last steps of a round.
+    fn end_maintenance(&self, _round: &mut MaintenanceRound<'_>) {}
+
+    /// Makes every record readable that a deletion has to cover.
+    fn prepare_deletion(&self, _store: &StoreInner) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Makes the deletions in the catalog as durable as the records that they hide.
+    fn secure_deletions(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Runs after the threads have ended.
+    fn stop(&self, store: &StoreInner);
+}
