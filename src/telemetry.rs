@@ -25,6 +25,18 @@ pub(crate) fn start(filter: &str) -> Result<(), ConfigError> {
         .map_err(|error| ConfigError(format!("cannot start logging: {error}")))
 }
 
+/// Prints the warnings about the catalog's address in a command that has no log.
+pub(crate) fn show_address_warnings() {
+    // This fails only if there is a log already.
+    let _ = tracing_subscriber::fmt()
+        .with_env_filter("needle_storage::store::cluster::address=warn")
+        .without_time()
+        .with_target(false)
+        .with_ansi(false)
+        .with_writer(EscapedStderr)
+        .try_init();
+}
+
 /// Creates a registry with the version of the program.
 pub(crate) fn registry() -> Registry {
     let mut registry = Registry::default();

@@ -52,6 +52,7 @@ impl FolderArguments {
             ..ServeFlags::default()
         };
         flags.password_warning().inspect(|warning| crate::terminal::note(warning));
+        crate::telemetry::show_address_warnings();
         Settings::load(self.config.as_deref(), &flags)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use needle_storage::{ClusterSettings, NodeRoles, SharedFiles};
+use needle_storage::{ClusterSettings, NodeRoles, SharedFiles, catalog_without_password};
 
 use super::{INSECURE_PHRASE, ServeFlags, Settings};
 use crate::exit::ConfigError;
@@ -57,7 +57,12 @@ impl Settings {
 impl ServeFlags {
     /// A warning if the catalog's password is on the command line.
     pub(crate) fn password_warning(&self) -> Option<&'static str> {
-        let address = self.catalog.as_deref().filter(|given| without_password(given) != *given)?;
+        let address = self.catalog.as_deref()?;
+        let shown = catalog_without_password(address);
+        // An invalid address is hidden as a whole, and gets an error instead.
+        if shown == address || shown == "***" {
+            return None;
+        }
         let is_typed =
             std::env::args_os().any(|argument| argument.to_string_lossy().ends_with(address));
         is_typed.then_some(
@@ -65,13 +70,6 @@ impl ServeFlags {
              NEEDLE_CATALOG, PGPASSWORD or the file of PGPASSFILE",
         )
     }
-}
-
-/// The address of a catalog with `***` in place of its password.
-pub(super) fn without_password(address: &str) -> String {
-    let passwords = regex::Regex::new("(://[^:/@]*:)[^/]*(@)|([?&]password=)[^&]*")
-        .expect("the pattern is valid");
-    passwords.replace_all(address, "${1}${3}***${2}").into_owned()
 }
 
 /// The listener for the other nodes of a cluster.

@@ -7,7 +7,6 @@ use clap::{ArgMatches, Args, Command};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::cluster::without_password;
 use super::renamed::earlier_name;
 use super::{ServeFlags, Settings, platform_folder};
 use crate::exit::ConfigError;
@@ -52,7 +51,7 @@ pub(crate) fn effective(
     if settings.data.is_none() {
         settings.data = Some(platform_folder()?);
     }
-    settings.catalog = settings.catalog.as_deref().map(without_password);
+    settings.catalog = settings.catalog.as_deref().map(needle_storage::catalog_without_password);
     let values = serde_json::to_value(&settings).map_err(|error| ConfigError(error.to_string()))?;
     let mut flat = Vec::new();
     flatten("", &values, &mut flat);

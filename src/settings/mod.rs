@@ -54,8 +54,8 @@ pub(crate) struct ServeFlags {
     /// variables of its own tools apply, e.g. AWS_ENDPOINT_URL
     #[arg(long, env = "NEEDLE_STORE", value_name = "URL")]
     pub(crate) store: Option<String>,
-    /// PostgreSQL database with the catalog of a cluster, e.g. postgres://needle@db/needle; the
-    /// password may be in PGPASSWORD or in the file of PGPASSFILE
+    /// PostgreSQL database with the catalog of a cluster, e.g. postgres://needle@db/needle. The
+    /// address and the variables PG..., e.g. PGPASSWORD, mean what they mean to psql
     #[arg(long, env = "NEEDLE_CATALOG", hide_env_values = true, value_name = "URL")]
     pub(crate) catalog: Option<String>,
     /// Address for the other nodes of a cluster, which then read new records from this node and
@@ -276,6 +276,14 @@ impl Settings {
                 .count()
                 + 1;
             let written = text.lines().nth(line - 1).unwrap_or_default().trim();
+            // The address of a catalog may have a password.
+            let is_secret =
+                ["catalog", "postgres", "password"].iter().any(|it| written.contains(it));
+            let written = match written.split_once('=') {
+                Some((key, _)) if is_secret && !key.contains(':') => key.trim_end(),
+                _ if is_secret => "***",
+                _ => written,
+            };
             ConfigError(format!(
                 "{file}, line {line} ({written}): {}",
                 error.message().replace('\n', " ")

@@ -58,7 +58,7 @@ pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, Re
 pub use store::cluster::contract;
 pub use store::cluster::{
     ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings, RoleError,
-    SAVED_SEARCHES_FILE, SharedFiles, TOKENS_FILE,
+    SAVED_SEARCHES_FILE, SharedFiles, TOKENS_FILE, catalog_without_password,
 };
 pub use store::delete::DeletionResult;
 pub use store::open::OpenError;

@@ -29,12 +29,30 @@ fn all_nodes_have_the_same_saved_searches_and_tokens() {
 fn a_password_in_the_flag_works_with_a_warning_and_is_never_shown() {
     let cluster = Cluster::on_files();
     let url = cluster.postgres.url();
-    for url in [url.replace("needle@", "needle:hunter2@"), format!("{url}?password=hunter2")] {
+    let port = cluster.postgres.port;
+    for url in [
+        url.replace("needle@", "needle:hunter2@"),
+        format!("{url}?password=hunter2"),
+        format!("host=127.0.0.1 port={port} password = 'a hunter2' user=needle dbname=postgres"),
+    ] {
         let log = cluster.node_with("all", &["--catalog", &url]).process.stderr();
         assert!(log.contains("can see the password") && !log.contains("hunter2"), "{log}");
         assert!(!cluster.succeeds(&["config", "--catalog", &url]).contains("hunter2"));
         let help =
             crate::harness::run(cluster.serve("all").arg("--help").env("NEEDLE_CATALOG", &url));
         assert!(!crate::harness::stdout_of(&help).contains("hunter2"));
+    }
+}
+
+#[test]
+fn an_error_in_the_settings_file_does_not_show_the_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("needle.toml");
+    for line in ["catalog = postgres://u:hunter2@db/d", "catalogue = 'password=hunter2'"] {
+        std::fs::write(&file, line).unwrap();
+        let output =
+            crate::harness::run(crate::harness::needle(&["config", "--config"]).arg(&file));
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(error.contains("line 1 (catalog") && !error.contains("hunter2"), "{error}");
     }
 }

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod access;
+mod addresses;
 mod answers;
 mod campaign;
 mod compat;

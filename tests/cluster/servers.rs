@@ -1,6 +1,7 @@
 //! Starts PostgreSQL and object stores on free ports of the loopback address.
 
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -51,7 +52,7 @@ impl Postgres {
         command.arg("-D").arg(self.folder.path().join("data"));
         command.args(["-h", "127.0.0.1", "-p", &self.port.to_string()]);
         // Nothing here tests the disk of PostgreSQL.
-        command.args(["-c", "unix_socket_directories=", "-c", "fsync=off"]);
+        command.args(["-c", "fsync=off", "-k"]).arg(self.folder.path());
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         self.process = Some(process.spawn().unwrap());
         let mut ready = as_postgres("pg_isready");
@@ -76,6 +77,25 @@ impl Postgres {
     /// Makes this standby a primary.
     pub(crate) fn promote(&self) {
         assert_eq!(self.sql("select pg_promote()").trim(), "t");
+    }
+
+    /// Restarts the server with these files in its data folder.
+    pub(crate) fn restart_with(&mut self, files: &[(&str, &str)]) {
+        self.stop();
+        for (name, content) in files {
+            let path = self.folder.path().join("data").join(name);
+            std::fs::write(&path, content).unwrap();
+            std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
+            if let Some((user, group)) = other_user() {
+                std::os::unix::fs::chown(&path, Some(user), Some(group)).unwrap();
+            }
+        }
+        self.start_again();
+    }
+
+    /// The folder of its Unix socket.
+    pub(crate) fn socket_folder(&self) -> &str {
+        self.folder.path().to_str().unwrap()
     }
 
     /// Runs statements, and returns their rows.
@@ -158,13 +178,17 @@ fn folder_of_postgres() -> TempDir {
 }
 
 /// A program of PostgreSQL. Debian keeps them out of the path.
-fn as_postgres(program: &str) -> Command {
+pub(crate) fn postgres_program(program: &str) -> Command {
     let folders = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> =
         folders.map(|folder| folder.path().join("bin").join(program)).collect();
     found.retain(|path| path.exists());
     found.sort();
-    let mut command = Command::new(found.pop().unwrap_or_else(|| program.into()));
+    Command::new(found.pop().unwrap_or_else(|| program.into()))
+}
+
+fn as_postgres(program: &str) -> Command {
+    let mut command = postgres_program(program);
     if let Some((user, group)) = other_user() {
         command.uid(user).gid(group);
     }

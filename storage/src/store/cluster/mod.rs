@@ -59,6 +59,7 @@ use prometheus_client::registry::Registry;
 use crate::disk::LocalDisk;
 
 use crate::wal::SharedDecoder;
+pub use address::catalog_without_password;
 pub(crate) use admin::{ClusterAdmin, ObjectsAt};
 use cache::{CacheCounts, CachedStore};
 pub(crate) use catalog::PostgresCatalog;
