@@ -53,7 +53,7 @@ check: lint ## the same, with the rules of the code and the unit tests
 test: system-tools ## lints and tests; installs what is missing; ONLY=text selects Rust tests by name, SEED=7 other records
 	@$(RUNNER) test $(ONLY)
 
-interop: system-tools ## tests with real SDKs and loggers, readers of Parquet, public data and the packages; DATA=folder ONLY=text
+interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data and the packages; DATA=folder ONLY=text
 	@$(WITH_DATA) $(RUNNER) interop $(ONLY)
 
 test-loggers: $(if $(PROGRAM),,build) ## imports what real loggers write, with the program of the tests or PROGRAM=file

@@ -17,6 +17,7 @@ mod failures;
 mod metrics_page;
 mod network;
 mod nodes;
+mod object_store;
 mod proxy;
 mod real_stores;
 mod records;

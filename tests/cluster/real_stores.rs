@@ -3,10 +3,11 @@
 use serde_json::json;
 
 use crate::contract::assert_kept;
-use crate::harness::{poll, request};
+use crate::harness::{Server, needle, poll, request, run, stdout_of};
 use crate::nodes::Cluster;
+use crate::object_store::back_up_elsewhere;
 use crate::records::{assert_has_lines, lines};
-use crate::servers::S3;
+use crate::servers::{Azurite, S3};
 
 #[test]
 #[ignore = "needs object stores"]
@@ -30,6 +31,30 @@ fn records_on_minio_are_merged_deleted_and_restored() {
 #[ignore = "needs object stores"]
 fn records_on_azurite_are_merged_deleted_and_restored() {
     merge_delete_and_restore(&Cluster::on_azurite(), "az://needle");
+}
+
+#[test]
+#[ignore = "needs object stores"]
+fn a_backup_on_another_minio_has_its_own_key() {
+    let secret = "other-secret";
+    back_up_elsewhere(&Cluster::on(S3::minio()), &S3::minio_with(secret), secret);
+}
+
+#[test]
+#[ignore = "needs object stores"]
+fn the_variables_of_the_azure_cli_open_azurite() {
+    let (azurite, key, one) = (Azurite::start(), Azurite::KEY, Server::start());
+    one.send_lines(&lines(0..50));
+    let mut backup = needle(&["backup", "az://needle/b?env_prefix=FAR_", "--data"]);
+    let string = format!("AccountName=needle;AccountKey={key};BlobEndpoint={};", azurite.url());
+    stdout_of(&run(backup.env("FAR_AZURE_STORAGE_CONNECTION_STRING", string).arg(one.data())));
+
+    let data = tempfile::tempdir().unwrap();
+    let address = format!("az://needle/b?endpoint={}", azurite.url());
+    let mut restore = needle(&["restore", &address, "--data"]);
+    restore.envs([("AZURE_STORAGE_ACCOUNT", "needle"), ("AZURE_STORAGE_KEY", key)]);
+    stdout_of(&run(restore.arg(data.path())));
+    assert_has_lines(&Server::start_on(data).url(), 50);
 }
 
 fn merge_delete_and_restore(cluster: &Cluster, bucket: &str) {

@@ -161,9 +161,14 @@ pub fn program() -> &'static str {
 pub fn needle(arguments: &[&str]) -> Command {
     let mut command = Command::new(program());
     command.args(arguments);
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("NEEDLE_")) {
+    let is_setting = |name: &str| {
+        ["NEEDLE_", "AWS_", "AZURE_", "GOOGLE_"].iter().any(|prefix| name.starts_with(prefix))
+    };
+    for (name, _) in std::env::vars().filter(|(name, _)| is_setting(name)) {
         command.env_remove(name);
     }
+    command
+        .envs(["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"].map(|name| (name, "/dev/null")));
     for name in ["NO_COLOR", "CLICOLOR_FORCE"] {
         command.env_remove(name);
     }

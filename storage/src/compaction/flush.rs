@@ -18,7 +18,8 @@ use crate::id_index::{MeteredIdIndex, ShardKeys};
 use crate::memtable::{ImmutableMemtable, TombstonesByTenant};
 use crate::model::{IdHash, RecordId, Signal, Tenant, UnixNanos};
 use crate::shard::{
-    self, AgreeOnTypes, ColumnType, FlushIdSet, RowRanges, ShardError, ShardMeta, ShardReader,
+    self, AgreeOnTypes, ColumnType, FlushIdSet, ReadFault, RowRanges, ShardError, ShardMeta,
+    ShardReader,
 };
 use crate::wal::{AcceptedRequest, SeqNo};
 
@@ -29,7 +30,7 @@ pub(crate) enum FlushError {
     #[error("building shard {path}: {error}")]
     Build { path: String, error: ShardError },
     #[error("reading shard {path}: {error}")]
-    Read { path: String, error: ShardError },
+    Read { path: String, error: ShardError, fault: ReadFault },
     #[error("the object store failed: {0}")]
     Put(#[from] object_store::Error),
     #[error(transparent)]

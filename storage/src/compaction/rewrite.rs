@@ -11,7 +11,7 @@ use object_store::path::Path;
 
 use super::flush::{FlushError, NewShard, ShardWriter};
 use super::purge_filter::PurgeFilter;
-use crate::shard::{FlushIdSet, ShardError, ShardMeta, ShardReader};
+use crate::shard::{FlushIdSet, ShardError, ShardMeta, ShardReader, classify_read};
 
 /// The result of rewriting shards.
 #[derive(Debug)]
@@ -80,8 +80,8 @@ pub(crate) fn reading<T>(
     shard: &ShardMeta,
     read: impl FnOnce() -> Result<T, ShardError>,
 ) -> Result<T, FlushError> {
-    let read = catch_unwind(AssertUnwindSafe(read));
+    let (read, fault) = classify_read(|| catch_unwind(AssertUnwindSafe(read)));
     let read = read
         .unwrap_or_else(|_| Err(ShardError::Form("its bytes make the decoder panic".to_owned())));
-    read.map_err(|error| FlushError::Read { path: shard.path.clone(), error })
+    read.map_err(|error| FlushError::Read { path: shard.path.clone(), error, fault })
 }

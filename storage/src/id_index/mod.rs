@@ -57,6 +57,7 @@ pub(crate) use merge::RUNS_MAX;
 pub(crate) use metered::{MeteredIdIndex, ShardKeys, keys_of};
 pub(crate) use registry::{RunRegistry, RunSize};
 use run::Run;
+pub(crate) use run_store::run_of;
 use run_store::{RunFiles, RunStore};
 use write::{RunName, RunWriter};
 
@@ -195,6 +196,9 @@ pub(crate) enum IdIndexError {
         /// The format that this program reads.
         known: u8,
     },
+    /// The ids of a shard could not be read.
+    #[error("{0}")]
+    Shard(String),
     /// The catalog of the cluster did not accept a change.
     #[error("the list of runs of the id index was not changed: {0}")]
     Registry(String),

@@ -103,6 +103,11 @@ impl RunStore {
     }
 }
 
+/// The run to which an object belongs.
+pub(crate) fn run_of(object: &Path) -> Option<u64> {
+    parse(object.filename()?).map(|(run, _)| run)
+}
+
 /// The numbers in the file name of a run or a piece.
 fn parse(name: &str) -> Option<(u64, Option<u32>)> {
     if let Some(run) = name.strip_suffix(RUN_SUFFIX) {

@@ -24,6 +24,7 @@ use tantivy::directory::{
 use super::checksums::BlockChecksums;
 use super::footer::FooterRegion;
 use super::read_cache::ReadCache;
+use super::store_failure;
 use crate::model::Record;
 
 /// A shard's object. All returned bytes are verified.
@@ -66,8 +67,8 @@ impl ShardFile {
         let offset = tail.offset.min(bytes);
         let start = (offset.div_ceil(STEP_BEFORE_TAIL_BYTES).saturating_sub(STEPS_BEFORE_TAIL))
             * STEP_BEFORE_TAIL_BYTES;
-        let mut before =
-            block_on(objects.get_range(&path, start..bytes)).map_err(io::Error::other)?;
+        let mut before = block_on(objects.get_range(&path, start..bytes))
+            .map_err(|error| store_failure::note(error, objects.as_ref(), &path, bytes))?;
         let read = before.split_off(before.len().min((offset - start) as usize));
         if crc32fast::hash(&read) != tail.crc32 {
             return Err(damaged(&path, tail.offset));
@@ -186,7 +187,9 @@ impl ShardFile {
             return Ok(within(found));
         }
         let read = block_on(self.objects.get_ranges(&self.path, std::slice::from_ref(&whole)))
-            .map_err(io::Error::other)?;
+            .map_err(|error| {
+                store_failure::note(error, self.objects.as_ref(), &self.path, self.bytes)
+            })?;
         let read = read
             .into_iter()
             .next()

@@ -2,6 +2,7 @@
 //! durable, who flushes it, and how queries learn of changes.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::StoreInner;
 use super::group_commit::PendingWrite;
@@ -45,6 +46,12 @@ pub(crate) trait Mode: Send + Sync {
     /// Runs the first steps of a round. Returns whether this process may run the others.
     fn begin_maintenance(&self, _round: &mut MaintenanceRound<'_>) -> bool {
         true
+    }
+
+    /// Waits until reads are sent again after one that began at this time has failed. Returns
+    /// whether that read was slow.
+    fn wait_after_failed_read(&self, _began: Instant) -> bool {
+        false
     }
 
     /// Runs the last steps of a round.

@@ -4,7 +4,11 @@
 //!
 //! A request to an object store costs as much time as some megabytes do. So after the footer and
 //! the index of a shard, the next miss reads ahead, and the columns need no further request.
+//!
+//! Only shards and runs of the id index that the catalog lists are on disk, so deleted records
+//! leave it with their shard. Queries that still read a removed shard keep its pieces in memory.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::num::NonZeroUsize;
 use std::ops::Range;
@@ -25,7 +29,9 @@ use object_store::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
+use super::changes::Changes;
 use crate::disk::{Disk, read_all};
+use crate::id_index::run_of;
 
 const PIECE_BYTES: u64 = 256 << 10;
 const CHECKSUM_BYTES: usize = 4;
@@ -33,6 +39,7 @@ const CHECKSUM_BYTES: usize = 4;
 const READ_AHEAD_MISS: u32 = 3;
 const READ_AHEAD_PIECES: u64 = 64;
 const COUNTED_OBJECTS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("not zero");
+const UNLISTED_PIECES_MAX: NonZeroUsize = NonZeroUsize::new(64).expect("not zero");
 
 /// How often the cache had a piece, and how often it had not.
 #[derive(Clone, Debug, Default)]
@@ -61,10 +68,26 @@ pub(super) struct CachedStore {
 struct Pieces {
     by_name: LruCache<String, u64>,
     bytes: u64,
+    /// The shards and runs that the catalog lists.
+    listed: HashSet<Owner>,
+    /// Pieces of the others.
+    unlisted: LruCache<String, Bytes>,
+}
+
+/// The hash of a shard or a run. The names of its pieces begin with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Owner(u128);
+
+impl Pieces {
+    fn is_listed(&self, name: &str) -> bool {
+        let owner = name.split_once('-').and_then(|(hash, _)| u128::from_str_radix(hash, 16).ok());
+        owner.is_some_and(|owner| self.listed.contains(&Owner(owner)))
+    }
 }
 
 impl CachedStore {
-    /// A cache in this folder, with the pieces that an earlier process left there.
+    /// A cache in this folder, with the pieces that an earlier process left there. It adds pieces
+    /// once it [follows](CachedStore::follow) the catalog.
     pub(super) fn open(
         store: Arc<dyn ObjectStore>,
         disk: Arc<dyn Disk>,
@@ -74,7 +97,12 @@ impl CachedStore {
         counts: CacheCounts,
     ) -> std::io::Result<CachedStore> {
         disk.create_folder(folder)?;
-        let mut pieces = Pieces { by_name: LruCache::unbounded(), bytes: 0 };
+        let mut pieces = Pieces {
+            by_name: LruCache::unbounded(),
+            bytes: 0,
+            listed: HashSet::new(),
+            unlisted: LruCache::new(UNLISTED_PIECES_MAX),
+        };
         for entry in disk.list(folder)? {
             pieces.by_name.put(entry.name.to_string_lossy().into_owned(), entry.bytes);
             pieces.bytes += entry.bytes;
@@ -86,8 +114,65 @@ impl CachedStore {
         Ok(cache)
     }
 
-    /// Reads a piece from disk; none if it is not there or does not match its checksum.
+    /// Applies a change of the catalog, and removes the pieces of what it no longer lists. Call it
+    /// before the new shards and runs are read.
+    pub(super) fn follow(&self, changes: &Changes) {
+        let shards = changes.shards.iter().map(|shard| self.owner(&shard.path));
+        let added: Vec<Owner> =
+            shards.chain(changes.runs.iter().map(|size| self.owner_of_run(size.run))).collect();
+        let shards = changes.removed_shards.iter().map(|path| self.owner(path));
+        let removed: Vec<Owner> =
+            shards.chain(changes.removed_runs.iter().map(|run| self.owner_of_run(*run))).collect();
+        let mut pieces = self.pieces.lock();
+        if changes.is_whole {
+            pieces.listed.clear();
+            pieces.unlisted.clear();
+        } else if removed.is_empty() {
+            return pieces.listed.extend(added);
+        }
+        removed.iter().for_each(|owner| _ = pieces.listed.remove(owner));
+        pieces.listed.extend(added);
+        let names = pieces.by_name.iter().map(|(name, _)| name);
+        let obsolete: Vec<String> = names.filter(|name| !pieces.is_listed(name)).cloned().collect();
+        drop(pieces);
+        obsolete.iter().for_each(|name| self.remove(name));
+    }
+
+    fn owner(&self, name: &str) -> Owner {
+        let hash = blake3::hash(format!("{}/{name}", self.lineage).as_bytes());
+        Owner(u128::from_be_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")))
+    }
+
+    fn owner_of_run(&self, run: u64) -> Owner {
+        self.owner(&format!("run {run}"))
+    }
+
+    /// How the names of an object's pieces begin; none if it is neither a shard nor part of a run.
+    fn stem(&self, location: &Path) -> Option<String> {
+        if location.extension() == Some("parquet") {
+            return Some(format!("{:032x}", self.owner(location.as_ref()).0));
+        }
+        Some(format!("{:032x}-{}", self.owner_of_run(run_of(location)?).0, location.filename()?))
+    }
+
+    /// Removes a piece from disk. If that fails, the next removal in the catalog tries again.
+    fn remove(&self, name: &str) {
+        match self.disk.remove(&self.folder.join(name)) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                tracing::warn!(%error, name, "an obsolete file of the cache cannot be deleted");
+            }
+            _ => {
+                let mut pieces = self.pieces.lock();
+                pieces.bytes -= pieces.by_name.pop(name).unwrap_or(0);
+            }
+        }
+    }
+
+    /// Reads a piece; none if it is not there or does not match its checksum.
     fn read(&self, name: &str) -> Option<Bytes> {
+        if let Some(piece) = self.pieces.lock().unlisted.get(name) {
+            return Some(piece.clone());
+        }
         self.pieces.lock().by_name.get(name)?;
         let file = self.disk.open_read(&self.folder.join(name)).ok()?;
         let mut bytes = Bytes::from(read_all(file.as_ref()).ok()?);
@@ -98,16 +183,25 @@ impl CachedStore {
 
     /// Keeps a piece. A full disk only makes later reads slower.
     fn keep(&self, name: String, piece: &[u8]) {
+        if !self.pieces.lock().is_listed(&name) {
+            self.pieces.lock().unlisted.put(name, Bytes::copy_from_slice(piece));
+            return;
+        }
         let content = [&crc32fast::hash(piece).to_le_bytes(), piece].concat();
         let file = self.disk.create(&self.folder.join(&name));
         if let Err(error) = file.and_then(|file| file.write_at(&content, 0)) {
             tracing::debug!(%error, "a piece of an object is not kept on disk");
-            return;
+            return self.remove(&name);
         }
-        {
+        let is_listed = {
             let mut pieces = self.pieces.lock();
-            let replaced = pieces.by_name.put(name, content.len() as u64).unwrap_or(0);
+            let replaced = pieces.by_name.put(name.clone(), content.len() as u64).unwrap_or(0);
             pieces.bytes = pieces.bytes + content.len() as u64 - replaced;
+            pieces.is_listed(&name)
+        };
+        // A removal during the write has not seen this piece.
+        if !is_listed {
+            self.remove(&name);
         }
         self.shrink();
     }
@@ -130,16 +224,18 @@ impl CachedStore {
 
     /// The pieces of an object that are wanted, by number. Those that are not on disk are read in
     /// one request.
-    async fn pieces(&self, location: &Path, wanted: &[u64]) -> Result<Vec<Bytes>> {
-        let object = blake3::hash(format!("{}/{location}", self.lineage).as_bytes()).to_hex();
-        let name = |piece: u64| format!("{}-{piece}", &object[..32]);
+    async fn pieces(&self, location: &Path, stem: &str, wanted: &[u64]) -> Result<Vec<Bytes>> {
+        let name = |piece: u64| format!("{stem}-{piece}");
         let mut found: Vec<Option<Bytes>> =
             wanted.iter().map(|piece| self.read(&name(*piece))).collect();
         let missing: Vec<usize> = (0..found.len()).filter(|at| found[*at].is_none()).collect();
         self.counts.hits.inc_by((found.len() - missing.len()) as u64);
         if let (Some(first), Some(last)) = (missing.first(), missing.last()) {
             self.counts.misses.inc_by(missing.len() as u64);
-            let numbers = self.with_read_ahead(location, wanted[*first]..wanted[*last] + 1);
+            let mut numbers = wanted[*first]..wanted[*last] + 1;
+            if self.pieces.lock().is_listed(&name(0)) {
+                numbers = self.with_read_ahead(location, numbers);
+            }
             // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
             let range = numbers.start * PIECE_BYTES..numbers.end * PIECE_BYTES;
             let read = self.store.get_range(location, range).await?;
@@ -185,10 +281,13 @@ impl fmt::Display for CachedStore {
 #[async_trait]
 impl ObjectStore for CachedStore {
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        let Some(stem) = self.stem(location) else {
+            return self.store.get_ranges(location, ranges).await;
+        };
         let mut wanted: Vec<u64> = ranges.iter().flat_map(touched).collect();
         wanted.sort_unstable();
         wanted.dedup();
-        let pieces = self.pieces(location, &wanted).await?;
+        let pieces = self.pieces(location, &stem, &wanted).await?;
         let of_range = |range: &Range<u64>| {
             let mut bytes = BytesMut::with_capacity((range.end - range.start) as usize);
             for number in touched(range) {
@@ -262,68 +361,4 @@ impl ObjectStore for CachedStore {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use futures::executor::block_on;
-    use object_store::memory::InMemory;
-
-    use super::*;
-
-    fn cache(folder: &std::path::Path, bytes_max: u64) -> (Arc<InMemory>, CachedStore) {
-        let store = Arc::new(InMemory::new());
-        let counts = CacheCounts::default();
-        let disk = Arc::new(crate::disk::LocalDisk);
-        let cache =
-            CachedStore::open(store.clone(), disk, folder, String::new(), bytes_max, counts)
-                .unwrap();
-        (store, cache)
-    }
-
-    #[test]
-    fn any_range_reads_as_from_the_store_and_the_second_time_from_disk() {
-        let folder = tempfile::tempdir().unwrap();
-        let (store, cache) = cache(folder.path(), u64::MAX);
-        let bytes: Vec<u8> = (0..3 * PIECE_BYTES + 7).map(|at| (at % 251) as u8).collect();
-        let (path, end) = (Path::from("a/b"), bytes.len() as u64);
-        block_on(store.put(&path, bytes.clone().into())).unwrap();
-        let ranges = [0..1, 5..PIECE_BYTES + 5, PIECE_BYTES - 1..end, end - 3..end, 9..9];
-        for misses in [4, 4] {
-            let read = block_on(cache.get_ranges(&path, &ranges)).unwrap();
-            for (range, read) in ranges.iter().zip(read) {
-                assert_eq!(read, bytes[range.start as usize..range.end as usize], "{range:?}");
-            }
-            assert_eq!(cache.counts.misses.get(), misses);
-        }
-        for file in fs::read_dir(folder.path()).unwrap() {
-            fs::write(file.unwrap().path(), "damaged").unwrap();
-        }
-        let read = block_on(cache.get_ranges(&path, &ranges[..1])).unwrap();
-        assert_eq!((&read[0][..], cache.counts.misses.get()), (&bytes[..1], 5));
-    }
-
-    #[test]
-    fn the_third_miss_reads_the_rest_of_a_shard() {
-        let folder = tempfile::tempdir().unwrap();
-        let (store, cache) = cache(folder.path(), u64::MAX);
-        let path = Path::from("a.parquet");
-        block_on(store.put(&path, vec![1; 40 * PIECE_BYTES as usize].into())).unwrap();
-        for at in (0..40).rev().map(|piece| piece * PIECE_BYTES) {
-            assert_eq!(block_on(cache.get_range(&path, at..at + 1)).unwrap(), [1][..]);
-        }
-        assert_eq!(cache.counts.misses.get(), 3);
-    }
-
-    #[test]
-    fn the_oldest_pieces_make_room() {
-        let folder = tempfile::tempdir().unwrap();
-        let (store, cache) = cache(folder.path(), 2 * PIECE_BYTES + 100);
-        let path = Path::from("a");
-        block_on(store.put(&path, vec![1; 4 * PIECE_BYTES as usize].into())).unwrap();
-        for piece in 0..4 {
-            let at = piece * PIECE_BYTES;
-            block_on(cache.get_range(&path, at..at + 1)).unwrap();
-        }
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
-    }
-}
+mod tests;

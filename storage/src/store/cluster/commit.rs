@@ -124,7 +124,8 @@ impl Node {
         let size = bytes.len() as u64;
         let written = self.network.wait(async {
             let writing = self.objects.put(&path, bytes.clone().into());
-            tokio::time::timeout(WRITE_WAIT_MAX, writing).await
+            tokio::time::timeout(super::objects::write_wait(WRITE_WAIT_MAX, bytes.len()), writing)
+                .await
         });
         match written {
             Ok(written) => written.map_err(|error| error.to_string())?,

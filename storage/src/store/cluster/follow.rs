@@ -322,6 +322,7 @@ impl Node {
 
     /// Makes a new state of the catalog visible to queries: all of it at once.
     fn install(&self, store: &StoreInner, copy: &mut CatalogCopy, changes: Changes) {
+        self.cached.follow(&changes);
         let has_new_shards =
             changes.is_whole || !changes.shards.is_empty() || !changes.removed_shards.is_empty();
         for path in &changes.removed_shards {

@@ -13,6 +13,7 @@ pub(crate) struct ObjectRequests {
     pub(crate) writes: Counter,
     pub(crate) deletes: Counter,
     pub(crate) lists: Counter,
+    pub(crate) failures: Counter,
 }
 
 /// The metrics that only a node of a cluster has.
@@ -31,12 +32,13 @@ impl ClusterMetrics {
     pub(crate) fn register(registry: &mut Registry) -> ClusterMetrics {
         let metrics = ClusterMetrics::default();
         let cluster = registry.sub_registry_with_prefix("needle_cluster");
-        let ObjectRequests { reads, writes, deletes, lists } = &metrics.objects;
+        let ObjectRequests { reads, writes, deletes, lists, failures } = &metrics.objects;
         for (name, help, counter) in [
             ("object_reads", "Reads from the object store", reads),
             ("object_writes", "Writes to the object store", writes),
             ("object_deletes", "Deletions in the object store", deletes),
             ("object_lists", "Listings of the object store", lists),
+            ("object_failures", "Requests to the object store that failed or timed out", failures),
             ("statements", "Statements sent to the catalog", &metrics.statements),
             ("catch_ups", "Times the node read what changed in the catalog", &metrics.catch_ups),
             ("catalog_failures", "Calls to the catalog that failed", &metrics.failures),

@@ -45,6 +45,7 @@ mod requests;
 mod schema;
 mod session;
 mod settings;
+mod store_address;
 pub(crate) mod unlisted;
 
 use std::fmt;
@@ -89,6 +90,7 @@ pub(crate) struct Node {
     pub(crate) settings: ClusterSettings,
     pub(crate) catalog: Arc<PostgresCatalog>,
     pub(crate) objects: Arc<dyn ObjectStore>,
+    cached: Arc<CachedStore>,
     decoders: Decoders,
     session: Session,
     /// Each write of a log object moves this forward by `commit_interval_ms`.
@@ -136,7 +138,11 @@ impl Node {
             settings.cache_bytes_max,
             cache.clone(),
         );
-        let objects: Arc<dyn ObjectStore> = Arc::new(cached.map_err(unusable)?);
+        let cached = Arc::new(cached.map_err(unusable)?);
+        if !settings.roles.reads() {
+            // Pieces of an earlier role would stay, because this node does not follow the catalog.
+            cached.follow(&Changes { is_whole: true, ..Changes::default() });
+        }
 
         let advertised = peers.advertised.clone();
         let session = catalog.open_session(settings, advertised.as_deref());
@@ -144,7 +150,8 @@ impl Node {
         Ok(Node {
             settings: settings.clone(),
             catalog,
-            objects,
+            objects: cached.clone(),
+            cached,
             decoders: Decoders::new(decoder),
             writes_paid_until: Mutex::new(Instant::now()),
             journal,

@@ -1,7 +1,9 @@
 //! Gives the store the behaviour of a node.
 
 use std::sync::Arc;
+use std::time::Instant;
 
+use super::objects::FAIL_FAST_FOR;
 use super::{Node, unlisted};
 use crate::compaction::MergeMode;
 use crate::metrics::Step;
@@ -57,6 +59,14 @@ impl Mode for Node {
 
     fn merge_all(&self, store: &StoreInner) -> Result<(), String> {
         self.request_merge(store)
+    }
+
+    fn wait_after_failed_read(&self, began: Instant) -> bool {
+        let is_slow = began.elapsed() > FAIL_FAST_FOR;
+        if is_slow {
+            std::thread::sleep(FAIL_FAST_FOR);
+        }
+        is_slow
     }
 
     /// One index node at a time maintains the shards.

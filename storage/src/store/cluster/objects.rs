@@ -2,44 +2,44 @@
 //! deadline, and are counted. An object is written once and never changed: a name that exists with
 //! other bytes is an error, so a process that was suspended for a long time overwrites nothing.
 
-use std::fmt;
+mod create;
+#[cfg(test)]
+mod tests;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures::TryStreamExt as _;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use object_store::path::Path;
-use object_store::prefix::PrefixStore;
 use object_store::{
     CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
-    ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutMultipartOptions, PutOptions,
-    PutPayload, PutResult, Result,
+    ObjectMeta, ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use tokio::runtime::Handle;
-use url::Url;
+use tokio::task::AbortHandle;
 
 use super::metrics::ObjectRequests;
 use super::network::Network;
-use crate::disk::LocalDisk;
-use crate::local_object_store::DurableLocalStore;
+use super::store_address;
+use create::{Creation, transfer_time};
 
-/// The variables of the object stores' own tools, for example `AWS_ENDPOINT_URL`
-/// (<https://docs.rs/object_store/latest/object_store/fn.parse_url_opts.html>).
-const OPTION_PREFIXES: [&str; 3] = ["AWS_", "AZURE_", "GOOGLE_"];
-/// How long the first byte of a read may take, with the retries of the client, and a whole request.
+/// How long the first byte of a read may take, with the retries of the client.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a write may take, beside the time for its bytes.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a listing, a deletion or the body of a read may make no progress.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A read without an answer after this time is sent a second time, and the first answer counts
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/userguide/optimizing-performance-design-patterns.html>).
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// After a read has failed in spite of retries, others fail at once for this long. A query over
 /// many shards then says what is missing, and does not wait for each of them.
-const FAIL_FAST_FOR: Duration = Duration::from_secs(1);
+pub(super) const FAIL_FAST_FOR: Duration = Duration::from_secs(1);
 
 /// Opens `s3://BUCKET/PREFIX`, `gs://`, `az://` or `file://`.
 pub(crate) fn open(
@@ -47,26 +47,17 @@ pub(crate) fn open(
     network: &Network,
     requests: ObjectRequests,
 ) -> std::result::Result<Arc<dyn ObjectStore>, String> {
-    let url = Url::parse(address).map_err(|error| {
-        format!("{address:?} is no address of an object store ({error}): use s3://BUCKET/PREFIX")
-    })?;
-    let store: Arc<dyn ObjectStore> = if url.scheme() == "file" {
-        let folder = url.to_file_path().map_err(|()| format!("{address} names no folder"))?;
-        Arc::new(DurableLocalStore::new(Arc::new(LocalDisk), folder))
-    } else {
-        let options = std::env::vars()
-            .filter(|(name, _)| OPTION_PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
-        let (store, prefix) = object_store::parse_url_opts(&url, options)
-            .map_err(|error| format!("the object store {address} cannot be used: {error}"))?;
-        let store: Arc<dyn ObjectStore> = store.into();
-        if prefix.as_ref().is_empty() { store } else { Arc::new(PrefixStore::new(store, prefix)) }
-    };
     Ok(Arc::new(RemoteStore {
-        store,
+        store: store_address::client(address)?,
         network: network.handle().clone(),
         requests,
         failure: Mutex::default(),
     }))
+}
+
+/// How long to wait for the write of an object, if `wait` is right for a small one.
+pub(super) fn write_wait(wait: Duration, bytes: usize) -> Duration {
+    wait + transfer_time(bytes)
 }
 
 /// An object store whose requests run on the network threads.
@@ -80,19 +71,83 @@ struct RemoteStore {
 }
 
 impl RemoteStore {
-    async fn run<T: Send + 'static>(
+    /// Runs a request on the network threads. A caller that stops waiting cancels it, so a write is
+    /// not repeated after it was reported as failed.
+    fn run<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
         &self,
         counter: &Counter,
-        timeout: Duration,
-        request: impl Future<Output = Result<T>> + Send + 'static,
-    ) -> Result<T> {
-        counter.inc();
-        // The timer has to be created on a thread of the runtime.
-        let timed = async move { tokio::time::timeout(timeout, request).await };
-        match self.network.spawn(timed).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(timed_out(timeout)),
-            Err(error) => Err(failed(error.to_string())),
+        request: F,
+    ) -> impl Future<Output = Result<T>> + use<T, F> {
+        let (network, counter) = (self.network.clone(), counter.clone());
+        let failures = self.requests.failures.clone();
+        async move {
+            counter.inc();
+            let task = network.spawn(request);
+            let mut running = Running { task: task.abort_handle(), failures, has_failed: true };
+            let result = task.await.unwrap_or_else(|error| Err(failed(error.to_string())));
+            running.has_failed = result.as_ref().is_err_and(is_failure);
+            result
+        }
+    }
+
+    /// Runs a request with many results, for as long as they keep coming.
+    fn run_stream<T: Send + 'static>(
+        &self,
+        counter: &Counter,
+        request: impl FnOnce(&dyn ObjectStore) -> BoxStream<'static, Result<T>> + Send + 'static,
+    ) -> BoxStream<'static, Result<T>> {
+        let (store, failures) = (self.store.clone(), self.requests.failures.clone());
+        let running = self.run(counter, async move {
+            let results = until_stalled(request(store.as_ref()), STALL_TIMEOUT).await;
+            if results.iter().any(|result| result.as_ref().is_err_and(is_failure)) {
+                failures.inc();
+            }
+            Ok(results)
+        });
+        let results =
+            async { stream::iter(running.await.unwrap_or_else(|error| vec![Err(error)])) };
+        stream::once(results).flatten().boxed()
+    }
+}
+
+/// A request that somebody waits for.
+struct Running {
+    task: AbortHandle,
+    failures: Counter,
+    has_failed: bool,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.task.abort();
+        self.failures.inc_by(u64::from(self.has_failed));
+    }
+}
+
+/// That an object exists, or does not, is an answer.
+fn is_failure(error: &Error) -> bool {
+    !matches!(error, Error::NotFound { .. } | Error::AlreadyExists { .. })
+}
+
+/// The timer starts when this is first polled, so on a thread of the runtime.
+async fn within<T>(timeout: Duration, request: impl Future<Output = Result<T>>) -> Result<T> {
+    tokio::time::timeout(timeout, request).await.unwrap_or_else(|_| Err(timed_out(timeout)))
+}
+
+/// Collects results. If one takes longer than `timeout`, an error is the last.
+async fn until_stalled<T>(
+    mut results: BoxStream<'_, Result<T>>,
+    timeout: Duration,
+) -> Vec<Result<T>> {
+    let mut all = Vec::new();
+    loop {
+        match tokio::time::timeout(timeout, results.next()).await {
+            Ok(Some(result)) => all.push(result),
+            Ok(None) => return all,
+            Err(_) => {
+                all.push(Err(timed_out(timeout)));
+                return all;
+            }
         }
     }
 }
@@ -103,39 +158,6 @@ fn timed_out(timeout: Duration) -> Error {
 
 fn failed(reason: String) -> Error {
     Error::Generic { store: "object store", source: reason.into() }
-}
-
-/// Writes an object that does not exist yet. The object may be there from an earlier try whose
-/// answer was lost; then it has these bytes.
-async fn create(
-    store: Arc<dyn ObjectStore>,
-    location: Path,
-    payload: PutPayload,
-    options: PutOptions,
-) -> Result<PutResult> {
-    let creating = PutOptions { mode: PutMode::Create, ..options.clone() };
-    match store.put_opts(&location, payload.clone(), creating.clone()).await {
-        Err(Error::AlreadyExists { path, source }) => {
-            let there = match store.get(&location).await {
-                // S3 answers 409 while another write of the name is running, and asks to retry
-                // (https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html).
-                Err(Error::NotFound { .. }) => {
-                    return store.put_opts(&location, payload, creating).await;
-                }
-                there => there?.bytes().await?,
-            };
-            if there == Bytes::from(payload) {
-                return Ok(PutResult { e_tag: None, version: None });
-            }
-            Err(Error::AlreadyExists { path, source })
-        }
-        // Some S3-compatible stores have no conditional writes. Names are used once, so this
-        // matters only after an old copy of the catalog was restored.
-        Err(Error::NotImplemented { .. } | Error::NotSupported { .. }) => {
-            store.put_opts(&location, payload, options).await
-        }
-        result => result,
-    }
 }
 
 impl fmt::Display for RemoteStore {
@@ -152,8 +174,18 @@ impl ObjectStore for RemoteStore {
         payload: PutPayload,
         options: PutOptions,
     ) -> Result<PutResult> {
-        let writing = create(self.store.clone(), location.clone(), payload, options);
-        self.run(&self.requests.writes, TRANSFER_TIMEOUT, writing).await
+        let (store, location, requests) =
+            (self.store.clone(), location.clone(), self.requests.clone());
+        let timeout = write_wait(WRITE_TIMEOUT, payload.content_length());
+        let writing = async move {
+            let creation = Creation { store: store.as_ref(), location, payload, options };
+            match creation.run(&requests).await {
+                // The bucket is missing.
+                Err(error @ Error::NotFound { .. }) => Err(failed(error.to_string())),
+                written => written,
+            }
+        };
+        self.run(&self.requests.writes, within(timeout, writing)).await
     }
 
     async fn put_multipart_opts(
@@ -163,7 +195,7 @@ impl ObjectStore for RemoteStore {
     ) -> Result<Box<dyn MultipartUpload>> {
         let (store, location) = (self.store.clone(), location.clone());
         let starting = async move { store.put_multipart_opts(&location, options).await };
-        self.run(&self.requests.writes, TRANSFER_TIMEOUT, starting).await
+        self.run(&self.requests.writes, within(WRITE_TIMEOUT, starting)).await
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
@@ -188,11 +220,13 @@ impl ObjectStore for RemoteStore {
             let (meta, range, attributes) =
                 (found.meta.clone(), found.range.clone(), found.attributes.clone());
             // The caller's thread may have no runtime to read a stream with.
-            let bytes = found.bytes().await?;
+            let chunks = until_stalled(found.into_stream(), STALL_TIMEOUT).await;
+            let chunks: Vec<Bytes> = chunks.into_iter().collect::<Result<_>>()?;
+            let bytes = if let [one] = &chunks[..] { one.clone() } else { chunks.concat().into() };
             let payload = GetResultPayload::Stream(stream::iter([Ok(bytes)]).boxed());
             Ok(GetResult { payload, meta, range, attributes })
         };
-        let read = self.run(&self.requests.reads, TRANSFER_TIMEOUT, reading).await;
+        let read = self.run(&self.requests.reads, reading).await;
         // A quick failure costs the next read nothing.
         if let Err(Error::Generic { source, .. }) = &read
             && began.elapsed() > FAIL_FAST_FOR
@@ -206,48 +240,23 @@ impl ObjectStore for RemoteStore {
         &self,
         locations: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
-        let (store, network) = (self.store.clone(), self.network.clone());
-        let deletes = self.requests.deletes.clone();
-        let deleting = async move {
-            let deleted = network.spawn(async move {
-                deletes.inc();
-                let deleting = store.delete_stream(locations).collect::<Vec<_>>();
-                tokio::time::timeout(TRANSFER_TIMEOUT, deleting).await
-            });
-            match deleted.await {
-                Ok(Ok(deleted)) => stream::iter(deleted),
-                _ => stream::iter(vec![Err(failed("objects were not deleted".to_owned()))]),
-            }
-        };
-        stream::once(deleting).flatten().boxed()
+        self.run_stream(&self.requests.deletes, |store| store.delete_stream(locations))
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (store, prefix) = (self.store.clone(), prefix.cloned());
-        let (network, lists) = (self.network.clone(), self.requests.lists.clone());
-        let listing = async move {
-            lists.inc();
-            let listed = network.spawn(async move {
-                store.list(prefix.as_ref()).try_collect::<Vec<ObjectMeta>>().await
-            });
-            match listed.await {
-                Ok(Ok(objects)) => stream::iter(objects.into_iter().map(Ok).collect::<Vec<_>>()),
-                Ok(Err(error)) => stream::iter(vec![Err(error)]),
-                Err(error) => stream::iter(vec![Err(failed(error.to_string()))]),
-            }
-        };
-        stream::once(listing).flatten().boxed()
+        let prefix = prefix.cloned();
+        self.run_stream(&self.requests.lists, move |store| store.list(prefix.as_ref()))
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         let (store, prefix) = (self.store.clone(), prefix.cloned());
         let listing = async move { store.list_with_delimiter(prefix.as_ref()).await };
-        self.run(&self.requests.lists, READ_TIMEOUT, listing).await
+        self.run(&self.requests.lists, within(STALL_TIMEOUT, listing)).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
         let (store, from, to) = (self.store.clone(), from.clone(), to.clone());
         let copying = async move { store.copy_opts(&from, &to, options).await };
-        self.run(&self.requests.writes, TRANSFER_TIMEOUT, copying).await
+        self.run(&self.requests.writes, within(WRITE_TIMEOUT, copying)).await
     }
 }

@@ -9,6 +9,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::compaction::{FlushError, PurgeFilter};
@@ -30,6 +31,8 @@ enum Rest {
     Everything,
     /// This many of its bytes are deleted.
     Without(u64),
+    /// The disk failed to read the shard.
+    Unknown,
 }
 
 impl StoreInner {
@@ -64,7 +67,11 @@ impl StoreInner {
         }
         let now = self.shard_writer.clock.now();
         shards.sort_by_key(|shard| (age_time(shard, now), shard.record_min));
-        let has_deleted = self.delete_oldest(&mut maintenance, shards, excess)?;
+        maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
+        // The order is that of age, also for shards that failed earlier.
+        maintenance.skipped.retry_earlier_failures();
+        let has_deleted = self.delete_oldest(&mut maintenance, shards, excess)?
+            || maintenance.skipped.end_step()?;
         drop(maintenance);
         self.tick_gc()?;
         Ok(has_deleted)
@@ -132,22 +139,29 @@ impl StoreInner {
         };
         let (mut whole, mut kept_longest, mut freed, mut has_rewritten) =
             (Vec::new(), Vec::new(), 0, false);
+        let mut postponed = 0;
         for shard in shards {
             if freed >= excess || self.is_closing() {
                 break;
             }
-            match self.rest(maintenance, &shard, &leaving) {
+            match self.rest(maintenance, &shard, &leaving)? {
                 Rest::Nothing => {
                     freed += shard.bytes;
                     whole.push(shard);
                 }
                 Rest::Everything => kept_longest.push(shard),
                 Rest::Without(bytes) => {
-                    self.rewrite(maintenance, vec![shard], &leaving)?;
-                    (freed, has_rewritten) = (freed + bytes, true);
+                    if self.rewrite(maintenance, vec![shard], &leaving)? {
+                        (freed, has_rewritten) = (freed + bytes, true);
+                    } else {
+                        postponed += bytes;
+                    }
                 }
+                Rest::Unknown => postponed += shard.bytes,
             }
         }
+        // What is kept for ever is not deleted for space that the next round may free.
+        freed += postponed;
         for shard in kept_longest {
             if freed >= excess || self.is_closing() {
                 break;
@@ -169,31 +183,39 @@ impl StoreInner {
         Ok(true)
     }
 
-    /// What remains of a shard when all records except those kept for ever are deleted. Unknown if
-    /// the shard cannot be read.
+    /// What remains of a shard when all records except those kept for ever are deleted. A damaged
+    /// shard counts as kept for ever.
     fn rest(
         &self,
         maintenance: &mut MaintenanceState,
         shard: &ShardMeta,
         leaving: &PurgeFilter,
-    ) -> Rest {
+    ) -> Result<Rest, FlushError> {
         if leaving.retention.services.is_empty() || leaving.all_expired(shard) {
-            return Rest::Nothing;
+            return Ok(Rest::Nothing);
         }
-        if maintenance.unreadable.contains(&shard.path)
+        if maintenance.skipped.is_damaged(&shard.path)
             || maintenance.kept_longest.contains(&shard.path)
         {
-            return Rest::Everything;
+            return Ok(Rest::Everything);
         }
-        match self.read_shard(shard, |reader| leaving.past(reader)) {
+        let began = Instant::now();
+        Ok(match self.read_shard(shard, |reader| leaving.past(reader)) {
             Ok(0) => {
                 maintenance.kept_longest.insert(shard.path.clone());
                 Rest::Everything
             }
-            Err(_) => Rest::Everything,
             Ok(rows) if rows == shard.rows => Rest::Nothing,
             Ok(rows) => Rest::Without(shard.bytes / shard.rows * rows),
-        }
+            Err(error) => {
+                self.skip(maintenance, &shard.path, error, began)?;
+                if maintenance.skipped.is_damaged(&shard.path) {
+                    Rest::Everything
+                } else {
+                    Rest::Unknown
+                }
+            }
+        })
     }
 }
 

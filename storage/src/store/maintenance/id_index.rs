@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::compaction::{FlushError, reading};
@@ -22,7 +23,10 @@ impl StoreInner {
     /// whether there were any.
     pub(crate) fn tick_id_index(&self) -> Result<bool, IdIndexError> {
         let mut maintenance = self.maintenance.lock();
-        let added = self.add_uncovered(&mut maintenance)?;
+        maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
+        let mut keys = Vec::new();
+        let added = maintenance.run_step(|maintenance| self.read_uncovered(maintenance, &mut keys));
+        self.shard_writer.id_index.add(&keys)?;
         // A flush installs its shards before it adds them to the index. So only entries that exist
         // before the shards are listed can belong to a deleted shard.
         let known = self.shard_writer.id_index.covered();
@@ -35,35 +39,35 @@ impl StoreInner {
             .shard_writer
             .id_index
             .tick_merge(shard_of, || self.closing.load(Ordering::Relaxed))?;
-        Ok(added || merged)
+        Ok(merged || added.map_err(|error| IdIndexError::Shard(error.to_string()))?)
     }
 
     /// The hashes of a shard belong to all its flushes. They are added under those flushes that are
     /// not covered yet, as one group: each of them leads to this shard, and its columns decide.
-    fn add_uncovered(&self, maintenance: &mut MaintenanceState) -> Result<bool, IdIndexError> {
+    fn read_uncovered(
+        &self,
+        maintenance: &mut MaintenanceState,
+        added: &mut Vec<ShardKeys>,
+    ) -> Result<bool, FlushError> {
         let shards = self.state.read().shards.clone();
         let uncovered = shards.flush_ids().without(&self.shard_writer.id_index.covered());
-        let (mut added, mut count): (Vec<ShardKeys>, usize) = (Vec::new(), 0);
+        let mut count = 0;
         for shard in shards.holding(uncovered.iter()).into_iter().map(|number| &shards[number]) {
             if self.closing.load(Ordering::Relaxed) || count >= ADDED_KEYS_MAX {
                 break;
             }
-            if shard.flush_ids.is_empty() || maintenance.unreadable.contains(&shard.path) {
+            if shard.flush_ids.is_empty() || maintenance.skipped.contains(&shard.path) {
                 continue;
             }
+            let began = Instant::now();
             match self.keys_of(shard) {
                 Ok(keys) => {
                     count += keys.len();
                     added.push((shard.flush_ids.clone(), keys));
                 }
-                Err(error) => {
-                    tracing::error!(%error, "the ids of a shard cannot be added to the id index; \
-                                             each lookup reads the shard");
-                    maintenance.unreadable.insert(shard.path.clone());
-                }
+                Err(error) => self.skip(maintenance, &shard.path, error, began)?,
             }
         }
-        self.shard_writer.id_index.add(&added)?;
         Ok(!added.is_empty())
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::compaction::{
@@ -17,32 +18,54 @@ use crate::store::StoreInner;
 const MATURE_BYTES_SHARE: u64 = 40;
 
 impl StoreInner {
-    /// Merges the next shards that the policy selects. Returns whether there were any.
+    /// Merges the next shards that the policy selects. Returns whether there were any. Fails if
+    /// only shards are left that the store fails to read or write.
     pub(crate) fn tick_merge(&self, effort: MergeMode) -> Result<bool, FlushError> {
         let mut maintenance = self.maintenance.lock();
-        let chosen = self
-            .choose_merge(&maintenance, effort)
-            .or_else(|| self.of_older_format(&mut maintenance));
-        let Some(chosen) = chosen else { return Ok(false) };
-        let now = self.trusted_now(&mut maintenance);
-        let leaving = self.purge_filter(&maintenance, &chosen[0].tenant, now);
-        self.rewrite(&mut maintenance, chosen, &leaving)?;
-        Ok(true)
+        maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
+        maintenance.run_step(|maintenance| self.merge_next(maintenance, effort))
+    }
+
+    fn merge_next(
+        &self,
+        maintenance: &mut MaintenanceState,
+        effort: MergeMode,
+    ) -> Result<bool, FlushError> {
+        while !self.is_closing() {
+            let chosen = match self.choose_merge(maintenance, effort) {
+                Some(chosen) => chosen,
+                None => match self.of_older_format(maintenance)? {
+                    Some(shard) => vec![shard],
+                    None => break,
+                },
+            };
+            let now = self.trusted_now(maintenance);
+            let leaving = self.purge_filter(maintenance, &chosen[0].tenant, now);
+            if self.rewrite(maintenance, chosen, &leaving)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The newest shard of an older format. Replaced files stay for a while, so the upgrade pauses
     /// while they take much space.
-    fn of_older_format(&self, maintenance: &mut MaintenanceState) -> Option<Vec<Arc<ShardMeta>>> {
+    fn of_older_format(
+        &self,
+        maintenance: &mut MaintenanceState,
+    ) -> Result<Option<Arc<ShardMeta>>, FlushError> {
         const OBSOLETE_BYTES_MAX: u64 = 256 << 20;
         if maintenance.garbage_bytes() >= OBSOLETE_BYTES_MAX {
-            return None;
+            return Ok(None);
         }
         let is_older = |shard: &Arc<ShardMeta>| {
-            shard.format < crate::shard::FORMAT && !maintenance.unreadable.contains(&shard.path)
+            shard.format < crate::shard::FORMAT && !maintenance.skipped.contains(&shard.path)
         };
         let shards = self.state.read().published();
-        let older = shards.iter().cloned().rfind(is_older);
-        older.or_else(|| self.lacking_terms(maintenance, &shards)).map(|shard| vec![shard])
+        match shards.iter().cloned().rfind(is_older) {
+            None => self.lacking_terms(maintenance, &shards),
+            older => Ok(older),
+        }
     }
 
     /// The newest shard whose index lacks terms. Only its footer shows that, so each footer is read
@@ -52,31 +75,35 @@ impl StoreInner {
         &self,
         maintenance: &mut MaintenanceState,
         shards: &[Arc<ShardMeta>],
-    ) -> Option<Arc<ShardMeta>> {
+    ) -> Result<Option<Arc<ShardMeta>>, FlushError> {
         const FOOTERS_MAX: usize = 64;
         if !self.mode.is_shared() && !self.cache.saw_lacking_terms() {
-            return None;
+            return Ok(None);
         }
         let unexamined = maintenance
             .unexamined
             .get_or_insert_with(|| shards.iter().map(|shard| shard.path.clone()).collect());
         if unexamined.is_empty() {
-            return None;
+            return Ok(None);
         }
         let by_path: HashMap<_, _> = shards.iter().map(|shard| (&shard.path, shard)).collect();
-        unexamined
-            .retain(|path| by_path.contains_key(path) && !maintenance.unreadable.contains(path));
-        for _ in 0..FOOTERS_MAX {
-            let shard = Arc::clone(by_path[&unexamined.pop()?]);
-            let open = || ShardReader::open(self.shard_writer.objects.clone(), (*shard).clone());
-            // A shard that cannot be opened now is examined after the next start.
-            if reading(&shard, open).ok()?.lacks_terms() {
+        unexamined.retain(|path| by_path.contains_key(path));
+        let next = unexamined.iter().rev().filter(|path| !maintenance.skipped.contains(path));
+        let next: Vec<_> = next.take(FOOTERS_MAX).map(|path| by_path[path]).collect();
+        for shard in next {
+            let open = || ShardReader::open(self.shard_writer.objects.clone(), (**shard).clone());
+            let began = Instant::now();
+            match reading(shard, open) {
                 // It stays in the list until it is replaced, because the rewrite may fail.
-                unexamined.push(shard.path.clone());
-                return Some(shard);
+                Ok(reader) if reader.lacks_terms() => return Ok(Some(shard.clone())),
+                Ok(_) => maintenance
+                    .unexamined
+                    .get_or_insert_default()
+                    .retain(|path| *path != shard.path),
+                Err(error) => self.skip(maintenance, &shard.path, error, began)?,
             }
         }
-        None
+        Ok(None)
     }
 
     fn choose_merge(
@@ -88,7 +115,7 @@ impl StoreInner {
         let left_alone = |shard: &ShardMeta| {
             shard.bytes * MATURE_BYTES_SHARE >= self.settings.merge_bytes_max as u64
                 || maintenance.too_large.contains(&shard.path)
-                || maintenance.unreadable.contains(&shard.path)
+                || maintenance.skipped.contains(&shard.path)
         };
         let mut groups: BTreeMap<(&Tenant, Signal), Vec<&Arc<ShardMeta>>> = BTreeMap::new();
         for shard in shards.iter().filter(|shard| !left_alone(shard)) {
@@ -122,14 +149,16 @@ impl StoreInner {
         }
     }
 
-    /// Rewrites shards as one, without expired and deleted records.
+    /// Rewrites shards as one, without expired and deleted records. Returns false if that failed,
+    /// and one of them is skipped from now on.
     pub(super) fn rewrite(
         &self,
         maintenance: &mut MaintenanceState,
         chosen: Vec<Arc<ShardMeta>>,
         leaving: &PurgeFilter,
-    ) -> Result<(), FlushError> {
+    ) -> Result<bool, FlushError> {
         let metas: Vec<&ShardMeta> = chosen.iter().map(Arc::as_ref).collect();
+        let began = Instant::now();
         let written = match self.shard_writer.rewrite(&metas, leaving) {
             Ok(RewriteOutcome::Shard(written)) => Some(written),
             Ok(RewriteOutcome::Nothing) => None,
@@ -139,18 +168,15 @@ impl StoreInner {
                     .max_by_key(|shard| shard.bytes)
                     .expect("a merge has at least two sources");
                 maintenance.too_large.insert(largest.path.clone());
-                return Ok(());
-            }
-            Err(FlushError::Read { path, error }) => {
-                tracing::error!(shard = %path, %error, "a shard cannot be rewritten and stays \
-                                                        unchanged");
-                self.metrics.merge_failures.inc();
-                maintenance.unreadable.insert(path);
-                return Ok(());
+                return Ok(true);
             }
             Err(error) => {
                 self.metrics.merge_failures.inc();
-                return Err(error);
+                let path = match &error {
+                    FlushError::Read { path, .. } => path.clone(),
+                    _ => chosen[0].path.clone(),
+                };
+                return self.skip(maintenance, &path, error, began).map(|()| false);
             }
         };
         let rows_read: u64 = chosen.iter().map(|shard| shard.rows).sum();
@@ -162,6 +188,6 @@ impl StoreInner {
             maintenance.note_clean(&written.path, leaving.tombstones.newest());
         }
         self.end(maintenance, written, chosen);
-        Ok(())
+        Ok(true)
     }
 }

@@ -11,6 +11,7 @@ mod purge;
 mod replay;
 mod retention_guard;
 mod round;
+mod skipped;
 #[cfg(test)]
 mod tests;
 mod wakeup;
@@ -38,14 +39,13 @@ use purge::PurgeState;
 pub(crate) use replay::Replay;
 pub(crate) use retention_guard::RetentionGuard;
 pub(crate) use round::MaintenanceRound;
+use skipped::SkippedShards;
 pub(crate) use wakeup::Wakeup;
 
 /// How often the flush thread checks for work when nothing wakes it.
 pub(super) const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the maintenance thread checks for shards to merge, to purge and to delete.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long an unreadable shard is skipped.
-const UNREADABLE_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 
 /// The state of the maintenance thread between its rounds.
 pub(crate) struct MaintenanceState {
@@ -53,10 +53,7 @@ pub(crate) struct MaintenanceState {
     obsolete_files: Vec<ObsoleteFile>,
     /// Shards that need too much memory to be merged.
     too_large: HashSet<String>,
-    /// Shards that cannot be read: they stay unchanged.
-    unreadable: HashSet<String>,
-    /// When the first of them was added, by the monotonic clock.
-    unreadable_since: Duration,
+    skipped: SkippedShards,
     /// Shards whose index may lack terms, the newest last; none until they are listed.
     unexamined: Option<Vec<String>>,
     /// Shards whose records all belong to services that are kept for ever.
@@ -79,22 +76,13 @@ impl MaintenanceState {
         MaintenanceState {
             obsolete_files,
             too_large: HashSet::new(),
-            unreadable: HashSet::new(),
-            unreadable_since: Duration::ZERO,
+            skipped: SkippedShards::default(),
             unexamined: None,
             kept_longest: HashSet::new(),
             purge_states: HashMap::new(),
             trusted_clock,
             retention,
             large_deletion_is_meant,
-        }
-    }
-
-    /// Retries unreadable shards after a while: the reason may have been too many open files.
-    fn retry_unreadable(&mut self, now: Duration) {
-        if now.saturating_sub(self.unreadable_since) >= UNREADABLE_RETRY_AFTER {
-            self.unreadable_since = now;
-            self.unreadable.clear();
         }
     }
 
@@ -105,15 +93,11 @@ impl MaintenanceState {
 
     /// Removes the state of shards that no longer exist.
     fn keep_only(&mut self, shards: &[Arc<ShardMeta>]) {
-        let known = self.purge_states.len()
-            + self.too_large.len()
-            + self.unreadable.len()
-            + self.kept_longest.len();
+        let known = self.purge_states.len() + self.too_large.len() + self.kept_longest.len();
         if known > 2 * shards.len() {
             let there: HashSet<&str> = shards.iter().map(|shard| shard.path.as_str()).collect();
             self.purge_states.retain(|path, _| there.contains(path.as_str()));
             self.too_large.retain(|path| there.contains(path.as_str()));
-            self.unreadable.retain(|path| there.contains(path.as_str()));
             self.kept_longest.retain(|path| there.contains(path.as_str()));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use super::MaintenanceState;
 use super::gc::ObsoleteFile;
@@ -36,33 +37,48 @@ impl MaintenanceState {
 
 impl StoreInner {
     /// Purges the next shard, or several that are completely expired. Returns whether there was
-    /// anything to purge.
+    /// anything to purge. Fails if only shards are left that cannot be purged.
     pub(crate) fn tick_purge(&self) -> Result<bool, FlushError> {
         let mut maintenance = self.maintenance.lock();
-        maintenance.retry_unreadable(self.shard_writer.clock.monotonic());
+        maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
         let now = self.trusted_now(&mut maintenance);
         let shards = self.state.read().published();
         maintenance.keep_only(&shards);
         self.tick_retention(&mut maintenance, &shards, now)?;
         if now.is_none() && self.state.read().tombstones.is_empty() {
-            return Ok(false);
+            return maintenance.skipped.end_step();
         }
         if self.purge_whole_shard(&mut maintenance, &shards, now)? {
             return Ok(true);
         }
-        for shard in &shards {
+        maintenance.run_step(|maintenance| self.purge_next(maintenance, &shards, now))
+    }
+
+    fn purge_next(
+        &self,
+        maintenance: &mut MaintenanceState,
+        shards: &[Arc<ShardMeta>],
+        now: Option<UnixNanos>,
+    ) -> Result<bool, FlushError> {
+        for shard in shards {
             if self.closing.load(Ordering::Relaxed) {
                 return Ok(false);
             }
-            let leaving = self.purge_filter(&maintenance, &shard.tenant, now);
-            if !maintenance.unreadable.contains(&shard.path)
-                && self.has_purgeable(&mut maintenance, shard, &leaving)
-            {
-                self.rewrite(&mut maintenance, vec![shard.clone()], &leaving)?;
-                return Ok(true);
+            let leaving = self.purge_filter(maintenance, &shard.tenant, now);
+            let began = Instant::now();
+            match self.look(maintenance, shard, &leaving) {
+                Ok(false) => continue,
+                Ok(true) if maintenance.skipped.contains(&shard.path) => {}
+                Ok(true) => {
+                    if self.rewrite(maintenance, vec![shard.clone()], &leaving)? {
+                        return Ok(true);
+                    }
+                }
+                Err(error) => self.skip(maintenance, &shard.path, error, began)?,
             }
+            maintenance.skipped.note_unpurged(&shard.path);
         }
-        self.remove_tombstones(&maintenance)?;
+        self.remove_tombstones(maintenance)?;
         Ok(false)
     }
 
@@ -107,53 +123,37 @@ impl StoreInner {
         Ok(())
     }
 
-    /// Whether a shard should be rewritten now. An unreadable one is skipped.
-    fn has_purgeable(
-        &self,
-        maintenance: &mut MaintenanceState,
-        shard: &Arc<ShardMeta>,
-        leaving: &PurgeFilter,
-    ) -> bool {
-        let looked = maintenance.purge_states.get(&shard.path).copied().unwrap_or_default();
-        match self.look(shard, leaving, looked) {
-            Ok((looked, has_leaving)) => {
-                maintenance.purge_states.insert(shard.path.clone(), looked);
-                has_leaving
-            }
-            Err(error) => {
-                tracing::error!(%error, "a shard cannot be read; its expired and deleted records \
-                                         stay on disk");
-                maintenance.unreadable.insert(shard.path.clone());
-                false
-            }
-        }
-    }
-
+    /// Whether a shard should be rewritten now. A skipped shard is not read, so it counts unless
+    /// the catalog and the id index rule that out.
     fn look(
         &self,
+        maintenance: &mut MaintenanceState,
         shard: &ShardMeta,
         leaving: &PurgeFilter,
-        mut looked: PurgeState,
-    ) -> Result<(PurgeState, bool), FlushError> {
+    ) -> Result<bool, FlushError> {
+        let is_skipped = maintenance.skipped.contains(&shard.path);
+        let looked = maintenance.purge_states.entry(shard.path.clone()).or_default();
         let newer = leaving.tombstones.since(looked.clean);
         let concerned = newer.iter().filter(|tombstone| shard.record_min < tombstone.before);
         let terms: Vec<IdTerm> = concerned.map(|tombstone| tombstone.term.clone()).collect();
-        if !terms.is_empty() && self.shard_writer.id_index.may_hold(&shard.flush_ids, &terms) {
-            let deleted = self.read_shard(shard, |reader| newer.rows_of_shard(reader))?;
-            if !deleted.is_empty() {
-                return Ok((looked, true));
-            }
+        if !terms.is_empty()
+            && self.shard_writer.id_index.may_hold(&shard.flush_ids, &terms)
+            && (is_skipped
+                || !self.read_shard(shard, |reader| newer.rows_of_shard(reader))?.is_empty())
+        {
+            return Ok(true);
         }
         looked.clean = leaving.tombstones.newest().max(looked.clean);
         if !leaving.partly_expired(shard) {
-            return Ok((looked, false));
+            return Ok(false);
         }
         let due = match looked.due {
             Some(due) => due,
+            None if is_skipped => return Ok(true),
             None => self.read_shard(shard, |reader| leaving.next_purge(reader))?,
         };
         looked.due = Some(due);
-        Ok((looked, leaving.now.is_some_and(|now| due <= now)))
+        Ok(leaving.now.is_some_and(|now| due <= now))
     }
 
     pub(super) fn read_shard<T>(

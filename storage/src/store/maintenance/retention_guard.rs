@@ -3,6 +3,7 @@
 //! applies.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::catalog::{Catalog, CatalogError};
@@ -11,7 +12,7 @@ use crate::memtable::Tombstones;
 use crate::model::UnixNanos;
 use crate::retention::Retention;
 use crate::settings::StoreSettings;
-use crate::shard::ShardMeta;
+use crate::shard::{ReadFault, ShardMeta};
 use crate::store::StoreInner;
 
 /// The retention that applies.
@@ -73,11 +74,8 @@ impl StoreInner {
         if maintenance.retention.is_decided() {
             return Ok(());
         }
-        let taken = self.retention_impact(
-            maintenance,
-            shards,
-            now.unwrap_or_else(|| self.shard_writer.clock.now()),
-        );
+        let time = now.unwrap_or_else(|| self.shard_writer.clock.now());
+        let Some(taken) = self.retention_impact(maintenance, shards, time)? else { return Ok(()) };
         if taken.rows > taken.all / 2 {
             maintenance.retention.is_refused = true;
             self.metrics.retention_held.set(1);
@@ -95,14 +93,14 @@ impl StoreInner {
         Ok(())
     }
 
-    /// The records that the new retention would delete and the current one does not. Records of an
-    /// unreadable shard count as kept.
+    /// The records that the new retention would delete and the current one does not. Records of a
+    /// damaged shard count as kept. None if the store fails, so that a later round decides.
     fn retention_impact(
         &self,
-        maintenance: &MaintenanceState,
+        maintenance: &mut MaintenanceState,
         shards: &[Arc<ShardMeta>],
         now: UnixNanos,
-    ) -> RetentionImpact {
+    ) -> Result<Option<RetentionImpact>, FlushError> {
         let leaving = |retention: &Arc<Retention>| PurgeFilter {
             tombstones: Arc::new(Tombstones::default()),
             retention: retention.clone(),
@@ -112,20 +110,31 @@ impl StoreInner {
             (leaving(&maintenance.retention.requested), leaving(&maintenance.retention.in_force));
         let mut taken = RetentionImpact::default();
         for shard in shards {
-            let past_before = self.past(shard, &before);
-            taken.all += shard.rows - past_before;
-            taken.rows += self.past(shard, &requested).saturating_sub(past_before);
+            let began = Instant::now();
+            let past = self.past(shard, &before);
+            match past.and_then(|past| Ok((past, self.past(shard, &requested)?))) {
+                Ok((past_before, past)) => {
+                    taken.all += shard.rows - past_before;
+                    taken.rows += past.saturating_sub(past_before);
+                }
+                Err(error) => {
+                    return self.skip(maintenance, &shard.path, error, began).map(|()| None);
+                }
+            }
         }
-        taken
+        Ok(Some(taken))
     }
 
-    fn past(&self, shard: &ShardMeta, leaving: &PurgeFilter) -> u64 {
+    fn past(&self, shard: &ShardMeta, leaving: &PurgeFilter) -> Result<u64, FlushError> {
         if leaving.none_expired(shard) {
-            0
-        } else if leaving.all_expired(shard) {
-            shard.rows
-        } else {
-            self.read_shard(shard, |reader| leaving.past(reader)).unwrap_or(0)
+            return Ok(0);
+        }
+        if leaving.all_expired(shard) {
+            return Ok(shard.rows);
+        }
+        match self.read_shard(shard, |reader| leaving.past(reader)) {
+            Err(FlushError::Read { fault: ReadFault::Damage, .. }) => Ok(0),
+            past => past,
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Tests retention, deletion and the removal of files, with a simulated clock and a restart at each
 //! step.
 
+mod failing_reads;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -406,7 +408,7 @@ async fn a_shard_that_cannot_be_read_keeps_its_tombstone() {
         (0, 1),
         "an unreadable shard is reported"
     );
-    test_store.run_maintenance();
+    test_store.store().tick_purge().unwrap_err();
     assert_eq!((test_store.tombstones(), path.exists()), (1, true));
     std::fs::write(&path, intact).unwrap();
     test_store.crash();

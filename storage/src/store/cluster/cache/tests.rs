@@ -1,0 +1,117 @@
+//! Tests what the cache reads, keeps and removes.
+
+use std::fs;
+
+use futures::executor::block_on;
+use object_store::memory::InMemory;
+
+use super::*;
+use crate::id_index::RunSize;
+
+fn cache(folder: &std::path::Path, bytes_max: u64) -> (Arc<InMemory>, CachedStore) {
+    let store = Arc::new(InMemory::new());
+    let counts = CacheCounts::default();
+    let disk = Arc::new(crate::disk::LocalDisk);
+    let cache =
+        CachedStore::open(store.clone(), disk, folder, String::new(), bytes_max, counts).unwrap();
+    cache.pieces.lock().listed.insert(cache.owner("a.parquet"));
+    (store, cache)
+}
+
+#[test]
+fn any_range_reads_as_from_the_store_and_the_second_time_from_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), u64::MAX);
+    let bytes: Vec<u8> = (0..3 * PIECE_BYTES + 7).map(|at| (at % 251) as u8).collect();
+    let (path, end) = (Path::from("a.parquet"), bytes.len() as u64);
+    block_on(store.put(&path, bytes.clone().into())).unwrap();
+    let ranges = [0..1, 5..PIECE_BYTES + 5, PIECE_BYTES - 1..end, end - 3..end, 9..9];
+    for misses in [4, 4] {
+        let read = block_on(cache.get_ranges(&path, &ranges)).unwrap();
+        for (range, read) in ranges.iter().zip(read) {
+            assert_eq!(read, bytes[range.start as usize..range.end as usize], "{range:?}");
+        }
+        assert_eq!(cache.counts.misses.get(), misses);
+    }
+    for file in fs::read_dir(folder.path()).unwrap() {
+        fs::write(file.unwrap().path(), "damaged").unwrap();
+    }
+    let read = block_on(cache.get_ranges(&path, &ranges[..1])).unwrap();
+    assert_eq!((&read[0][..], cache.counts.misses.get()), (&bytes[..1], 5));
+}
+
+#[test]
+fn the_third_miss_reads_the_rest_of_a_shard() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), u64::MAX);
+    let path = Path::from("a.parquet");
+    block_on(store.put(&path, vec![1; 40 * PIECE_BYTES as usize].into())).unwrap();
+    for at in (0..40).rev().map(|piece| piece * PIECE_BYTES) {
+        assert_eq!(block_on(cache.get_range(&path, at..at + 1)).unwrap(), [1][..]);
+    }
+    assert_eq!(cache.counts.misses.get(), 3);
+}
+
+#[test]
+fn the_oldest_pieces_make_room() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), 2 * PIECE_BYTES + 100);
+    let path = Path::from("a.parquet");
+    block_on(store.put(&path, vec![1; 4 * PIECE_BYTES as usize].into())).unwrap();
+    for piece in 0..4 {
+        let at = piece * PIECE_BYTES;
+        block_on(cache.get_range(&path, at..at + 1)).unwrap();
+    }
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+}
+
+#[test]
+fn only_what_the_catalog_lists_is_on_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), u64::MAX);
+    let run = |run| RunSize { run, bytes: 1, pieces: 1, piece_bytes: 1 };
+    cache.follow(&Changes { runs: vec![run(1), run(2)], ..Changes::default() });
+    let paths = [
+        "a.parquet",
+        "_needle/ids/0000000001.ids",
+        "_needle/ids/0000000001-00000.blocks",
+        "_needle/ids/0000000002.ids",
+        "_needle/journal/1",
+        "_needle/log/1/1",
+    ];
+    let read_all = || {
+        for path in paths {
+            assert_eq!(
+                block_on(cache.get_range(&path.into(), 0..path.len() as u64)).unwrap(),
+                path
+            );
+        }
+    };
+    let on_disk = || {
+        let files = fs::read_dir(folder.path())
+            .unwrap()
+            .map(|file| fs::read(file.unwrap().path()).unwrap());
+        let files: Vec<Vec<u8>> = files.collect();
+        let has = |path: &&str| files.iter().any(|file| file.ends_with(path.as_bytes()));
+        paths.into_iter().filter(has).collect::<Vec<_>>()
+    };
+    paths
+        .iter()
+        .for_each(|path| drop(block_on(store.put(&(*path).into(), (*path).into())).unwrap()));
+    read_all();
+    assert_eq!(on_disk(), paths[..4]);
+
+    let removed_shards = vec!["a.parquet".to_owned()];
+    cache.follow(&Changes { removed_shards, removed_runs: vec![1], ..Changes::default() });
+    assert_eq!(on_disk(), [paths[3]]);
+    read_all();
+    let misses = cache.counts.misses.get();
+    read_all();
+    assert_eq!((on_disk(), cache.counts.misses.get()), (vec![paths[3]], misses), "a late query");
+
+    let (_, restarted) = self::cache(folder.path(), u64::MAX);
+    restarted.follow(&Changes { is_whole: true, runs: vec![run(2)], ..Changes::default() });
+    assert_eq!(on_disk(), [paths[3]]);
+    restarted.follow(&Changes { is_whole: true, ..Changes::default() });
+    assert_eq!((on_disk().len(), restarted.pieces.lock().bytes), (0, 0));
+}
