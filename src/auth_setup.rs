@@ -1,41 +1,60 @@
-//! Connects authentication with the routes, and reloads tokens and certificates when their files
-//! change.
+//! Connects authentication with the routes, and reloads certificates when their files change.
 
 use std::sync::Arc;
 
 use axum::Router;
+use jiff::Timestamp;
 use needle_ingest::Ingest;
+use needle_storage::{MemoryMetadata, Store};
 use needle_web::Access;
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
 use crate::exit::ConfigError;
 use crate::server::{
-    AuthLayer, AuthMetrics, CERTIFICATE_POLL_INTERVAL, ErrorFormat, ServerTls, TlsMetrics,
+    AuthLayer, AuthMetrics, CERTIFICATE_POLL_INTERVAL, Credentials, ErrorFormat, ServerTls,
+    TlsMetrics,
 };
 use crate::settings::Settings;
-use crate::tokens::{self, TokenScope, TokenStore};
+use crate::tokens::{Admission, ClusterTokens, TokenFile, TokenScope, TokenStore};
 
 /// Tokens, TLS certificates and the authentication layer.
 pub(crate) struct AuthSetup {
-    tokens: Arc<TokenStore>,
     pub(crate) tls: Option<Arc<ServerTls>>,
     pub(crate) layer: AuthLayer,
-    metrics: AuthMetrics,
 }
 
 impl AuthSetup {
-    /// Reads the certificates and checks the settings for remote access.
+    /// Checks the settings for remote access before a port is bound.
+    pub(crate) fn check(settings: &Settings) -> Result<(), ConfigError> {
+        let file = TokenFile::of(&settings.storage.data);
+        // The tokens of a cluster are checked when the node has joined it.
+        let has_token = settings.node().is_some() || {
+            let tokens = file.read().map_err(|error| ConfigError(error.to_string()))?;
+            tokens.iter().flatten().any(|token| token.is_valid(Timestamp::now()))
+        };
+        settings.exposure(has_token).map(drop)
+    }
+
+    /// Reads the tokens and the certificates, and checks the settings for remote access. In a
+    /// cluster this blocks on the network.
     pub(crate) fn open(
         settings: &Settings,
-        tokens: TokenStore,
+        store: &Store,
         ingest: &Ingest,
         registry: &mut Registry,
-    ) -> Result<AuthSetup, ConfigError> {
+    ) -> anyhow::Result<AuthSetup> {
+        let own_file = TokenFile::of(&settings.storage.data);
+        let cluster = store.access_marks().map(|marks| ClusterTokens { marks, own_file });
+        let tokens = match TokenStore::open(TokenFile::new(store.metadata()), cluster) {
+            Err(error) if !error.is_of_catalog() => Err(ConfigError(error.to_string()))?,
+            opened => opened?,
+        };
         let metrics = AuthMetrics::register(registry);
-        let exposure = settings.exposure(tokens.has_valid())?;
+        // A node without its tokens admits nobody, and must be there when a new one is created.
+        let is_closed = tokens.has_valid() || tokens.admission() == Admission::TokensLost;
+        let exposure = settings.exposure(is_closed)?;
         metrics.insecure.set(i64::from(exposure.insecure));
-        metrics.token_file_readable.set(1);
         if exposure.insecure {
             tracing::warn!(
                 "other machines can reach this server without a token or without encryption"
@@ -47,15 +66,20 @@ impl AuthSetup {
             }
             None => None,
         };
-        let tokens = Arc::new(tokens);
+        // One machine keeps sessions in memory, so signing in also works with a full disk.
+        let sessions = match settings.node() {
+            Some(_) => store.metadata(),
+            None => Arc::new(MemoryMetadata::default()),
+        };
+        let credentials = Credentials::watch(tokens, sessions, &metrics)?;
         let layer = AuthLayer::new(
-            Arc::clone(&tokens),
+            credentials,
             exposure,
             (settings.origins()?, settings.hosts()?),
-            metrics.clone(),
+            metrics,
             ingest.clone(),
         );
-        Ok(AuthSetup { tokens, tls, layer, metrics })
+        Ok(AuthSetup { tls, layer })
     }
 
     /// Adds authentication and CORS to routes over HTTP that receive records.
@@ -76,21 +100,9 @@ impl AuthSetup {
         }
     }
 
-    /// Checks the files of tokens and certificates for changes until the shutdown.
-    pub(crate) fn watch_files(self, shutdown: &CancellationToken) {
-        let AuthSetup { tokens, tls, metrics, .. } = self;
-        let stop = shutdown.clone();
-        tokio::spawn(async move {
-            let mut clock = tokio::time::interval(tokens::POLL_INTERVAL);
-            while stop.run_until_cancelled(clock.tick()).await.is_some() {
-                let tokens = Arc::clone(&tokens);
-                let is_readable = tokio::task::spawn_blocking(move || tokens.reload_if_changed())
-                    .await
-                    .unwrap_or(false);
-                metrics.token_file_readable.set(i64::from(is_readable));
-            }
-        });
-        let Some(tls) = tls else { return };
+    /// Checks the files of the certificates for changes until the shutdown.
+    pub(crate) fn watch_certificates(self, shutdown: &CancellationToken) {
+        let Some(tls) = self.tls else { return };
         let stop = shutdown.clone();
         tokio::spawn(async move {
             let mut clock = tokio::time::interval(CERTIFICATE_POLL_INTERVAL);

@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use jiff::Timestamp;
 use needle_ingest::{Ingest, decoder};
 use needle_query::QueryEngine;
-use needle_storage::{PeerSettings, SAVED_SEARCHES_FILE, Store};
+use needle_storage::{PeerSettings, Store};
 use needle_web::{SavedSearches, Web, WebMetrics};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
@@ -26,7 +25,7 @@ use crate::server::{
 };
 use crate::settings::{PeerListener, ServeFlags, Settings};
 use crate::shutdown::Signals;
-use crate::tokens::{TokenFile, TokenScope, TokenStore};
+use crate::tokens::TokenScope;
 use crate::{status, systemd, telemetry};
 
 /// Run the server: receive, store and query logs and traces
@@ -64,13 +63,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
     if let Some(warning) = settings.memory_warning() {
         tracing::warn!("{warning}");
     }
-    // Check the tokens before a port is bound.
-    let tokens = TokenFile::of(&settings.storage.data)
-        .shared(settings.shared_files()?)
-        .read()
-        .map_err(|error| ConfigError(error.to_string()))?;
-    let now = Timestamp::now();
-    settings.exposure(tokens.iter().any(|token| token.is_valid(now)))?;
+    AuthSetup::check(&settings)?;
     runtime()?.block_on(async {
         let mut signals = Signals::listen()?;
         let listeners = Listeners::bind(&settings).await?;
@@ -251,17 +244,6 @@ async fn open_store(
     Ok((store.map_err(|error| ConfigError(error.to_string()))?, registry))
 }
 
-/// Opens the tokens and the saved searches. In a cluster this blocks on the network.
-fn open_files(settings: &Settings) -> Result<(TokenStore, SavedSearches), ConfigError> {
-    let (data, shared) = (&settings.storage.data, settings.shared_files()?);
-    let tokens = TokenStore::open(TokenFile::of(data).shared(shared.clone()));
-    let saved_searches = match shared {
-        Some(files) => SavedSearches::in_cluster(files),
-        None => SavedSearches::in_file(data.join("_needle").join(SAVED_SEARCHES_FILE)),
-    };
-    Ok((tokens.map_err(|error| ConfigError(error.to_string()))?, saved_searches))
-}
-
 /// Creates the engine, and the routes by which other query nodes give it tasks.
 fn query_engine(
     settings: &Settings,
@@ -294,13 +276,14 @@ pub(crate) struct Server {
 impl Server {
     /// Opens the data folder and serves all listeners.
     pub(crate) async fn start(settings: &Settings, listeners: Listeners) -> anyhow::Result<Server> {
-        let (tokens, saved_searches) = tokio::task::block_in_place(|| open_files(settings))?;
         let addresses = listeners.addresses()?;
         let peers = listeners.peers(settings)?;
         let (store, mut registry) = open_store(settings, peers.clone()).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
         let (engine, tasks) = query_engine(settings, &store, &peers, &mut registry)?;
-        let auth = AuthSetup::open(settings, tokens, &ingest, &mut registry)?;
+        let auth = tokio::task::block_in_place(|| {
+            AuthSetup::open(settings, &store, &ingest, &mut registry)
+        })?;
         let (web_metrics, metrics) =
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
         let roles = settings.roles();
@@ -313,7 +296,7 @@ impl Server {
         let web = Web::new(engine, settings.web.clone(), Arc::new(registry), further)
             .with_queries(roles.query)
             .with_metrics(web_metrics)
-            .with_saved_searches(saved_searches)
+            .with_saved_searches(SavedSearches::new(store.metadata()))
             .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));
         let (shutdown, cut) = (CancellationToken::new(), CancellationToken::new());
         let limits = Arc::new(settings.server.clone());
@@ -339,7 +322,7 @@ impl Server {
                 name
             });
         }
-        auth.watch_files(&shutdown);
+        auth.watch_certificates(&shutdown);
         let shutdown_timeout = Duration::from_millis(settings.shutdown_timeout_ms);
         let drain_timeout = settings.server.drain_timeout();
         Ok(Server {

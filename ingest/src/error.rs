@@ -54,6 +54,8 @@ pub(crate) enum IngestError {
     Forbidden(String),
     #[error("{0}")]
     TooOften(String),
+    #[error("{0}")]
+    TokensUnavailable(String),
     #[error(
         "decoding this request failed because of a bug in needle: keep the request and report \
              it"
@@ -82,6 +84,7 @@ impl IngestError {
         match status {
             StatusCode::UNAUTHORIZED => IngestError::Unauthenticated(why),
             StatusCode::TOO_MANY_REQUESTS => IngestError::TooOften(why),
+            StatusCode::SERVICE_UNAVAILABLE => IngestError::TokensUnavailable(why),
             _ => IngestError::Forbidden(why),
         }
     }
@@ -116,9 +119,10 @@ impl IngestError {
             IngestError::Unauthenticated(_) => StatusCode::UNAUTHORIZED,
             IngestError::Forbidden(_) => StatusCode::FORBIDDEN,
             // OTLP clients retry only 429, 502, 503 and 504.
-            IngestError::Store(_) | IngestError::Busy { .. } | IngestError::TenantRate { .. } => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            IngestError::Store(_)
+            | IngestError::TokensUnavailable(_)
+            | IngestError::Busy { .. }
+            | IngestError::TenantRate { .. } => StatusCode::SERVICE_UNAVAILABLE,
             IngestError::Slow => StatusCode::REQUEST_TIMEOUT,
             IngestError::Fault => StatusCode::INTERNAL_SERVER_ERROR,
         }
@@ -146,6 +150,7 @@ impl IngestError {
                 | IngestError::TenantRate { .. }
                 | IngestError::Store(_)
                 | IngestError::TooOften(_)
+                | IngestError::TokensUnavailable(_)
         )
     }
 
@@ -163,7 +168,7 @@ impl IngestError {
             IngestError::NoneUsable { .. } | IngestError::Nothing => "none_usable",
             IngestError::Busy { .. } => "busy",
             IngestError::TenantRate { .. } => "tenant_rate",
-            IngestError::Store(_) => "store",
+            IngestError::Store(_) | IngestError::TokensUnavailable(_) => "store",
             IngestError::Slow | IngestError::Broken(_) => "broken",
             IngestError::Unauthenticated(_) => "unauthenticated",
             IngestError::Forbidden(_) => "forbidden",

@@ -42,7 +42,8 @@ pub use error::{QueryError, columns_of, predicate_of};
 pub use language::duration_of;
 pub use language::is_piped;
 pub use needle_storage::{
-    ClusterReport, Disk, LocalDisk, NodeReport, SAVED_SEARCHES_FILE, SharedFiles, model,
+    ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
+    NodeReport, model,
 };
 pub use response::*;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};

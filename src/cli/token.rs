@@ -1,13 +1,15 @@
-//! `needle token`: creates, lists and revokes the access tokens of a data folder.
+//! `needle token`: creates, lists and revokes the access tokens of a data folder or a cluster.
 
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use needle_storage::model::Tenant;
+use needle_storage::{AccessMarks, cluster_metadata};
 use serde_json::json;
 
 use super::check::FolderArguments;
 use crate::duration::parse_duration;
 use crate::exit::{ConfigError, ExitStatus};
+use crate::settings::Settings;
 use crate::terminal::{Color, Output, note, visible};
 use crate::tokens::{
     ParsedToken, TokenFile, TokenFileError, TokenRecord, TokenScope, TokenText, id_in,
@@ -36,6 +38,7 @@ enum Action {
     Create(CreateCommand),
     List(ListCommand),
     Revoke(RevokeCommand),
+    Reset(ResetCommand),
 }
 
 /// Create a token; it is printed only once
@@ -79,6 +82,16 @@ struct RevokeCommand {
     folder: FolderArguments,
 }
 
+/// Delete all tokens; after a restart the server accepts requests without one
+#[derive(Debug, Args)]
+struct ResetCommand {
+    /// Confirm that everybody who reaches the server may read, send and delete records.
+    #[arg(long, required = true)]
+    yes: bool,
+    #[command(flatten)]
+    folder: FolderArguments,
+}
+
 fn tenant(text: &str) -> Result<Tenant, String> {
     Tenant::new(text).map_err(|error| error.to_string())
 }
@@ -98,16 +111,38 @@ pub(crate) fn run(command: &TokenCommand) -> anyhow::Result<ExitStatus> {
         Action::Create(command) => create(command),
         Action::List(command) => list(command),
         Action::Revoke(command) => revoke(command),
+        Action::Reset(command) => reset(command),
     }
 }
 
-fn token_file(arguments: &FolderArguments) -> Result<TokenFile, ConfigError> {
-    let settings = arguments.settings()?;
-    Ok(TokenFile::of(&settings.storage.data).shared(settings.shared_files()?))
+const NODES_MARK: &str = "only the catalog has the change until a node notes it in the store";
+
+fn token_file(settings: &Settings) -> Result<TokenFile, ConfigError> {
+    match settings.node() {
+        Some(node) => cluster_metadata(node).map(TokenFile::new).map_err(ConfigError),
+        None => Ok(TokenFile::of(&settings.storage.data)),
+    }
+}
+
+/// Writes a mark to the object store of a cluster. One machine has no marks.
+fn mark(
+    settings: &Settings,
+    write: impl FnOnce(&AccessMarks) -> Result<(), String>,
+) -> Result<(), String> {
+    settings.node().map_or(Ok(()), |node| write(&AccessMarks::open(node)?))
 }
 
 fn create(command: &CreateCommand) -> anyhow::Result<ExitStatus> {
-    let file = token_file(&command.folder)?;
+    let settings = command.folder.settings()?;
+    let file = token_file(&settings)?;
+    // Before the token exists, so that no failure of the catalog can open the cluster again.
+    if let Err(reason) = mark(&settings, AccessMarks::require_tokens) {
+        if file.read().map_err(refusal)?.is_none() {
+            let problem = format!("cannot record that the cluster requires tokens: {reason}");
+            return Err(ConfigError(problem).into());
+        }
+        note(&format!("{reason}; {NODES_MARK}"));
+    }
     let (token, id) = TokenText::generate(command.scope).map_err(anyhow::Error::msg)?;
     let presented = ParsedToken::read(token.reveal())
         .ok_or_else(|| anyhow::anyhow!("cannot read the new token"))?;
@@ -135,15 +170,19 @@ fn create(command: &CreateCommand) -> anyhow::Result<ExitStatus> {
     if is_first {
         note(&format!(
             "this is the first token of {}: from now on every request to its server needs a token",
-            file.place().display()
+            file.place()
         ));
     }
     Ok(ExitStatus::Found)
 }
 
 fn list(command: &ListCommand) -> anyhow::Result<ExitStatus> {
-    let file = token_file(&command.folder)?;
-    let tokens = file.read().map_err(refusal)?;
+    let settings = command.folder.settings()?;
+    let tokens = match token_file(&settings)?.read().map_err(refusal)? {
+        Some(tokens) => tokens,
+        // A node uses the file of its own folder until the cluster has one.
+        None => TokenFile::of(&settings.storage.data).read().map_err(refusal)?.unwrap_or_default(),
+    };
     let now = Timestamp::now();
     let mut output = Output::stdout(Color::Never);
     if command.json {
@@ -173,7 +212,8 @@ fn list(command: &ListCommand) -> anyhow::Result<ExitStatus> {
 }
 
 fn revoke(command: &RevokeCommand) -> anyhow::Result<ExitStatus> {
-    let file = token_file(&command.folder)?;
+    let settings = command.folder.settings()?;
+    let file = token_file(&settings)?;
     let id = id_in(command.token.trim()).ok_or_else(|| {
         ConfigError("not a token or a token id: `needle token list` shows the ids".to_owned())
     })?;
@@ -185,10 +225,28 @@ fn revoke(command: &RevokeCommand) -> anyhow::Result<ExitStatus> {
         Some(true) => note(&format!("{id} is revoked (takes effect within a second)")),
         Some(false) => note(&format!("{id} was revoked before")),
         None => {
-            note(&format!("there is no token {id} in {}", file.place().display()));
+            note(&format!("there is no token {id} in {}", file.place()));
             return Ok(ExitStatus::Nothing);
         }
     }
+    if let Err(reason) = mark(&settings, |marks| marks.revoke(&id)) {
+        note(&format!("{reason}; {NODES_MARK}"));
+    }
+    Ok(ExitStatus::Found)
+}
+
+fn reset(command: &ResetCommand) -> anyhow::Result<ExitStatus> {
+    let settings = command.folder.settings()?;
+    let file = token_file(&settings)?;
+    let marks = settings.node().map(AccessMarks::open).transpose().map_err(ConfigError)?;
+    // The tokens first: a node that finds tokens without the mark writes it again.
+    file.remove().map_err(refusal)?;
+    marks.as_ref().map_or(Ok(()), AccessMarks::allow_anonymous).map_err(ConfigError)?;
+    note(&format!(
+        "the tokens of {} are deleted: restart {} to accept requests without a token",
+        file.place(),
+        if marks.is_some() { "all nodes" } else { "the server" }
+    ));
     Ok(ExitStatus::Found)
 }
 

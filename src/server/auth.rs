@@ -12,7 +12,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, COOKIE, HeaderName, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use base64::Engine as _;
@@ -23,10 +23,10 @@ use needle_ingest::Ingest;
 use super::auth_throttle::AuthThrottle;
 use super::connection_limit::Peer;
 use super::cors::{self, AllowedOrigins};
+use super::credentials::{Credentials, Refusal};
 use super::hosts::{self, AllowedHosts};
 use super::metrics::AuthMetrics;
-use super::sessions::Sessions;
-use crate::tokens::{InvalidToken, Principal, TokenScope, TokenStore};
+use crate::tokens::{InvalidToken, Principal, TokenScope};
 
 /// Headers in which a proxy names the original client. No proxy is trusted, so they are removed
 /// before a request reaches a route.
@@ -87,6 +87,19 @@ pub(super) struct AuthError {
     pub(super) message: String,
 }
 
+/// What a request shows to be authenticated.
+struct Presented {
+    /// The header `authorization`, and the token in it.
+    authorization: Option<Option<String>>,
+    cookie: Option<String>,
+    peer: Option<Peer>,
+    /// Whether it changes nothing, or comes from a page of this server.
+    may_use_cookie: bool,
+    /// Whether it is no change by a page of another site. Without tokens, this is the only
+    /// protection against such a page.
+    may_be_anonymous: bool,
+}
+
 /// The result of authentication, added to each request.
 #[derive(Clone)]
 struct AuthResult(Result<Principal, AuthError>);
@@ -99,8 +112,7 @@ pub(crate) struct AuthLayer {
 }
 
 pub(super) struct AuthState {
-    pub(super) tokens: Arc<TokenStore>,
-    pub(super) sessions: Sessions,
+    pub(super) credentials: Credentials,
     pub(super) exposure: ListenerExposure,
     attempts: AuthThrottle,
     allowed_origins: AllowedOrigins,
@@ -111,19 +123,17 @@ pub(super) struct AuthState {
 
 impl AuthLayer {
     pub(crate) fn new(
-        tokens: Arc<TokenStore>,
+        credentials: Credentials,
         exposure: ListenerExposure,
         (allowed_origins, hosts): (AllowedOrigins, AllowedHosts),
         metrics: AuthMetrics,
         ingest: Ingest,
     ) -> AuthLayer {
-        let (sessions, attempts) = (Sessions::default(), AuthThrottle::default());
         AuthLayer {
             shared: Arc::new(AuthState {
-                tokens,
-                sessions,
+                credentials,
                 exposure,
-                attempts,
+                attempts: AuthThrottle::default(),
                 allowed_origins,
                 hosts,
                 metrics,
@@ -158,63 +168,60 @@ impl AuthLayer {
         ProtectedRouter(router.layer(middleware::from_fn_with_state(self.clone(), identify)))
     }
 
-    fn identify(&self, request: &Request) -> Result<Principal, AuthError> {
-        let AuthState { tokens, sessions, .. } = &*self.shared;
-        if let Some(anonymous) = tokens.anonymous() {
-            self.reject_cross_site(request)?;
-            return Ok(anonymous);
+    fn presented(&self, request: &Request) -> Presented {
+        let headers = request.headers();
+        let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+        Presented {
+            authorization: headers.get(AUTHORIZATION).map(|shown| token_in(shown.to_str().ok()?)),
+            cookie: cookie(headers).map(str::to_owned),
+            peer: request.extensions().get::<Peer>().copied(),
+            may_use_cookie: is_read || AllowedOrigins::is_own_page(request),
+            may_be_anonymous: self.shared.allowed_origins.may_change(request),
         }
-        if let Some(shown) = request.headers().get(AUTHORIZATION) {
-            let token = shown
-                .to_str()
-                .ok()
-                .and_then(token_in)
-                .ok_or_else(|| unauthenticated("not_bearer", NOT_BEARER))?;
-            return self.authenticate(request.extensions().get::<Peer>().copied(), &token);
+    }
+
+    async fn identify(&self, presented: Presented) -> Result<Principal, AuthError> {
+        let credentials = &self.shared.credentials;
+        let token = presented.authorization.as_ref().and_then(Option::as_deref);
+        if let Some(anonymous) = credentials.anonymous(token).await {
+            return presented.may_be_anonymous.then_some(anonymous).ok_or_else(cross_site);
         }
-        let Some(token) =
-            cookie(request.headers()).and_then(|cookie| sessions.token_of(cookie, Instant::now()))
-        else {
-            return Err(unauthenticated("missing", MISSING));
-        };
+        if presented.authorization.is_some() {
+            let token = token.ok_or_else(|| unauthenticated("not_bearer", NOT_BEARER))?;
+            return self.authenticate(presented.peer, token).await;
+        }
+        let caller =
+            credentials.of_cookie(presented.cookie.as_deref()).await.map_err(|refusal| {
+                error_of(refusal, |invalid| unauthenticated("session", explain(invalid)))
+            })?;
         // Browsers add the cookie to every request, also to those that another site causes.
-        if !matches!(*request.method(), axum::http::Method::GET | axum::http::Method::HEAD)
-            && !AllowedOrigins::is_own_page(request)
-        {
-            return Err(cross_site());
-        }
-        tokens
-            .authenticate_by_id(&token)
-            .map_err(|unknown| unauthenticated("session", explain(unknown)))
+        presented.may_use_cookie.then_some(caller).ok_or_else(cross_site)
     }
 
     /// Authenticates a token. Failures are counted per address.
-    pub(super) fn authenticate(
+    pub(super) async fn authenticate(
         &self,
         peer: Option<Peer>,
         text: &str,
     ) -> Result<Principal, AuthError> {
-        let AuthState { tokens, attempts, .. } = &*self.shared;
-        match tokens.authenticate(text) {
-            Ok(caller) => Ok(caller),
-            Err(unknown) => {
-                if peer.is_some_and(|peer| !attempts.failed(peer, Instant::now())) {
-                    let message =
-                        "too many invalid tokens from this address: retry in a few seconds";
-                    return Err(AuthError {
-                        status: StatusCode::TOO_MANY_REQUESTS,
-                        reason: "too_often",
-                        message: message.to_owned(),
-                    });
-                }
-                let reason = match unknown {
-                    InvalidToken::Malformed | InvalidToken::Wrong => "wrong",
-                    InvalidToken::Revoked => "revoked",
-                    InvalidToken::Expired => "expired",
+        let AuthState { credentials, attempts, .. } = &*self.shared;
+        let counted = |invalid| {
+            if peer.is_some_and(|peer| !attempts.failed(peer, Instant::now())) {
+                let message = "too many invalid tokens from this address: retry in a few seconds";
+                return AuthError {
+                    status: StatusCode::TOO_MANY_REQUESTS,
+                    reason: "too_often",
+                    message: message.to_owned(),
                 };
-                Err(unauthenticated(reason, explain(unknown)))
             }
-        }
+            let reason = match invalid {
+                InvalidToken::Malformed | InvalidToken::Wrong => "wrong",
+                InvalidToken::Revoked => "revoked",
+                InvalidToken::Expired => "expired",
+            };
+            unauthenticated(reason, explain(invalid))
+        };
+        credentials.of_token(text).await.map_err(|refusal| error_of(refusal, counted))
     }
 
     /// Rejects a client without a token that addressed this server by the host name of a web site,
@@ -232,12 +239,6 @@ impl AuthLayer {
              allow the name with --allowed-hosts, or create a token with `needle token create`"
         );
         Err(AuthError { status: StatusCode::FORBIDDEN, reason: "host", message })
-    }
-
-    /// Rejects changes by pages of other sites. Without tokens, this is the only protection against
-    /// such a page.
-    fn reject_cross_site(&self, request: &Request) -> Result<(), AuthError> {
-        if self.shared.allowed_origins.may_change(request) { Ok(()) } else { Err(cross_site()) }
     }
 
     /// Builds the response to a rejected request.
@@ -265,7 +266,8 @@ async fn identify(State(guard): State<AuthLayer>, mut request: Request, next: Ne
     for name in PROXY_HEADERS {
         request.headers_mut().remove(HeaderName::from_static(name));
     }
-    let identified = AuthResult(guard.identify(&request));
+    let presented = guard.presented(&request);
+    let identified = AuthResult(guard.identify(presented).await);
     request.extensions_mut().insert(identified);
     next.run(request).await
 }
@@ -326,6 +328,11 @@ const MISSING: &str = "a token is required: create one on the server with `needl
                        and pass it with --token or NEEDLE_TOKEN, or in the header `authorization: \
                        Bearer TOKEN` (exporters: \
                        OTEL_EXPORTER_OTLP_HEADERS=authorization=Bearer%20TOKEN)";
+const LOST: &str = "this cluster requires tokens, but its catalog has none, perhaps after a repair \
+                    or a failover: create new ones with `needle token create` with --store and \
+                    --catalog";
+const UNAVAILABLE: &str = "the server cannot read its tokens or sessions: retry, and see its log \
+                           for the cause";
 const NOT_BEARER: &str = "the authorization header is neither `Bearer TOKEN` nor `Basic` with the \
                           token as password: send a token from `needle token create`";
 
@@ -344,6 +351,21 @@ fn explain(unknown: InvalidToken) -> &'static str {
         InvalidToken::Expired => {
             "this token has expired: create a new one on the server with `needle token create`"
         }
+    }
+}
+
+/// The error for a refusal. `invalid` gives that for a token that is not valid.
+fn error_of(refusal: Refusal, invalid: impl FnOnce(InvalidToken) -> AuthError) -> AuthError {
+    match refusal {
+        Refusal::Invalid(token) => invalid(token),
+        Refusal::Missing => unauthenticated("missing", MISSING),
+        Refusal::TokensLost => unauthenticated("lost", LOST),
+        // Exporters retry after 503, and drop their records after 401.
+        Refusal::Unavailable => AuthError {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            reason: "unavailable",
+            message: UNAVAILABLE.to_owned(),
+        },
     }
 }
 

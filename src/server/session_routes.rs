@@ -1,7 +1,5 @@
 //! Serves `/api/v1/session`: the UI sends a token once and gets a session cookie.
 
-use std::time::Instant;
-
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
@@ -37,7 +35,7 @@ impl AuthLayer {
 
     fn state(&self, caller: Option<&Principal>) -> serde_json::Value {
         json!({
-            "needs_token": self.shared.tokens.is_required(),
+            "needs_token": self.shared.credentials.needs_token(),
             "signed_in": caller.is_some(),
             "scope": caller.map(|caller| caller.scope.name()),
             "tenant": caller.map(|caller| caller.tenant.as_str()),
@@ -55,15 +53,11 @@ impl AuthLayer {
         );
         HeaderValue::from_str(&text).expect("base64url and fixed words are visible ASCII")
     }
-
-    fn of_session(&self, headers: &HeaderMap) -> Option<Principal> {
-        let token = self.shared.sessions.token_of(cookie(headers)?, Instant::now())?;
-        self.shared.tokens.authenticate_by_id(&token).ok()
-    }
 }
 
 async fn state(State(guard): State<AuthLayer>, headers: HeaderMap) -> Response {
-    Json(guard.state(guard.of_session(&headers).as_ref())).into_response()
+    let caller = guard.shared.credentials.of_cookie(cookie(&headers)).await.ok();
+    Json(guard.state(caller.as_ref())).into_response()
 }
 
 async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
@@ -84,17 +78,17 @@ async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
             "send {\"token\": \"ndl_...\"} as application/json".to_owned(),
         );
     };
-    let caller = match guard.authenticate(peer, token.trim()) {
+    let caller = match guard.authenticate(peer, token.trim()).await {
         Ok(caller) if caller.scope.allows(TokenScope::Read) => caller,
         Ok(caller) => return refuse(forbidden(caller.scope, TokenScope::Read)),
         Err(refused) => return refuse(refused),
     };
-    match guard.shared.sessions.open(caller.token.as_deref().unwrap_or_default(), Instant::now()) {
+    match guard.shared.credentials.sign_in(caller.token.clone().unwrap_or_default()).await {
         Ok(cookie) => {
             let cookie = guard.set_cookie(&cookie, LIFETIME.as_secs());
             ([(SET_COOKIE, cookie)], Json(guard.state(Some(&caller)))).into_response()
         }
-        Err(message) => needle_web::deny(StatusCode::INTERNAL_SERVER_ERROR, message),
+        Err(reason) => unavailable("start", &reason),
     }
 }
 
@@ -102,10 +96,18 @@ async fn sign_out(State(guard): State<AuthLayer>, request: Request) -> Response 
     if !AllowedOrigins::is_own_page(&request) {
         return refuse(cross_site());
     }
-    if let Some(cookie) = cookie(request.headers()) {
-        guard.shared.sessions.close(cookie);
-    }
-    ([(SET_COOKIE, guard.set_cookie("", 0))], Json(guard.state(None))).into_response()
+    let cookie = cookie(request.headers()).unwrap_or_default().to_owned();
+    let answer = match guard.shared.credentials.sign_out(cookie).await {
+        Ok(()) => Json(guard.state(None)).into_response(),
+        Err(reason) => unavailable("end", &reason),
+    };
+    // Also after a failure: the next user of this browser must not be signed in.
+    ([(SET_COOKIE, guard.set_cookie("", 0))], answer).into_response()
+}
+
+fn unavailable(action: &str, reason: &str) -> Response {
+    let message = format!("cannot {action} the session ({reason}): retry later");
+    needle_web::deny(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
 fn refuse(refused: AuthError) -> Response {

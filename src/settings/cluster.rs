@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use needle_storage::{ClusterSettings, NodeRoles, SharedFiles, catalog_without_password};
+use needle_storage::{ClusterSettings, NodeRoles, catalog_without_password};
 
 use super::{INSECURE_PHRASE, ServeFlags, Settings};
 use crate::exit::ConfigError;
@@ -16,11 +16,6 @@ impl Settings {
     /// The settings as a node of a cluster; none on one machine.
     pub(crate) fn node(&self) -> Option<&ClusterSettings> {
         (!self.cluster.store.is_empty()).then_some(&self.cluster)
-    }
-
-    /// Connects to the files of the cluster; none on one machine. Blocks on the network.
-    pub(crate) fn shared_files(&self) -> Result<Option<SharedFiles>, ConfigError> {
-        self.node().map(SharedFiles::connect).transpose().map_err(ConfigError)
     }
 
     /// Passes the top-level settings of a node to the storage crate.

@@ -1,28 +1,19 @@
-//! Reads and writes `<data>/_needle/tokens.toml`, which has the hashes of tokens but no secrets.
-//! A cluster has the file in its catalog. Until it has one there, each node uses its own.
+//! Reads and writes the token file, which has the hashes of tokens but no secrets. It is a document
+//! of the metadata store: `<data>/_needle/tokens.toml`, or a row in the catalog of a cluster.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_storage::model::Tenant;
-use needle_storage::{SharedFiles, TOKENS_FILE as FILE};
+use needle_storage::{DocumentKey, DocumentVersion, FolderMetadata, MetadataError, MetadataStore};
 use serde::{Deserialize, Serialize};
 
 use super::TokenScope;
 use super::token::SecretHash;
 
-/// The folder in the data folder for files that are not records.
-const SYSTEM_DIR: &str = "_needle";
-
-/// A lock for writing the file, so that concurrent commands do not overwrite each other's changes.
-const LOCK: &str = "tokens.lock";
 /// The version of the file format. Newer versions are rejected.
 const VERSION: u32 = 1;
-/// Only the owner may read and write the file.
-const MODE: u32 = 0o600;
 /// The largest number of tokens. The whole file is read at once.
 pub(crate) const TOKENS_MAX: usize = 10_000;
 
@@ -88,159 +79,96 @@ struct TokenFileContents {
 /// Why the token file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenFileError {
-    #[error("cannot {action} {path}: {error}")]
-    Io { action: &'static str, path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    Metadata(#[from] MetadataError),
     #[error("{path} is damaged ({reason}): restore it, or move it away and create new tokens")]
-    Unreadable { path: PathBuf, reason: String },
+    Unreadable { path: String, reason: String },
     #[error(
         "{path} has version {version}, but this program supports {VERSION}: use a newer needle"
     )]
-    Newer { path: PathBuf, version: u32 },
-    #[error("{path} is writable by other users (mode {mode:o}): chmod 600 it and check its tokens")]
-    Open { path: PathBuf, mode: u32 },
+    Newer { path: String, version: u32 },
     #[error("the limit of {TOKENS_MAX} tokens is reached: delete tokens that are no longer used")]
     Full,
 }
 
-/// Changes whenever the file does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FileVersion {
-    Local { inode: u64, bytes: u64, modified: (i64, i64) },
-    Shared(blake3::Hash),
+impl TokenFileError {
+    /// Whether the catalog of a cluster failed. That says nothing about the tokens.
+    pub(crate) fn is_of_catalog(&self) -> bool {
+        matches!(self, TokenFileError::Metadata(MetadataError::Catalog(_)))
+    }
 }
 
-/// The token file of a data folder. It may not exist.
-#[derive(Clone, Debug)]
-pub(crate) struct TokenFile {
-    folder: PathBuf,
-    shared: Option<SharedFiles>,
+/// The tokens of one version of the file.
+#[derive(Debug)]
+pub(super) struct TokenList {
+    version: DocumentVersion,
+    pub(super) tokens: Vec<TokenRecord>,
 }
+
+/// The token file of a data folder or a cluster. It may not exist. All methods may block.
+#[derive(Clone, Debug)]
+pub(crate) struct TokenFile(Arc<dyn MetadataStore>);
 
 impl TokenFile {
+    pub(crate) fn new(metadata: Arc<dyn MetadataStore>) -> TokenFile {
+        TokenFile(metadata)
+    }
+
     /// Returns the token file of the data folder `data`.
     pub(crate) fn of(data: &Path) -> TokenFile {
-        TokenFile { folder: data.join(SYSTEM_DIR), shared: None }
+        TokenFile(Arc::new(FolderMetadata::of(data)))
     }
 
-    /// Uses the file of a cluster, if there is one. All methods then block on the network.
-    pub(crate) fn shared(self, shared: Option<SharedFiles>) -> TokenFile {
-        TokenFile { shared, ..self }
+    /// Where the file is, for messages.
+    pub(crate) fn place(&self) -> String {
+        self.0.place(&DocumentKey::TOKENS)
     }
 
-    fn read_shared(&self) -> io::Result<Option<Vec<u8>>> {
-        self.shared.as_ref().map_or(Ok(None), |files| files.read(FILE))
+    /// Returns all tokens, or `None` if there is no file.
+    pub(crate) fn read(&self) -> Result<Option<Vec<TokenRecord>>, TokenFileError> {
+        let document = self.0.get(&DocumentKey::TOKENS)?;
+        document.map(|document| parse(&document.content, self.place())).transpose()
     }
 
-    /// Where changes are written, for messages.
-    pub(crate) fn place(&self) -> PathBuf {
-        self.shared.as_ref().map_or_else(|| self.path(), |files| files.address().into())
-    }
-
-    pub(crate) fn path(&self) -> PathBuf {
-        self.folder.join(FILE)
-    }
-
-    /// Returns all tokens, or none if there is no file.
-    pub(crate) fn read(&self) -> Result<Vec<TokenRecord>, TokenFileError> {
-        Ok(self.read_stamped()?.map_or_else(Vec::new, |(tokens, _)| tokens))
-    }
-
-    /// Returns all tokens with the version of the file, or `None` if there is no file.
-    pub(super) fn read_stamped(
+    /// Returns the current list, or `None` if there is no file. It is `known` if that is current.
+    pub(super) fn reread(
         &self,
-    ) -> Result<Option<(Vec<TokenRecord>, FileVersion)>, TokenFileError> {
-        let unread = |error| TokenFileError::Io { action: "read", path: FILE.into(), error };
-        if let Some(content) = self.read_shared().map_err(unread)? {
-            let tokens = parse(&String::from_utf8_lossy(&content), self.place())?;
-            return Ok(Some((tokens, FileVersion::Shared(blake3::hash(&content)))));
+        known: Option<Arc<TokenList>>,
+    ) -> Result<Option<Arc<TokenList>>, TokenFileError> {
+        let Some(document) = self.0.get(&DocumentKey::TOKENS)? else { return Ok(None) };
+        let version = document.version();
+        if known.as_ref().is_some_and(|known| known.version == version) {
+            return Ok(known);
         }
-        let path = self.path();
-        let failed = |action, error| TokenFileError::Io { action, path: path.clone(), error };
-        let file = match File::open(&path) {
-            Ok(file) => file,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(failed("read", error)),
-        };
-        let metadata = file.metadata().map_err(|error| failed("read", error))?;
-        if metadata.mode() & 0o022 != 0 {
-            return Err(TokenFileError::Open { path, mode: metadata.mode() & 0o7777 });
-        }
-        let text = io::read_to_string(file).map_err(|error| failed("read", error))?;
-        Ok(Some((parse(&text, path)?, stamp(&metadata))))
+        Ok(Some(Arc::new(TokenList { version, tokens: parse(&document.content, self.place())? })))
     }
 
-    /// Returns the current version of the file, or `None` if there is no file.
-    pub(super) fn stamp(&self) -> io::Result<Option<FileVersion>> {
-        if let Some(content) = self.read_shared()? {
-            return Ok(Some(FileVersion::Shared(blake3::hash(&content))));
-        }
-        match fs::metadata(self.path()) {
-            Ok(metadata) => Ok(Some(stamp(&metadata))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Changes the tokens atomically.
+    /// Changes the tokens atomically. `change` runs again if another writer is faster.
     pub(crate) fn change<T>(
         &self,
-        change: impl FnOnce(&mut Vec<TokenRecord>) -> T,
+        change: impl Fn(&mut Vec<TokenRecord>) -> T,
     ) -> Result<T, TokenFileError> {
-        let failed = |action, path: &Path, error| TokenFileError::Io {
-            action,
-            path: path.to_owned(),
-            error,
-        };
-        if let Some(files) = &self.shared {
-            let changed = files.change(FILE, |content| {
-                let read =
-                    content.map(|content| parse(&String::from_utf8_lossy(&content), self.place()));
-                let mut tokens = read.transpose()?.unwrap_or_default();
-                let outcome = change(&mut tokens);
-                Ok((text_of(tokens)?.into_bytes(), outcome))
-            });
-            return changed.map_err(|error| failed("write", FILE.as_ref(), error))?;
-        }
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.folder)
-            .map_err(|error| failed("create the folder", &self.folder, error))?;
-        let lock_path = self.folder.join(LOCK);
-        let lock =
-            OpenOptions::new().create(true).truncate(false).write(true).mode(MODE).open(&lock_path);
-        let lock = lock
-            .and_then(|lock| lock.lock().map(|()| lock))
-            .map_err(|error| failed("lock", &lock_path, error))?;
-        let mut tokens = self.read()?;
-        let outcome = change(&mut tokens);
-        self.write(&text_of(tokens)?).map_err(|error| failed("write", &self.path(), error))?;
-        drop(lock);
-        Ok(outcome)
+        self.0.update(&DocumentKey::TOKENS, |content| {
+            let read = content.as_deref().map(|content| parse(content, self.place()));
+            let before = read.transpose()?.unwrap_or_default();
+            let mut tokens = before.clone();
+            let outcome = change(&mut tokens);
+            // Even an empty file makes a server require tokens.
+            if tokens != before {
+                *content = Some(text_of(tokens)?.into_bytes());
+            }
+            Ok(outcome)
+        })
     }
 
-    fn write(&self, text: &str) -> io::Result<()> {
-        let temporary = self.folder.join(format!("{FILE}.new"));
-        // A killed command may have left this file. The lock makes it safe to remove.
-        match fs::remove_file(&temporary) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut file =
-            OpenOptions::new().create_new(true).write(true).mode(MODE).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        // If root writes the file, the user of the server must still be able to read it.
-        let owner = fs::metadata(&self.folder)?;
-        if file.metadata()?.uid() != owner.uid() {
-            std::os::unix::fs::fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
-        }
-        file.sync_all()?;
-        fs::rename(&temporary, self.path())?;
-        File::open(&self.folder)?.sync_all()
+    /// Removes the file with all tokens.
+    pub(crate) fn remove(&self) -> Result<(), TokenFileError> {
+        Ok(self.0.set(&DocumentKey::TOKENS, None)?)
     }
 }
 
-fn parse(text: &str, path: PathBuf) -> Result<Vec<TokenRecord>, TokenFileError> {
+fn parse(content: &[u8], path: String) -> Result<Vec<TokenRecord>, TokenFileError> {
+    let text = &String::from_utf8_lossy(content);
     let version = toml::from_str::<toml::Table>(text)
         .ok()
         .and_then(|table| table.get("version")?.as_integer());
@@ -269,16 +197,11 @@ fn text_of(tokens: Vec<TokenRecord>) -> Result<String, TokenFileError> {
     Ok(format!("# Written by `needle token`; holds no secrets, only their hashes.\n{text}"))
 }
 
-fn stamp(metadata: &fs::Metadata) -> FileVersion {
-    FileVersion::Local {
-        inode: metadata.ino(),
-        bytes: metadata.len(),
-        modified: (metadata.mtime(), metadata.mtime_nsec()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::os::unix::fs::MetadataExt as _;
+
     use super::*;
 
     fn entry(id: &str) -> TokenRecord {
@@ -295,7 +218,8 @@ mod tests {
     fn tokens_are_stored_by_hash_in_a_private_file() {
         let data = tempfile::tempdir().unwrap();
         let file = TokenFile::of(data.path());
-        assert_eq!(file.read().unwrap(), []);
+        file.change(|tokens| tokens.clear()).unwrap();
+        assert_eq!(file.read().unwrap(), None, "no change creates no file");
         file.change(|tokens| {
             tokens.push(TokenRecord {
                 expires: Some(Timestamp::MAX),
@@ -304,15 +228,13 @@ mod tests {
             });
         })
         .unwrap();
-        let first = file.stamp().unwrap();
         file.change(|tokens| tokens.push(entry("bbbbbbbb"))).unwrap();
-        assert_ne!(first, file.stamp().unwrap());
         assert_eq!(
-            file.read().unwrap().iter().map(|entry| &*entry.id).collect::<Vec<_>>(),
+            file.read().unwrap().unwrap().iter().map(|entry| &*entry.id).collect::<Vec<_>>(),
             ["aaaaaaaa", "bbbbbbbb"]
         );
-        assert_eq!(fs::metadata(file.path()).unwrap().mode() & 0o777, 0o600);
-        let left: Vec<_> = fs::read_dir(data.path().join(SYSTEM_DIR))
+        assert_eq!(fs::metadata(file.place()).unwrap().mode() & 0o777, 0o600);
+        let left: Vec<_> = fs::read_dir(data.path().join("_needle"))
             .unwrap()
             .map(|entry| entry.unwrap().file_name())
             .collect();
@@ -332,7 +254,7 @@ mod tests {
                 });
             }
         });
-        assert_eq!(TokenFile::of(data.path()).read().unwrap().len(), 80);
+        assert_eq!(TokenFile::of(data.path()).read().unwrap().unwrap().len(), 80);
     }
 
     #[test]
@@ -341,7 +263,7 @@ mod tests {
         let data = tempfile::tempdir().unwrap();
         let file = TokenFile::of(data.path());
         file.change(|tokens| tokens.push(entry("aaaaaaaa"))).unwrap();
-        let good = fs::read_to_string(file.path()).unwrap();
+        let good = fs::read_to_string(file.place()).unwrap();
         for (text, says) in [
             (good.replace("version = 1", "version = 2"), "has version 2"),
             (good.replace("secret_blake3 = \"", "secret_blake3 = \"z"), "has no hash"),
@@ -350,12 +272,15 @@ mod tests {
             (good[..good.len() / 2].to_owned(), "is damaged"),
             (String::new(), "is damaged"),
         ] {
-            fs::write(file.path(), text).unwrap();
+            fs::write(file.place(), text).unwrap();
             let error = file.read().unwrap_err().to_string();
             assert!(error.contains(says), "{error}");
         }
-        fs::write(file.path(), good).unwrap();
-        fs::set_permissions(file.path(), fs::Permissions::from_mode(0o666)).unwrap();
+        fs::write(file.place(), good).unwrap();
+        fs::set_permissions(file.place(), fs::Permissions::from_mode(0o666)).unwrap();
         assert!(file.read().unwrap_err().to_string().contains("chmod 600"));
+        fs::remove_file(file.place()).unwrap();
+        std::os::unix::fs::symlink(data.path().join("not-mounted"), file.place()).unwrap();
+        assert!(file.read().unwrap_err().to_string().contains("cannot read"));
     }
 }

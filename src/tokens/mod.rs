@@ -1,9 +1,10 @@
 //! Manages tokens, which authenticate clients.
 //!
-//! `token` defines the format of a token, `file` stores the hashes in the data folder, and `store`
-//! has the tokens of a running server.
+//! `token` defines the format of a token, `file` stores the hashes, `sources` decides which
+//! tokens count and whether clients need one, and `store` has the tokens of a running server.
 
 mod file;
+mod sources;
 mod store;
 mod token;
 
@@ -13,8 +14,9 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use file::{TokenFile, TokenFileError, TokenRecord};
+pub(crate) use sources::{Admission, ClusterTokens, MARKS_POLL_INTERVAL};
 pub(crate) use store::{InvalidToken, POLL_INTERVAL, Principal, TokenStore};
-pub(crate) use token::{ParsedToken, TokenText, id_in, random_text};
+pub(crate) use token::{ParsedToken, TokenText, id_in, is_random_text, random_text};
 
 /// What a token allows.
 #[derive(

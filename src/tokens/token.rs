@@ -59,6 +59,11 @@ pub(crate) fn random_text() -> Result<String, String> {
     Ok(URL_SAFE_NO_PAD.encode(random::<SECRET_BYTES>()?))
 }
 
+/// Returns whether the text has the form that [`random_text`] gives.
+pub(crate) fn is_random_text(text: &str) -> bool {
+    text.len() == SECRET_CHARS && URL_SAFE_NO_PAD.decode(text).is_ok()
+}
+
 fn random<const BYTES: usize>() -> Result<[u8; BYTES], String> {
     let mut bytes = [0; BYTES];
     SysRng

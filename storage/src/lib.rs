@@ -14,6 +14,7 @@ mod id_index;
 mod layout;
 mod local_object_store;
 mod memtable;
+mod metadata;
 mod metrics;
 pub mod model;
 mod ownership;
@@ -32,6 +33,10 @@ pub use check::folder_health::{FolderHealth, folder_health, folder_holder, forma
 pub use check::{CheckReport, Finding, FindingKind, check, check_cluster};
 pub use clock::{Clock, SystemClock};
 pub use disk::{Disk, DiskFile, Entry, FileSystem, LocalDisk};
+pub use metadata::{
+    Document, DocumentKey, DocumentKind, DocumentVersion, FolderMetadata, MemoryMetadata,
+    MetadataError, MetadataStore,
+};
 pub use model::field_stats::FieldCounts;
 pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
@@ -57,8 +62,8 @@ pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, Re
 #[doc(hidden)]
 pub use store::cluster::contract;
 pub use store::cluster::{
-    ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings, RoleError,
-    SAVED_SEARCHES_FILE, SharedFiles, TOKENS_FILE, catalog_without_password,
+    AccessMarks, AccessRecord, ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings,
+    RoleError, catalog_without_password, cluster_metadata,
 };
 pub use store::delete::DeletionResult;
 pub use store::open::OpenError;

@@ -24,5 +24,7 @@ mod records;
 mod recovery;
 mod relay;
 mod servers;
+mod sessions;
+mod tokens_required;
 
 use needle_test_support::{harness, random, tools};

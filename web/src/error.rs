@@ -125,7 +125,8 @@ impl ApiError {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
             }
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
-            ApiError::Query(_) | ApiError::Save(SaveError::Io { .. }) => {
+            ApiError::Query(_)
+            | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }
@@ -161,6 +162,7 @@ fn denial_code(status: StatusCode) -> &'static str {
         StatusCode::FORBIDDEN => "forbidden",
         StatusCode::TOO_MANY_REQUESTS => "too_often",
         StatusCode::BAD_REQUEST => "bad_parameter",
+        StatusCode::SERVICE_UNAVAILABLE => "unavailable",
         _ => "internal",
     }
 }

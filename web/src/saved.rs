@@ -1,13 +1,11 @@
-//! Searches that people saved under a name, in one small JSON file of the data folder or cluster.
+//! Stores the searches that people saved under a name: those of all tenants in one JSON document.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_query::model::Tenant;
-use needle_query::{Disk as _, LocalDisk, SAVED_SEARCHES_FILE, SharedFiles};
+use needle_query::{DocumentKey, MemoryMetadata, MetadataError, MetadataStore};
 use serde::{Deserialize, Serialize};
 
 /// Searches of one tenant: more than a menu shows.
@@ -33,46 +31,38 @@ type ByTenant = BTreeMap<String, ByName>;
 pub(crate) enum SaveError {
     #[error("{0}")]
     Unusable(String),
-    #[error("saved searches cannot be {action}: {error}: check the data folder")]
-    Io { action: &'static str, error: String },
+    #[error("saved searches are not available: {0}")]
+    Metadata(String),
+    #[error("the saved searches in {place} cannot be read ({reason}): correct or restore them")]
+    Damaged { place: String, reason: String },
 }
 
-/// The saved searches of all tenants.
-#[derive(Clone, Debug, Default)]
-pub struct SavedSearches(Arc<Inner>);
+impl From<MetadataError> for SaveError {
+    fn from(error: MetadataError) -> SaveError {
+        SaveError::Metadata(error.to_string())
+    }
+}
 
-#[derive(Debug, Default)]
-struct Inner {
-    /// None: they are gone when the server ends.
-    path: Option<PathBuf>,
-    /// In a cluster they are here, and other nodes change them, too.
-    shared: Option<SharedFiles>,
-    /// Read from the file when they are first needed.
-    searches: Mutex<Option<ByTenant>>,
+/// The saved searches of all tenants. By default they are gone when the server ends.
+#[derive(Clone, Debug)]
+pub struct SavedSearches(Arc<dyn MetadataStore>);
+
+impl Default for SavedSearches {
+    fn default() -> SavedSearches {
+        SavedSearches(Arc::new(MemoryMetadata::default()))
+    }
 }
 
 impl SavedSearches {
-    /// Those in a file, which is made when the first search is saved.
-    pub fn in_file(path: PathBuf) -> SavedSearches {
-        SavedSearches(Arc::new(Inner { path: Some(path), ..Inner::default() }))
-    }
-
-    /// Those that all nodes of a cluster share.
-    pub fn in_cluster(files: SharedFiles) -> SavedSearches {
-        SavedSearches(Arc::new(Inner { shared: Some(files), ..Inner::default() }))
+    /// Those of a data folder or a cluster.
+    pub fn new(metadata: Arc<dyn MetadataStore>) -> SavedSearches {
+        SavedSearches(metadata)
     }
 
     /// Those of a tenant, by name.
     pub(crate) fn list(&self, tenant: &Tenant) -> Result<ByName, SaveError> {
-        if let Some(files) = &self.0.shared {
-            let all = files.read(SAVED_SEARCHES_FILE).and_then(parse);
-            return Ok(all.map_err(failed("read"))?.remove(tenant.as_str()).unwrap_or_default());
-        }
-        Ok(self
-            .lock()?
-            .as_ref()
-            .and_then(|all| all.get(tenant.as_str()).cloned())
-            .unwrap_or_default())
+        let content = self.0.get(&DocumentKey::SAVED_SEARCHES)?.map(|document| document.content);
+        Ok(self.parse(content.as_deref())?.remove(tenant.as_str()).unwrap_or_default())
     }
 
     /// Saves a search, in place of one with this name.
@@ -80,16 +70,16 @@ impl SavedSearches {
         &self,
         tenant: &Tenant,
         name: &str,
-        search: SavedSearch,
+        search: &SavedSearch,
     ) -> Result<(), SaveError> {
-        check(name, &search)?;
+        check(name, search)?;
         self.change(tenant, |searches| {
             if searches.len() >= SEARCHES_MAX && !searches.contains_key(name) {
                 return Err(SaveError::Unusable(format!(
                     "there are {SEARCHES_MAX} saved searches already: delete one first"
                 )));
             }
-            searches.insert(name.to_owned(), search);
+            searches.insert(name.to_owned(), search.clone());
             Ok(())
         })
     }
@@ -102,34 +92,22 @@ impl SavedSearches {
     fn change<T>(
         &self,
         tenant: &Tenant,
-        change: impl FnOnce(&mut ByName) -> Result<T, SaveError>,
+        change: impl Fn(&mut ByName) -> Result<T, SaveError>,
     ) -> Result<T, SaveError> {
-        if let Some(files) = &self.0.shared {
-            let changed = files.change(SAVED_SEARCHES_FILE, |content| {
-                let mut all = parse(content).map_err(failed("read"))?;
-                let outcome = change(all.entry(tenant.as_str().to_owned()).or_default())?;
-                Ok((serde_json::to_vec(&all).expect("searches are plain structs"), outcome))
-            });
-            return changed.map_err(failed("written"))?;
-        }
-        let mut searches = self.lock()?;
-        let mut changed = searches.clone().unwrap_or_default();
-        let outcome = change(changed.entry(tenant.as_str().to_owned()).or_default())?;
-        if let Some(path) = &self.0.path {
-            write(path, &changed).map_err(failed("written"))?;
-        }
-        *searches = Some(changed);
-        Ok(outcome)
+        self.0.update(&DocumentKey::SAVED_SEARCHES, |content| {
+            let mut all = self.parse(content.as_deref())?;
+            let outcome = change(all.entry(tenant.as_str().to_owned()).or_default())?;
+            *content = Some(serde_json::to_vec_pretty(&all).expect("searches are plain structs"));
+            Ok(outcome)
+        })
     }
 
-    fn lock(&self) -> Result<MutexGuard<'_, Option<ByTenant>>, SaveError> {
-        // A change is made to a copy, so what is behind a poisoned lock is whole.
-        let mut searches = self.0.searches.lock().unwrap_or_else(PoisonError::into_inner);
-        if searches.is_none() {
-            let read = self.0.path.as_deref().map_or_else(|| Ok(ByTenant::new()), read);
-            *searches = Some(read.map_err(failed("read"))?);
-        }
-        Ok(searches)
+    fn parse(&self, content: Option<&[u8]>) -> Result<ByTenant, SaveError> {
+        let parsed = content.map(serde_json::from_slice).transpose();
+        parsed.map(Option::unwrap_or_default).map_err(|error| SaveError::Damaged {
+            place: self.0.place(&DocumentKey::SAVED_SEARCHES),
+            reason: error.to_string(),
+        })
     }
 }
 
@@ -159,42 +137,17 @@ fn check(name: &str, search: &SavedSearch) -> Result<(), SaveError> {
     Ok(())
 }
 
-fn read(path: &Path) -> io::Result<ByTenant> {
-    let file = match LocalDisk.open_read(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ByTenant::new()),
-        Err(error) => return Err(error),
-    };
-    let mut bytes = vec![0; usize::try_from(file.len()?).map_err(io::Error::other)?];
-    file.read_at(&mut bytes, 0)?;
-    parse(Some(bytes))
-}
-
-fn parse(content: Option<Vec<u8>>) -> io::Result<ByTenant> {
-    Ok(content.map(|bytes| serde_json::from_slice(&bytes)).transpose()?.unwrap_or_default())
-}
-
-fn failed(action: &'static str) -> impl Fn(io::Error) -> SaveError {
-    move |error| SaveError::Io { action, error: error.to_string() }
-}
-
-/// Replaces the file as a whole, so that a crash leaves the old or the new one.
-fn write(path: &Path, searches: &ByTenant) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("."));
-    LocalDisk.create_folder(folder)?;
-    let temporary = path.with_extension("json.new");
-    let file = LocalDisk.create(&temporary)?;
-    file.write_at(&serde_json::to_vec_pretty(searches)?, 0)?;
-    file.sync_data()?;
-    LocalDisk.rename(&temporary, path)?;
-    LocalDisk.sync_folder(folder)
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs;
 
+    use needle_query::FolderMetadata;
+
     use super::*;
+
+    fn in_folder(data: &tempfile::TempDir) -> SavedSearches {
+        SavedSearches::new(Arc::new(FolderMetadata::of(data.path())))
+    }
 
     fn search(link: &str) -> SavedSearch {
         SavedSearch {
@@ -207,13 +160,12 @@ mod tests {
     #[test]
     fn searches_outlive_the_server_and_belong_to_one_tenant() {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("own/saved-searches.json");
         let (acme, other) = (Tenant::new("acme").unwrap(), Tenant::default());
-        let saved = SavedSearches::in_file(path.clone());
+        let saved = in_folder(&folder);
         assert!(saved.list(&acme).unwrap().is_empty());
-        saved.save(&acme, "errors", search("/explore?q=status%3Aerror")).unwrap();
+        saved.save(&acme, "errors", &search("/explore?q=status%3Aerror")).unwrap();
 
-        let again = SavedSearches::in_file(path);
+        let again = in_folder(&folder);
         assert_eq!(again.list(&acme).unwrap()["errors"], search("/explore?q=status%3Aerror"));
         assert!(again.list(&other).unwrap().is_empty());
         assert!(!again.remove(&other, "errors").unwrap());
@@ -234,23 +186,22 @@ mod tests {
         ] {
             assert!(
                 matches!(
-                    saved.save(&Tenant::default(), name, search(link)),
+                    saved.save(&Tenant::default(), name, &search(link)),
                     Err(SaveError::Unusable(_))
                 ),
                 "{name:?} {link:?}"
             );
         }
-        saved.save(&Tenant::default(), "ünïcode", search("/")).unwrap();
+        saved.save(&Tenant::default(), "ünïcode", &search("/")).unwrap();
     }
 
     #[test]
     fn a_damaged_file_is_reported_and_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("saved-searches.json");
+        let path = folder.path().join("_needle/saved-searches.json");
+        fs::create_dir(path.parent().unwrap()).unwrap();
         fs::write(&path, "{").unwrap();
-        let error = SavedSearches::in_file(path.clone())
-            .save(&Tenant::default(), "a", search("/"))
-            .unwrap_err();
+        let error = in_folder(&folder).save(&Tenant::default(), "a", &search("/")).unwrap_err();
         assert!(error.to_string().contains("cannot be read"), "{error}");
         assert_eq!(fs::read_to_string(path).unwrap(), "{");
     }

@@ -1,7 +1,6 @@
 //! Writes the contents of a source to a data folder, a backup or a cluster.
 
 use std::collections::{BTreeMap, HashSet};
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -18,10 +17,11 @@ use crate::compaction::{NewShard, ShardName};
 use crate::disk::{Disk as _, FolderLock, LocalDisk};
 use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
 use crate::memtable::MemBatch;
+use crate::metadata::{Document, DocumentKey, MetadataStore};
 use crate::model::{Signal, Tenant, UnixNanos};
 use crate::ownership::shard_name;
 use crate::shard::{FlushIdSet, ShardMeta, verify_checksums};
-use crate::store::cluster::{ClusterAdmin, NewContents, ObjectsAt};
+use crate::store::cluster::{ClusterAdmin, NewContents, ObjectsAt, access};
 use crate::store::open::{OpenError, lock};
 use crate::wal::SeqNo;
 
@@ -171,9 +171,9 @@ impl Destination {
 
     fn write_catalog(&mut self, contents: Contents) -> Result<(), OpenError> {
         let checkpoint = checkpoint(&contents);
-        let Contents { shards, tombstones, seen, retention, files, .. } = contents;
-        for (name, content) in files {
-            self.put(system_path(name), content.into())?;
+        let Contents { shards, tombstones, seen, retention, documents, .. } = contents;
+        for Document { key, content } in documents {
+            self.put(system_path(&key.path()), content.into())?;
         }
         let folder = tempfile::tempdir().map_err(unusable("write to", std::env::temp_dir()))?;
         let catalog = SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?;
@@ -191,9 +191,12 @@ impl Destination {
 
 fn write_cluster_catalog(cluster: &ClusterAdmin, contents: Contents) -> Result<(), OpenError> {
     let Checkpoint { flushed, next_record, next_flush_id } = checkpoint(&contents);
-    for (name, content) in contents.files {
-        let written = cluster.files().change(name, |_| Ok::<_, Infallible>((content, ())));
-        let Ok(()) = written.map_err(unusable("write", name))?;
+    let metadata: &dyn MetadataStore = cluster.catalog.as_ref();
+    for Document { key, content } in &contents.documents {
+        if *key == DocumentKey::TOKENS {
+            block_on(access::require_tokens(&cluster.objects))?;
+        }
+        metadata.set(key, Some(content)).map_err(|error| OpenError::Catalog(error.to_string()))?;
     }
     contents.retention.map_or(Ok(()), |retention| cluster.catalog.save_retention(&retention))?;
     cluster.install(&NewContents {

@@ -11,6 +11,7 @@ mod source;
 use std::path::PathBuf;
 
 use crate::catalog::Tombstone;
+use crate::metadata::Document;
 use crate::model::RecordId;
 use crate::retention::Retention;
 use crate::shard::ShardMeta;
@@ -55,8 +56,7 @@ struct Contents {
     seen: Vec<AcceptedRequest>,
     retention: Option<Retention>,
     next_record: RecordId,
-    /// Tokens and saved searches, by the name of their file.
-    files: Vec<(&'static str, Vec<u8>)>,
+    documents: Vec<Document>,
 }
 
 /// Copies every record that was acknowledged before this call to a place that has none.

@@ -16,15 +16,14 @@ use crate::check::{read_log_object, read_whole};
 use crate::disk::LocalDisk;
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::DurableLocalStore;
+use crate::metadata::{DocumentKey, copy};
 use crate::store::cluster::log_object::{self, Decoders};
-use crate::store::cluster::{Changes, ClusterAdmin, SAVED_SEARCHES_FILE, TOKENS_FILE};
+use crate::store::cluster::{Changes, ClusterAdmin, access};
 use crate::store::open::OpenError;
 use crate::wal::{
     AcceptedRequest, Frame, PostponedFolder, ScannedRegion, SegmentFile, SeqNo, SharedDecoder,
     for_each_region,
 };
-
-const FILES: [&str; 2] = [TOKENS_FILE, SAVED_SEARCHES_FILE];
 
 pub(super) fn objects_in(folder: &Path) -> Arc<dyn ObjectStore> {
     Arc::new(DurableLocalStore::new(Arc::new(LocalDisk), folder.to_owned()))
@@ -36,8 +35,7 @@ pub(super) fn of_cluster(
     seen: Vec<AcceptedRequest>,
     decoder: &SharedDecoder,
 ) -> Result<Contents, OpenError> {
-    let (decoders, mut unflushed, mut files) =
-        (Decoders::new(decoder.clone()), Vec::new(), Vec::new());
+    let (decoders, mut unflushed) = (Decoders::new(decoder.clone()), Vec::new());
     for object in &state.log_objects {
         let path = log_object::path(object.session, object.number);
         let unreadable = |reason| OpenError::Log(format!("{path} cannot be read: {reason}"));
@@ -46,9 +44,13 @@ pub(super) fn of_cluster(
         let decoder = decoders.described(description).map_err(unreadable)?;
         unflushed.extend(frames.into_iter().map(|frame| (frame, decoder.clone())));
     }
-    for name in FILES {
-        let content = cluster.files().read(name).map_err(unusable("read", name))?;
-        files.extend(content.map(|content| (name, content)));
+    let mut documents = cluster.catalog.documents()?;
+    documents.retain(|document| copy::is_copied(&document.key));
+    // The copy of a cluster that has lost its tokens requires tokens too.
+    if documents.iter().all(|document| document.key != DocumentKey::TOKENS)
+        && block_on(access::read(&cluster.objects))?.requires_tokens
+    {
+        documents.push(copy::no_tokens());
     }
     Ok(Contents {
         shards: state.shards,
@@ -57,7 +59,7 @@ pub(super) fn of_cluster(
         seen,
         retention: cluster.catalog.retention()?,
         next_record: state.next_record,
-        files,
+        documents,
     })
 }
 
@@ -123,10 +125,6 @@ fn frames_in(folder: &Path) -> Result<BTreeMap<SeqNo, Frame>, OpenError> {
 }
 
 fn of_catalog(catalog: &SqliteCatalog, objects: &dyn ObjectStore) -> Result<Contents, OpenError> {
-    let mut files = Vec::new();
-    for name in FILES {
-        files.extend(system_file(objects, name)?.map(|content| (name, content)));
-    }
     Ok(Contents {
         shards: catalog.shards()?,
         unflushed: Vec::new(),
@@ -134,7 +132,7 @@ fn of_catalog(catalog: &SqliteCatalog, objects: &dyn ObjectStore) -> Result<Cont
         seen: catalog.recent_requests()?,
         retention: catalog.retention()?,
         next_record: catalog.checkpoint()?.next_record,
-        files,
+        documents: copy::documents_in(objects)?,
     })
 }
 

@@ -23,6 +23,7 @@ use crate::disk::{Disk, FolderLock, LocalDisk, exists};
 use crate::id_index::VerifiedRuns;
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::{DurableLocalStore, is_lost, spell_as_known};
+use crate::metadata::DocumentKey;
 use crate::model::{RecordId, UnixNanos};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, VerifiedShard, verify_shard};
 use crate::store::open::{self, OpenError};
@@ -276,11 +277,20 @@ impl Repair<'_> {
                 .push(format!("left {} to the log, which still has its records", shard.meta.path));
         }
         if !old.is_sound {
+            // Nothing tells a folder that has lost the file from one that never had it.
+            let tokens = self.own.join(DocumentKey::TOKENS.path());
+            let access = match exists(self.disk, &tokens).map_err(unusable("read", &tokens))? {
+                true => "",
+                false => {
+                    "; the folder has no tokens: if it had some, run `needle token create` \
+                          before the server starts"
+                }
+            };
             self.report.losses.push(format!(
                 "the old catalog could not be read completely: duplicates of {} requests are \
                  recognised, \
                  duplicates of earlier ones would be stored; {} deletions are known, \
-                 records of other deletions may reappear",
+                 records of other deletions may reappear{access}",
                 seen.len(),
                 plan.tombstones.len()
             ));

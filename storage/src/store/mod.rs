@@ -15,6 +15,7 @@ use crate::compaction::{MergeMode, ShardWriter, TrustedClock};
 use crate::disk::{Disk, FolderLock, LocalDisk};
 use crate::layout::SYSTEM_DIR;
 use crate::memtable::StoreState;
+use crate::metadata::{FolderMetadata, MetadataStore};
 use crate::metrics::Metrics;
 use crate::model::{IdTerm, RecordId, Tenant};
 use crate::read::ShardCache;
@@ -22,7 +23,7 @@ use crate::read::snapshot::{Snapshot, SnapshotPart};
 use crate::settings::StoreSettings;
 use crate::wal::{RawRequest, SharedDecoder};
 use accounting::{AccountLabels, RecordAccounting};
-use cluster::{ClusterReport, ClusterSettings, Node, PeerSettings};
+use cluster::{AccessMarks, ClusterReport, ClusterSettings, Node, PeerSettings};
 use dedup::{DedupState, DedupWindow};
 use delete::DeletionResult;
 use group_commit::{CommitQueue, PendingWrite};
@@ -154,6 +155,19 @@ impl Store {
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
         let threads = start_threads(&shared)?;
         Ok(Arc::new(Store { shared, node: Some(node), threads: Mutex::new(threads) }))
+    }
+
+    /// The documents of the data folder or the cluster. A node uses its pool of connections.
+    pub fn metadata(&self) -> Arc<dyn MetadataStore> {
+        match &self.node {
+            Some(node) => node.catalog.clone(),
+            None => Arc::new(FolderMetadata::of(&self.shared.settings.data)),
+        }
+    }
+
+    /// What the object store of a cluster records about tokens; none on one machine.
+    pub fn access_marks(&self) -> Option<AccessMarks> {
+        self.node.as_deref().map(Node::access_marks)
     }
 
     /// Accepts a request. When this returns `Ok`, its records are on disk, once, and every query

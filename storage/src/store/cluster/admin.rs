@@ -11,7 +11,6 @@ use object_store::ObjectStore;
 use super::cache::CacheCounts;
 use super::catalog::{LOST, NEXT_VERSION, PostgresCatalog, unsigned};
 use super::changes::Changes;
-use super::files::SharedFiles;
 use super::history::CommitId;
 use super::install::{COUNT_UNFLUSHED, NewContents};
 use super::journal::{Journal, JournalError, JournalState};
@@ -30,7 +29,7 @@ use crate::wal::AcceptedRequest;
 /// An object store, and the threads that talk to it.
 pub(crate) struct ObjectsAt {
     pub(crate) objects: Arc<dyn ObjectStore>,
-    network: Arc<Network>,
+    pub(super) network: Arc<Network>,
 }
 
 impl ObjectsAt {
@@ -57,10 +56,6 @@ impl ClusterAdmin {
         let catalog = Arc::new(catalog.map_err(OpenError::Cluster)?);
         let journal = Box::new(Journal::new(objects.clone(), catalog.clone()));
         Ok(ClusterAdmin { catalog, objects, journal, settings })
-    }
-
-    pub(crate) fn files(&self) -> SharedFiles {
-        SharedFiles(self.catalog.clone())
     }
 
     /// Why the catalog has to be rebuilt from the objects; none if it is current. An error if the

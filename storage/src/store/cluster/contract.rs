@@ -1,5 +1,5 @@
-//! States what every catalog and every object store must do. `tests/cluster` runs it on SQLite and
-//! local files, and on PostgreSQL and S3. The functions panic where an engine breaks a rule.
+//! States what every catalog, metadata store and object store must do. `tests/cluster` runs it on
+//! SQLite and local files, and on PostgreSQL and S3. A function panics where a rule is broken.
 
 use std::error::Error;
 use std::path::Path;
@@ -16,6 +16,7 @@ use crate::catalog::{Catalog, Checkpoint, Deletion, FlushCommit, SqliteCatalog};
 use crate::compaction::{LocalNumbers, ShardNumbers};
 use crate::disk::LocalDisk;
 use crate::local_object_store::DurableLocalStore;
+use crate::metadata::{self, FolderMetadata, MemoryMetadata};
 use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos, ValueKind};
 use crate::retention::Retention;
 use crate::shard::{FlushIdSet, FooterRegion, ShardMeta};
@@ -29,6 +30,8 @@ pub fn of_one_machine(folder: &Path) -> Outcome {
     shards(&catalog, &LocalNumbers::new(1), SeqNo(1))?;
     deletions(&catalog)?;
     columns(&catalog)?;
+    metadata::contract::check(&FolderMetadata::of(folder))?;
+    metadata::contract::check(&MemoryMetadata::default())?;
     objects(&DurableLocalStore::new(Arc::new(LocalDisk), folder.to_owned()))
 }
 
@@ -51,6 +54,7 @@ pub fn of_cluster(settings: &ClusterSettings) -> Outcome {
     shards(catalog, catalog, current)?;
     deletions(catalog)?;
     columns(catalog)?;
+    metadata::contract::check(catalog)?;
     let (merged, before) = (shard("of a closed session", catalog)?, catalog.shards()?);
     catalog.close_session()?;
     assert!(catalog.commit_log_object(session, 2, 0, &[])?.is_none());

@@ -13,6 +13,7 @@
 //! of commits (`schema.rs`). And each object is written by one process, under a name that is never
 //! used again, so a process that wakes up late overwrites nothing (`objects.rs`).
 
+pub(crate) mod access;
 mod address;
 mod admin;
 mod cache;
@@ -23,7 +24,7 @@ mod commit;
 pub mod contract;
 mod database;
 mod deletion;
-mod files;
+mod documents;
 mod flush;
 pub(crate) mod flush_note;
 mod follow;
@@ -60,12 +61,13 @@ use prometheus_client::registry::Registry;
 use crate::disk::LocalDisk;
 
 use crate::wal::SharedDecoder;
+pub use access::{AccessMarks, AccessRecord};
 pub use address::catalog_without_password;
 pub(crate) use admin::{ClusterAdmin, ObjectsAt};
 use cache::{CacheCounts, CachedStore};
 pub(crate) use catalog::PostgresCatalog;
 pub(crate) use changes::{Changes, LogObject};
-pub use files::{SAVED_SEARCHES_FILE, SharedFiles, TOKENS_FILE};
+pub use documents::cluster_metadata;
 use follow::Follower;
 pub(crate) use garbage::run_of;
 pub(crate) use install::NewContents;
@@ -170,6 +172,11 @@ impl Node {
         let absent = log_object::path(self.catalog.session() as u64, 0);
         let answer = self.network.wait(self.objects.head(&absent));
         matches!(answer, Err(object_store::Error::NotFound { .. }))
+    }
+
+    /// The marks of the cluster, over the connections of this node.
+    pub(crate) fn access_marks(&self) -> AccessMarks {
+        AccessMarks(ObjectsAt { objects: self.objects.clone(), network: self.network.clone() })
     }
 
     /// A log object that this node has written lately.

@@ -13,8 +13,11 @@ use tokio_postgres::error::SqlState;
 use super::database::{CallError, Connection, Database};
 
 /// `head.format` is the number of these that were applied.
-const MIGRATIONS: &[&str] =
-    &[include_str!("migrations/0001_tables.sql"), include_str!("migrations/0002_history.sql")];
+const MIGRATIONS: &[&str] = &[
+    include_str!("migrations/0001_tables.sql"),
+    include_str!("migrations/0002_history.sql"),
+    include_str!("migrations/0003_documents.sql"),
+];
 
 /// Any number, the same in every version: of two nodes that start at once, one migrates.
 const LOCK: &str = "select pg_advisory_xact_lock(7116117110101)";

@@ -101,7 +101,7 @@ pub(crate) async fn save(
     let search = saved::SavedSearch { query, link, saved: Timestamp::now() };
     let (saved, answer) = (web.saved().clone(), search.clone());
     let named = name.clone();
-    blocking(move || saved.save(&tenant, &named, search)).await?;
+    blocking(move || saved.save(&tenant, &named, &search)).await?;
     let saved::SavedSearch { query, link, saved } = answer;
     Ok(response::json(move || SavedSearch { name, query, link, saved }).await)
 }

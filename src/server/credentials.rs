@@ -1,0 +1,186 @@
+//! Finds the client of a token or a cookie.
+//!
+//! What this process knows is answered from memory, so it never waits for the catalog. What it does
+//! not know may be a moment old and come from another node. The request then waits for one reload.
+
+use std::collections::HashSet;
+use std::io;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use needle_storage::MetadataStore;
+use parking_lot::Mutex;
+
+use super::metrics::AuthMetrics;
+use super::reloader::Reloader;
+use super::sessions::{self, Sessions};
+use crate::tokens::{
+    Admission, InvalidToken, MARKS_POLL_INTERVAL, POLL_INTERVAL, ParsedToken, Principal, TokenStore,
+};
+
+/// The number of unknown tokens that are remembered. Beyond it, all of them are forgotten.
+const ABSENT_TOKENS_MAX: usize = 1_000;
+
+/// Why a request has no client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// It has neither a token nor the cookie of a session.
+    Missing,
+    Invalid(InvalidToken),
+    /// The cluster requires tokens, and its catalog has none.
+    TokensLost,
+    /// The server cannot tell at the moment.
+    Unavailable,
+}
+
+/// Tokens and sessions, and the threads that keep them current.
+pub(crate) struct Credentials {
+    tokens: Arc<TokenStore>,
+    token_reloader: Reloader,
+    _marks_reloader: Option<Reloader>,
+    /// The hashes of tokens that a reload did not find. A sender with an old token waits once.
+    absent_tokens: Mutex<HashSet<blake3::Hash>>,
+    sessions: Arc<Sessions>,
+    session_reloader: Reloader,
+    /// Sign-ins and sign-outs use one connection to the catalog at a time.
+    writing: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Credentials {
+    pub(crate) fn watch(
+        tokens: TokenStore,
+        sessions: Arc<dyn MetadataStore>,
+        metrics: &AuthMetrics,
+    ) -> io::Result<Credentials> {
+        let (tokens, sessions) = (Arc::new(tokens), Arc::new(Sessions::new(sessions)));
+        let (store, in_order) = (tokens.clone(), metrics.token_file_readable.clone());
+        in_order.set(i64::from(store.is_in_order()));
+        let token_reloader = Reloader::start("needle-tokens", POLL_INTERVAL, move || {
+            let is_read = store.reload();
+            in_order.set(i64::from(store.is_in_order()));
+            is_read
+        })?;
+        // Apart from the tokens, so that a silent catalog or object store does not delay the other.
+        let marks_reloader = tokens.is_of_cluster().then(|| tokens.clone()).map(|store| {
+            Reloader::start("needle-marks", MARKS_POLL_INTERVAL, move || {
+                store.reload_marks();
+                true
+            })
+        });
+        let open = sessions.clone();
+        let reload = move || open.reload(Timestamp::now()).is_ok();
+        Ok(Credentials {
+            tokens,
+            token_reloader,
+            _marks_reloader: marks_reloader.transpose()?,
+            absent_tokens: Mutex::default(),
+            sessions,
+            session_reloader: Reloader::start("needle-sessions", sessions::POLL_INTERVAL, reload)?,
+            writing: Arc::default(),
+        })
+    }
+
+    pub(super) fn needs_token(&self) -> bool {
+        self.tokens.admission() != Admission::Open
+    }
+
+    /// The client of a server that requires no token.
+    pub(super) async fn anonymous(&self, token: Option<&str>) -> Option<Principal> {
+        // If this is the first token of the cluster, its records belong to its tenant.
+        if let Some(token) = token.filter(|_| !self.needs_token()) {
+            self.look_for(token).await;
+        }
+        self.tokens.anonymous()
+    }
+
+    pub(super) async fn of_token(&self, token: &str) -> Result<Principal, Refusal> {
+        let mut found = self.tokens.authenticate(token);
+        if matches!(found, Err(InvalidToken::Wrong)) {
+            if !self.look_for(token).await {
+                return Err(Refusal::Unavailable);
+            }
+            found = self.tokens.authenticate(token);
+        }
+        found.map_err(|invalid| self.refusal(Refusal::Invalid(invalid)))
+    }
+
+    /// Reloads the tokens of a cluster for an unknown one. Returns false if that has failed.
+    async fn look_for(&self, token: &str) -> bool {
+        if !self.tokens.is_of_cluster() || ParsedToken::read(token).is_none() {
+            return true;
+        }
+        let hash = blake3::hash(token.as_bytes());
+        if self.absent_tokens.lock().contains(&hash) {
+            return true;
+        }
+        if !self.token_reloader.reload().await {
+            return false;
+        }
+        let mut absent = self.absent_tokens.lock();
+        if absent.len() >= ABSENT_TOKENS_MAX {
+            absent.clear();
+        }
+        if matches!(self.tokens.authenticate(token), Err(InvalidToken::Wrong)) {
+            absent.insert(hash);
+        }
+        true
+    }
+
+    pub(super) async fn of_cookie(&self, cookie: Option<&str>) -> Result<Principal, Refusal> {
+        let session = self.session(cookie.unwrap_or_default()).await?;
+        let token = session.ok_or_else(|| self.refusal(Refusal::Missing))?;
+        let mut found = self.tokens.authenticate_by_id(&token);
+        if matches!(found, Err(InvalidToken::Wrong)) {
+            self.token_reloader.reload().await;
+            found = self.tokens.authenticate_by_id(&token);
+        }
+        found.map_err(|invalid| self.refusal(Refusal::Invalid(invalid)))
+    }
+
+    /// The id of the token of a session.
+    async fn session(&self, cookie: &str) -> Result<Option<String>, Refusal> {
+        if let Some(token) = self.sessions.token_of(cookie, Timestamp::now()) {
+            return Ok(Some(token));
+        }
+        let Some(_wanted) = self.sessions.want(cookie) else { return Ok(None) };
+        if !self.session_reloader.reload().await {
+            return Err(Refusal::Unavailable);
+        }
+        Ok(self.sessions.token_of(cookie, Timestamp::now()))
+    }
+
+    /// The state of the server explains a refusal better than the request does.
+    fn refusal(&self, of_request: Refusal) -> Refusal {
+        match self.tokens.admission() {
+            Admission::Open | Admission::ByToken => of_request,
+            Admission::TokensLost => Refusal::TokensLost,
+            Admission::Unknown => Refusal::Unavailable,
+        }
+    }
+
+    /// Opens a session for the token with this id, and returns the value of its cookie.
+    pub(super) async fn sign_in(&self, token: String) -> Result<String, String> {
+        self.write(move |sessions| sessions.open(&token, Timestamp::now())).await
+    }
+
+    /// Ends a session. An unknown cookie causes no write.
+    pub(super) async fn sign_out(&self, cookie: String) -> Result<(), String> {
+        match self.session(&cookie).await {
+            Ok(Some(_)) => self.write(move |sessions| sessions.close(&cookie)).await,
+            Ok(None) => Ok(()),
+            Err(_) => Err("the catalog does not answer".to_owned()),
+        }
+    }
+
+    async fn write<T: Send + 'static>(
+        &self,
+        write: impl FnOnce(&Sessions) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
+        let (turn, sessions) = (self.writing.clone().lock_owned().await, self.sessions.clone());
+        let written = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            write(&sessions)
+        });
+        written.await.map_err(|error| error.to_string())?
+    }
+}

@@ -1,0 +1,92 @@
+//! Keeps the documents of a cluster in the table `files` of its catalog, by their path.
+//!
+//! Nodes of format 1 use the same rows for tokens and saved searches. They lock a row
+//! as this module does, and may leave one without content, which stands for no document.
+
+use std::sync::Arc;
+
+use tokio_postgres::Row;
+
+use super::catalog::PostgresCatalog;
+use super::metrics::ClusterMetrics;
+use super::network::Network;
+use super::settings::ClusterSettings;
+use crate::catalog::CatalogError;
+use crate::metadata::{
+    Document, DocumentKey, DocumentKind, DocumentVersion, MetadataError, MetadataStore,
+};
+
+/// Connects a command to the documents of a cluster. It needs no access to the object store.
+pub fn cluster_metadata(settings: &ClusterSettings) -> Result<Arc<dyn MetadataStore>, String> {
+    let network = Arc::new(Network::start().map_err(|error| error.to_string())?);
+    Ok(Arc::new(PostgresCatalog::open(settings, network, ClusterMetrics::default())?))
+}
+
+impl PostgresCatalog {
+    /// The documents of all kinds.
+    pub(crate) fn documents(&self) -> Result<Vec<Document>, CatalogError> {
+        let reading = "select name, content from files";
+        self.transaction(async |connection| connection.query(reading, &[]).await).map(documents)
+    }
+}
+
+impl MetadataStore for PostgresCatalog {
+    fn get_many(&self, keys: &[DocumentKey]) -> Result<Vec<Document>, MetadataError> {
+        let paths: Vec<String> = keys.iter().map(DocumentKey::path).collect();
+        let reading = "select name, content from files where name = any($1)";
+        let rows = self.transaction(async |connection| connection.query(reading, &[&paths]).await);
+        rows.map(documents).map_err(failed)
+    }
+
+    fn list(&self, kind: &DocumentKind) -> Result<Vec<Document>, MetadataError> {
+        let reading = "select name, content from files where kind = $1";
+        let rows =
+            self.transaction(async |connection| connection.query(reading, &[&kind.as_str()]).await);
+        rows.map(documents).map_err(failed)
+    }
+
+    fn compare_and_swap(
+        &self,
+        key: &DocumentKey,
+        expected: Option<DocumentVersion>,
+        content: Option<&[u8]>,
+    ) -> Result<bool, MetadataError> {
+        let path = key.path();
+        let swapped = self.transaction(async |connection| {
+            // `select for update` cannot lock a row that does not exist yet.
+            let locking = "insert into files values ($1, null)
+                on conflict (name) do update set content = files.content returning content";
+            let row = connection.one(locking, &[&path]).await?;
+            let found: Option<&[u8]> = row.get(0);
+            let is_expected = found.map(DocumentVersion::of) == expected;
+            match (is_expected, content, found) {
+                (true, Some(content), _) => {
+                    let writing = "update files set content = $2 where name = $1";
+                    connection.query(writing, &[&path, &content]).await?;
+                }
+                (true, None, _) | (false, _, None) => {
+                    connection.query("delete from files where name = $1", &[&path]).await?;
+                }
+                (false, _, Some(_)) => {}
+            }
+            Ok(is_expected)
+        });
+        swapped.map_err(failed)
+    }
+
+    fn place(&self, _key: &DocumentKey) -> String {
+        self.database.address().to_owned()
+    }
+}
+
+fn documents(rows: Vec<Row>) -> Vec<Document> {
+    let document = |row: Row| {
+        let content: Option<Vec<u8>> = row.get(1);
+        Some(Document { key: DocumentKey::of_path(row.get(0))?, content: content? })
+    };
+    rows.into_iter().filter_map(document).collect()
+}
+
+fn failed(error: CatalogError) -> MetadataError {
+    MetadataError::Catalog(error.to_string())
+}
