@@ -53,21 +53,13 @@ struct CopyArguments {
 
 pub(crate) fn backup(command: &BackupCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.arguments.folder.settings()?;
-    let absolute = std::path::absolute::<&Path>;
     let to = backup_at(&command.destination);
-    if let (None, DataLocation::Folder(folder)) = (settings.node(), &to)
-        && absolute(folder)?.starts_with(absolute(&settings.storage.data)?)
-    {
-        return Err(
-            ConfigError("the backup is inside the data folder: give another".to_owned()).into()
-        );
-    }
-    command.arguments.copy(&data_of(&settings), &to, &settings)
+    command.arguments.copy("backup", &data_of(&settings), &to, &settings)
 }
 
 pub(crate) fn restore(command: &RestoreCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.arguments.folder.settings()?;
-    command.arguments.copy(&backup_at(&command.backup), &data_of(&settings), &settings)
+    command.arguments.copy("restore", &backup_at(&command.backup), &data_of(&settings), &settings)
 }
 
 pub(crate) fn migrate(command: &MigrateCommand) -> anyhow::Result<ExitStatus> {
@@ -78,17 +70,18 @@ pub(crate) fn migrate(command: &MigrateCommand) -> anyhow::Result<ExitStatus> {
         );
     }
     let folder = DataLocation::Folder(settings.storage.data.clone());
-    command.arguments.copy(&folder, &data_of(&settings), &settings)
+    command.arguments.copy("migrate", &folder, &data_of(&settings), &settings)
 }
 
 impl CopyArguments {
     fn copy(
         &self,
+        command: &str,
         from: &DataLocation,
         to: &DataLocation,
         settings: &Settings,
     ) -> anyhow::Result<ExitStatus> {
-        let report = copy_data(from, to, &decoder(&settings.ingest)).map_err(refusal)?;
+        let report = copy_data(command, from, to, &decoder(&settings.ingest)).map_err(refusal)?;
         folder_report::print(&report, self.json, |CopyReport { shards, rows, bytes }| {
             Ok(format!("copied {shards} shards with {rows} records, {bytes} bytes\n"))
         })?;

@@ -7,5 +7,10 @@ pub(crate) const CATALOG_FILE: &str = "catalog.db";
 pub(crate) const WAL_DIR: &str = "wal";
 /// Frames of the log that need more memory to replay than there was.
 pub(crate) const POSTPONED_DIR: &str = "postponed";
+/// The markers that tie the store of a cluster to its catalog.
+pub(crate) const LINEAGE_DIR: &str = "cluster";
+/// The marker of a copy that is not finished, and the lists of the files that it writes.
+pub(crate) const UNFINISHED_COPY_FILE: &str = "unfinished-copy";
+pub(crate) const ATTEMPTS_DIR: &str = "copying";
 pub(crate) const RESERVE_FILE: &str = "reserve";
 pub(crate) const ID_INDEX_DIR: &str = "_needle/ids";

@@ -24,6 +24,7 @@ mod repair;
 mod retention;
 mod settings;
 mod shard;
+mod side_by_side;
 mod store;
 mod thread_priority;
 mod wal;

@@ -3,10 +3,17 @@
 //! A listing also returns the files of other people, and those of a backup or a cluster in a
 //! subfolder. So code that takes a path from a listing asks this module before it uses the file.
 
+mod place;
+mod shard_name;
+mod unfinished_copy;
+
 use chrono::NaiveDate;
 
-use crate::compaction::ShardName;
+use crate::layout::SYSTEM_DIR;
 use crate::model::{Signal, Tenant};
+pub(crate) use place::{NestedPlaces, Place, folders_of, is_in_nested_place};
+pub(crate) use shard_name::{Rewrite, ShardName};
+pub(crate) use unfinished_copy::UnfinishedCopy;
 
 /// The name of the shard at `path`, if that is exactly `TENANT/SIGNAL/DAY/NAME.parquet` as needle
 /// writes it. The shards of a place in a subfolder have more parts, whatever its name is.
@@ -16,7 +23,17 @@ pub(crate) fn shard_name(path: &str) -> Option<ShardName> {
     let is_in_place = Tenant::of_folder(tenant).is_some()
         && Signal::ALL.iter().any(|known| known.as_str() == signal)
         && day.parse::<NaiveDate>().is_ok_and(|date| date.to_string() == day);
-    ShardName::parse(file.strip_suffix(".parquet")?).filter(|_| is_in_place)
+    shard_file_name(file).filter(|_| is_in_place)
+}
+
+/// The name of a file that is named like a shard, in whichever folder. It proves no ownership.
+pub(crate) fn shard_file_name(path: &str) -> Option<ShardName> {
+    ShardName::parse(path.rsplit('/').next()?.strip_suffix(".parquet")?)
+}
+
+/// The rest of a path in the system folder.
+pub(crate) fn system_name(path: &str) -> Option<&str> {
+    path.strip_prefix(SYSTEM_DIR)?.strip_prefix('/')
 }
 
 #[cfg(test)]

@@ -1,11 +1,13 @@
 //! Data moves between one machine, backups and clusters.
 
+use std::process::Output;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use serde_json::json;
 
 use crate::harness::{Server, StopOnDrop, needle, poll, request, run, stdout_of};
 use crate::nodes::Cluster;
+use crate::proxy::{Fault, Proxy};
 use crate::records::{assert_has_lines, lines};
 
 #[test]
@@ -95,4 +97,68 @@ fn a_backup_of_a_busy_server_has_all_that_was_acknowledged() {
     stdout_of(&run(needle(&["restore", "--data"]).args([restored.path(), backup.path()])));
     let restored = Server::start_on(restored);
     assert_has_lines(&restored.url(), acknowledged.max(restored.search("*").len() as u64));
+}
+
+/// Runs a command that fails, because the object store refuses the first request with this text.
+fn interrupt(cluster: &Cluster, arguments: &[&str], request: &'static str) {
+    let store = Proxy::to(cluster.s3().port);
+    *store.fault.lock() = Fault::Status(request, 403);
+    let mut command = needle(arguments);
+    command.envs(cluster.environment());
+    let output = run(command.env("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", store.port)));
+    assert!(!output.status.success() && *store.fault.lock() == Fault::None, "{output:?}");
+}
+
+#[track_caller]
+fn assert_refused(output: &Output, reason: &str) {
+    let is_named = String::from_utf8_lossy(&output.stderr).contains(reason);
+    assert!(is_named && output.status.code() == Some(78), "{output:?}");
+}
+
+#[test]
+fn half_a_migration_is_refused_by_name_and_goes_on() {
+    let (cluster, mut one) = (Cluster::start(), Server::start());
+    one.send_lines(&lines(0..50));
+    one.flush();
+    one.send_lines(&lines(50..100));
+    one.kill();
+    let migrate = ["migrate", "--data", one.data().to_str().unwrap()];
+    let early = cluster.node("all");
+    interrupt(&cluster, &migrate, "PUT /needle/logs/default/");
+    assert!(!early.try_send(&lines(100..150)) && !early.is_complete());
+    let continuing = "run the same `needle migrate` again";
+    assert_refused(&run(&mut cluster.serve("all")), continuing);
+    for command in [&["check"][..], &["repair"], &["backup", "s3://needle/backup"]] {
+        assert_refused(&cluster.run(command), continuing);
+    }
+    assert_refused(&cluster.run(&["restore", "s3://needle/logs"]), continuing);
+
+    // The catalog is filled, the marker stays, and the running node goes on.
+    interrupt(&cluster, &migrate, "?delete");
+    early.send(&lines(100..150));
+    assert_refused(&run(&mut cluster.serve("all")), continuing);
+    cluster.succeeds(&migrate);
+    assert_has_lines(&cluster.node("query").url(), 150);
+    cluster.succeeds(&["check"]);
+}
+
+#[test]
+fn a_new_prefix_is_refused_inside_and_around_another() {
+    let cluster = Cluster::start();
+    cluster.node("ingest").send(&lines(0..10));
+    for beside in ["s3://needle/logs2", "s3://needle/backups/monday"] {
+        cluster.succeeds(&["backup", beside]);
+    }
+    let nested = [
+        ("s3://needle/logs/backups/monday", "at s3://needle/logs:"),
+        ("s3://needle/backups", "at s3://needle/backups/monday:"),
+    ];
+    for (place, other) in nested {
+        assert_refused(&cluster.run(&["backup", place]), other);
+    }
+    cluster.postgres.sql("drop schema needle cascade");
+    for (place, other) in nested {
+        assert_refused(&run(cluster.serve("all").args(["--store", place])), other);
+        assert_refused(&cluster.run(&["restore", "s3://needle/logs2", "--store", place]), other);
+    }
 }

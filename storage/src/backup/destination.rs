@@ -1,84 +1,48 @@
 //! Writes the contents of a source to a data folder, a backup or a cluster.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use futures::TryStreamExt as _;
+use bytes::Bytes;
 use futures::executor::block_on;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
+use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload};
 
+use super::attempt::Attempt;
 use super::source::objects_in;
+use super::target::{Kind, Listing, Target};
 use super::{Contents, CopyReport, DataLocation, unusable};
-use crate::catalog::{Catalog as _, Checkpoint, Deletion, FlushCommit, SqliteCatalog};
+use crate::catalog::{Catalog as _, Checkpoint, Deletion, FlushCommit, SqliteCatalog, Tombstone};
 use crate::check::read_whole;
 use crate::compaction::{NewShard, ShardName};
-use crate::disk::{Disk as _, FolderLock, LocalDisk};
 use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
+use crate::local_object_store::TEMPORARY_SUFFIX;
 use crate::memtable::MemBatch;
 use crate::metadata::{Document, DocumentKey, MetadataStore};
 use crate::model::{Signal, Tenant, UnixNanos};
-use crate::ownership::shard_name;
+use crate::ownership::{UnfinishedCopy, shard_name};
 use crate::shard::{FlushIdSet, ShardMeta, verify_checksums};
-use crate::store::cluster::{ClusterAdmin, NewContents, ObjectsAt, access};
-use crate::store::open::{OpenError, lock};
+use crate::side_by_side;
+use crate::store::cluster::{ClusterAdmin, NewContents, access};
+use crate::store::open::OpenError;
 use crate::wal::SeqNo;
 
-/// Exists while a copy is not finished. Only then may the objects beside it be replaced.
-const UNFINISHED_FILE: &str = "unfinished-copy";
 /// Records of the log become shards when they take this much memory.
 const FLUSH_BYTES: usize = 32 << 20;
 
 pub(super) struct Destination {
-    objects: Arc<dyn ObjectStore>,
-    kind: Kind,
-    /// The objects that are there, also those of an interrupted copy.
-    present: HashSet<String>,
-}
-
-enum Kind {
-    Folder { _lock: FolderLock },
-    Objects { _threads: ObjectsAt },
-    Cluster(ClusterAdmin),
+    target: Target,
+    attempt: Attempt,
 }
 
 impl Destination {
-    /// Opens a place that is empty, or has an unfinished copy.
-    pub(super) fn open(location: &DataLocation) -> Result<Destination, OpenError> {
-        let (objects, kind) = match location {
-            DataLocation::Folder(folder) | DataLocation::LiveFolder(folder) => {
-                let own = folder.join(SYSTEM_DIR);
-                LocalDisk.create_folder(&own).map_err(unusable("create", &own))?;
-                (objects_in(folder), Kind::Folder { _lock: lock(folder, &own)? })
-            }
-            DataLocation::Objects(address) => {
-                let backup = ObjectsAt::open(address)?;
-                (backup.objects.clone(), Kind::Objects { _threads: backup })
-            }
-            DataLocation::Cluster(settings) => {
-                let cluster = ClusterAdmin::connect(settings)?;
-                cluster.require_empty()?;
-                (cluster.objects.clone(), Kind::Cluster(cluster))
-            }
-        };
-        let listed: Vec<ObjectMeta> = block_on(objects.list(None).try_collect())?;
-        let present: HashSet<String> =
-            listed.into_iter().map(|object| object.location.into()).collect();
-        let is_unfinished = present.contains(&system_path(UNFINISHED_FILE));
-        let in_the_way = |path: &&String| {
-            let is_of_cluster = path.starts_with(&system_path("cluster/"));
-            **path == system_path(CATALOG_FILE)
-                || (is_shard(path) && !is_unfinished)
-                || (is_of_cluster && !matches!(kind, Kind::Cluster(_)))
-        };
-        if let Some(path) = present.iter().filter(in_the_way).min() {
-            return Err(OpenError::Settings(format!(
-                "the destination has data already ({path}): give an empty one"
-            )));
-        }
-        block_on(objects.put(&system_path(UNFINISHED_FILE).into(), PutPayload::new()))?;
-        Ok(Destination { objects, kind, present })
+    /// Opens a place that is empty, or has an unfinished copy of the same source.
+    pub(super) fn open(
+        location: &DataLocation,
+        copy: &UnfinishedCopy,
+    ) -> Result<Destination, OpenError> {
+        let target = Target::open(location)?;
+        Ok(Destination { attempt: target.take(copy)?, target })
     }
 
     /// Makes the copy. The inner error names a shard that the source does not have.
@@ -87,54 +51,150 @@ impl Destination {
         source: &dyn ObjectStore,
         mut contents: Contents,
     ) -> Result<Result<CopyReport, String>, OpenError> {
+        let digest = digest_of(&contents);
+        if let Kind::Cluster(cluster) = &self.target.kind
+            && !cluster.hold_if_empty()?
+        {
+            return self.finish_installed(cluster, &digest).map(Ok);
+        }
+        let mut missing = self.prepare(&contents.shards)?;
         // The smallest first, because a running server merges them soon.
-        contents.shards.sort_by_key(|shard| shard.bytes);
-        for shard in &contents.shards {
-            if self.has(shard) {
-                continue;
+        missing.sort_by_key(|shard| shard.bytes);
+        for group in side_by_side::groups(&missing, |shard| shard.bytes) {
+            if let Some(gone) = self.copy(source, group)? {
+                return Ok(Err(gone));
             }
-            let bytes = match read_whole(source, &shard.path) {
-                Err(object_store::Error::NotFound { .. }) => return Ok(Err(shard.path.clone())),
-                read => read?,
-            };
-            verify_checksums(&bytes, shard.footer).map_err(|error| {
-                OpenError::Shards(format!("{}: {error}: run `needle check`", shard.path))
-            })?;
-            self.put(shard.path.clone(), bytes.into())?;
         }
         self.flush(&mut contents)?;
-        let listed: HashSet<&String> = contents.shards.iter().map(|shard| &shard.path).collect();
-        for left in self.present.iter().filter(|path| is_shard(path) && !listed.contains(path)) {
-            block_on(self.objects.delete(&left.as_str().into()))?;
-        }
-        let report = CopyReport {
-            shards: contents.shards.len(),
-            rows: contents.shards.iter().map(|shard| shard.rows).sum(),
-            bytes: contents.shards.iter().map(|shard| shard.bytes).sum(),
-        };
-        match &self.kind {
-            Kind::Cluster(cluster) => write_cluster_catalog(cluster, contents)?,
+        self.keep_only(&contents.shards)?;
+        let report = CopyReport::of(&contents.shards);
+        match &self.target.kind {
+            Kind::Cluster(cluster) => {
+                self.attempt.announce(vec![digest])?;
+                self.attempt.confirm()?;
+                write_cluster_catalog(cluster, contents)?;
+            }
             Kind::Folder { .. } | Kind::Objects { .. } => self.write_catalog(contents)?,
         }
-        block_on(self.objects.delete(&system_path(UNFINISHED_FILE).into()))?;
+        self.attempt.finish()?;
         Ok(Ok(report))
     }
 
+    /// Ends a copy that was interrupted after it had filled the catalog of a cluster. Its nodes may
+    /// have gone on since, so no shard is touched.
+    fn finish_installed(
+        &self,
+        cluster: &ClusterAdmin,
+        digest: &str,
+    ) -> Result<CopyReport, OpenError> {
+        if !self.attempt.is_announced(digest) {
+            return Err(OpenError::Cluster(format!(
+                "the cluster is in use, and may lack records that the source has now: give an \
+                 empty database and an empty prefix, or delete {} in {} to use it as it is",
+                UnfinishedCopy::path(),
+                self.target.place
+            )));
+        }
+        cluster.journal.write_whole()?;
+        self.attempt.finish()?;
+        Ok(CopyReport::of(&cluster.catalog.read_changes(0)?.shards))
+    }
+
+    /// Announces the shards, and returns those that are not copied yet. Fails if the destination
+    /// has a shard that is neither one of them nor written by this copy.
+    fn prepare<'a>(&mut self, shards: &'a [ShardMeta]) -> Result<Vec<&'a ShardMeta>, OpenError> {
+        let present = self.list()?;
+        let (mut missing, mut copied) = (Vec::new(), HashSet::new());
+        let has = |shard: &ShardMeta| self.has(shard, &present);
+        for (shard, has) in side_by_side::read(shards, footer_bytes, has) {
+            if has? {
+                copied.insert(shard.path.as_str());
+            } else {
+                missing.push(shard);
+            }
+        }
+        let paths = present.keys().map(String::as_str).filter(|path| shard_name(path).is_some());
+        let needed = missing.iter().map(|shard| shard.path.as_str());
+        let mut paths = paths.chain(needed.filter(|path| present.contains_key(*path)));
+        if let Some(path) =
+            paths.find(|path| !copied.contains(path) && !self.attempt.is_announced(path))
+        {
+            return Err(OpenError::Settings(format!(
+                "the destination has a shard that this copy is not known to have written \
+                 ({path}): move it away, or give an empty destination"
+            )));
+        }
+        let catalog = system_path(CATALOG_FILE);
+        if present.contains_key(&catalog) {
+            self.attempt.delete(&[&catalog])?;
+        }
+        self.announce(shards)?;
+        Ok(missing)
+    }
+
+    fn announce(&mut self, shards: &[ShardMeta]) -> Result<(), OpenError> {
+        let paths = || shards.iter().map(|shard| shard.path.as_str());
+        self.target.require_no_links(paths())?;
+        self.attempt.announce(paths().map(str::to_owned).collect())
+    }
+
+    /// The files of the destination. None of them is from a later attempt.
+    fn list(&self) -> Result<Listing, OpenError> {
+        let present = self.target.list()?;
+        self.attempt.confirm()?;
+        Ok(present)
+    }
+
     /// Whether a shard is copied already. Its footer has the checksums of all other bytes.
-    fn has(&self, shard: &ShardMeta) -> bool {
+    fn has(&self, shard: &ShardMeta, present: &Listing) -> Result<bool, OpenError> {
+        if present.get(&shard.path) != Some(&shard.bytes) {
+            return Ok(false);
+        }
         let (path, footer) = (Path::from(shard.path.as_str()), shard.footer.offset..shard.bytes);
-        self.present.contains(&shard.path)
-            && block_on(self.objects.get_range(&path, footer))
-                .is_ok_and(|footer| crc32fast::hash(&footer) == shard.footer.crc32)
+        let footer = block_on(self.target.objects.get_range(&path, footer))?;
+        Ok(crc32fast::hash(&footer) == shard.footer.crc32)
+    }
+
+    /// Copies a group of shards. Returns one that the source does not have.
+    fn copy(
+        &self,
+        source: &dyn ObjectStore,
+        group: &[&ShardMeta],
+    ) -> Result<Option<String>, OpenError> {
+        let read = side_by_side::each(group, |shard| read_verified(source, shard));
+        let (mut found, mut gone) = (Vec::new(), None);
+        for (shard, bytes) in group.iter().zip(read) {
+            match bytes? {
+                Some(bytes) => found.push((&shard.path, bytes)),
+                None => gone = Some(shard.path.clone()),
+            }
+        }
+        self.attempt.confirm()?;
+        let put = |(path, bytes): &(&String, Bytes)| self.attempt.put(path, bytes.clone().into());
+        side_by_side::each(&found, put).into_iter().collect::<Result<(), _>>()?;
+        Ok(gone)
     }
 
     fn put(&mut self, path: String, bytes: PutPayload) -> Result<(), OpenError> {
-        let location = Path::from(path.as_str());
-        if !self.present.insert(path) {
-            block_on(self.objects.delete(&location))?;
+        self.attempt.confirm()?;
+        self.attempt.put(&path, bytes)
+    }
+
+    /// Deletes what this copy wrote and no longer needs. Fails if one of the shards is not there.
+    fn keep_only(&self, shards: &[ShardMeta]) -> Result<(), OpenError> {
+        let present = self.list()?;
+        if let Some(shard) = shards.iter().find(|s| present.get(&s.path) != Some(&s.bytes)) {
+            return Err(OpenError::Shards(format!(
+                "{} was changed in the destination during the copy: run the command again",
+                shard.path
+            )));
         }
-        block_on(self.objects.put(&location, bytes))?;
-        Ok(())
+        let needed: HashSet<&str> = shards.iter().map(|shard| shard.path.as_str()).collect();
+        let is_left = |path: &&str| {
+            !needed.contains(path)
+                && self.attempt.is_announced(path.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(path))
+        };
+        self.attempt.delete(&present.keys().map(String::as_str).filter(is_left).collect::<Vec<_>>())
     }
 
     /// Writes the records of the log as shards. Their attributes get columns in a later merge.
@@ -162,6 +222,7 @@ impl Destination {
                 let flush_ids = FlushIdSet::one(next_flush_id);
                 let (shard, bytes, _) = NewShard { id, tenant, signal, flush_ids }
                     .build(&batches, &|_| Ok(Vec::new()))?;
+                self.announce(std::slice::from_ref(&shard))?;
                 self.put(shard.path.clone(), bytes)?;
                 contents.shards.push(shard);
             }
@@ -187,6 +248,36 @@ impl Destination {
         let bytes = read_whole(&objects_in(folder.path()), CATALOG_FILE)?;
         self.put(system_path(CATALOG_FILE), bytes.into())
     }
+}
+
+/// The bytes of a shard; none if the source does not have it.
+fn read_verified(source: &dyn ObjectStore, shard: &ShardMeta) -> Result<Option<Bytes>, OpenError> {
+    let bytes = match read_whole(source, &shard.path) {
+        Err(object_store::Error::NotFound { .. }) => return Ok(None),
+        read => read?,
+    };
+    verify_checksums(&bytes, shard.footer).map_err(|error| {
+        OpenError::Shards(format!("{}: {error}: run `needle check`", shard.path))
+    })?;
+    Ok(Some(bytes))
+}
+
+fn footer_bytes(shard: &ShardMeta) -> u64 {
+    shard.bytes.saturating_sub(shard.footer.offset)
+}
+
+/// Identifies the records and deletions of a source. It is announced in the place of a path before
+/// the catalog of a cluster is filled with them.
+fn digest_of(contents: &Contents) -> String {
+    let shards =
+        contents.shards.iter().map(|shard| format!("{} {}", shard.path, shard.footer.crc32));
+    let frames = contents.unflushed.iter().map(|(frame, _)| frame.record_next().0.to_string());
+    let deletions = contents.tombstones.iter().map(|Tombstone { tenant, term, before, .. }| {
+        format!("{} {:?} {}", tenant.as_str(), term, before.0)
+    });
+    let mut parts: Vec<String> = shards.chain(frames).chain(deletions).collect();
+    parts.sort();
+    format!("catalog {}", blake3::hash(parts.join("\n").as_bytes()))
 }
 
 fn write_cluster_catalog(cluster: &ClusterAdmin, contents: Contents) -> Result<(), OpenError> {
@@ -224,8 +315,4 @@ fn checkpoint(contents: &Contents) -> Checkpoint {
 
 fn system_path(name: &str) -> String {
     format!("{SYSTEM_DIR}/{name}")
-}
-
-fn is_shard(path: &str) -> bool {
-    shard_name(path).is_some()
 }

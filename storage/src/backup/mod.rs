@@ -2,21 +2,26 @@
 //!
 //! A backup is a data folder, on a disk or in an object store. So one copy serves every direction.
 //! Shards are verified and copied as they are, records in the log become new shards, and the
-//! catalog is written last. Without its catalog a copy does not open, and the same command
-//! continues it.
+//! catalog is written last. A marker keeps every other command from using the copy until then, and
+//! the same command continues it.
 
+mod attempt;
 mod destination;
 mod source;
+mod target;
+#[cfg(test)]
+mod tests;
 
 use std::path::PathBuf;
 
 use crate::catalog::Tombstone;
 use crate::metadata::Document;
 use crate::model::RecordId;
+use crate::ownership::{Place, UnfinishedCopy};
 use crate::retention::Retention;
 use crate::shard::ShardMeta;
 use crate::store::cluster::{ClusterAdmin, ClusterSettings, ObjectsAt};
-use crate::store::open::{OpenError, lock_for_reading};
+use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
 use crate::wal::{AcceptedRequest, Frame, SharedDecoder};
 use destination::Destination;
 
@@ -36,6 +41,18 @@ pub enum DataLocation {
     Cluster(ClusterSettings),
 }
 
+impl DataLocation {
+    fn place(&self) -> Place {
+        match self {
+            DataLocation::Folder(folder) | DataLocation::LiveFolder(folder) => {
+                Place::of_folder(folder)
+            }
+            DataLocation::Objects(address) => Place::of_address(address),
+            DataLocation::Cluster(settings) => Place::of_address(&settings.store),
+        }
+    }
+}
+
 /// What was copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct CopyReport {
@@ -45,6 +62,16 @@ pub struct CopyReport {
     pub rows: u64,
     /// Their size.
     pub bytes: u64,
+}
+
+impl CopyReport {
+    fn of(shards: &[ShardMeta]) -> CopyReport {
+        CopyReport {
+            shards: shards.len(),
+            rows: shards.iter().map(|shard| shard.rows).sum(),
+            bytes: shards.iter().map(|shard| shard.bytes).sum(),
+        }
+    }
 }
 
 /// Everything that a source had at one moment.
@@ -59,12 +86,15 @@ struct Contents {
     documents: Vec<Document>,
 }
 
-/// Copies every record that was acknowledged before this call to a place that has none.
+/// Copies every record that was acknowledged before this call to a place that has none. Until the
+/// copy is finished, that place is refused with a message that names the subcommand `command`.
 pub fn copy_data(
+    command: &str,
     from: &DataLocation,
     to: &DataLocation,
     decoder: &SharedDecoder,
 ) -> Result<CopyReport, OpenError> {
+    let copy = UnfinishedCopy { command: command.to_owned(), source: from.place().to_string() };
     let missing = |path| OpenError::Shards(format!("{path} is missing: run `needle check`"));
     match from {
         DataLocation::Cluster(settings) => {
@@ -76,13 +106,14 @@ pub fn copy_data(
             let seen = cluster.recent_requests()?;
             cluster.with_state(|state| {
                 let contents = source::of_cluster(&cluster, state, seen, decoder)?;
-                Destination::open(to)?.fill(&cluster.objects, contents)?.map_err(missing)
+                Destination::open(to, &copy)?.fill(&cluster.objects, contents)?.map_err(missing)
             })
         }
         DataLocation::Objects(address) => {
             let backup = ObjectsAt::open(address)?;
+            refuse_unfinished_copy(&backup.objects, &copy.source)?;
             let contents = source::of_backup(&backup.objects, address)?;
-            Destination::open(to)?.fill(&backup.objects, contents)?.map_err(missing)
+            Destination::open(to, &copy)?.fill(&backup.objects, contents)?.map_err(missing)
         }
         DataLocation::Folder(folder) | DataLocation::LiveFolder(folder) => {
             let lock = match lock_for_reading(folder) {
@@ -92,8 +123,9 @@ pub fn copy_data(
                 lock => Some(lock?),
             };
             let (objects, is_live) = (source::objects_in(folder), lock.is_none());
+            refuse_unfinished_copy(&objects, &copy.source)?;
             let mut contents = source::of_folder(folder, is_live, decoder)?;
-            let (mut destination, mut round) = (Destination::open(to)?, 1);
+            let (mut destination, mut round) = (Destination::open(to, &copy)?, 1);
             loop {
                 match destination.fill(&objects, contents)? {
                     Err(_) if is_live && round < ROUNDS_MAX => round += 1,

@@ -39,7 +39,7 @@ pub fn check_cluster(settings: &ClusterSettings) -> Result<CheckReport, OpenErro
         (check.report.id_index_runs, check.report.bytes) = (runs.len(), runs.bytes());
         runs.complaints.iter().for_each(|(path, found)| check.report.damage(path, found, REPAIR));
         state.log_objects.iter().try_for_each(|object| check.log_object(object))?;
-        state.shards.iter().for_each(|shard| check.shard(&shard.path, Some(shard), Some(&runs)));
+        check.listed_shards(&state.shards, Some(&runs));
         check.unlisted_log_objects(&cluster)?;
         for (path, shard) in unlisted_shards(&cluster, &state)? {
             check.unlisted_shard(path, shard);

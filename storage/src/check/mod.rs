@@ -1,5 +1,5 @@
 //! Checks a data folder that no process has open: every checksum, and whether its parts match each
-//! other. It changes nothing, and has one shard at a time in memory.
+//! other. It changes nothing, and has only a few shards at a time in memory.
 
 mod cluster;
 pub(crate) mod folder_health;
@@ -24,8 +24,9 @@ use crate::disk::{Disk, LocalDisk, is_bad_medium};
 use crate::id_index::VerifiedRuns;
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::{DurableLocalStore, spell_as_known};
+use crate::ownership::{shard_name, system_name};
 use crate::shard::ShardMeta;
-use crate::store::open::{OpenError, lock_for_reading};
+use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
 use crate::wal::SeqNo;
 pub use cluster::check_cluster;
 pub(crate) use cluster::read_log_object;
@@ -246,7 +247,7 @@ impl Check<'_> {
     }
 }
 
-/// Every object of the folder; an error if it has none of needle's files.
+/// Every object of the folder; an error if it has none of needle's files, or is an unfinished copy.
 pub(crate) fn list(
     folder: &Path,
     objects: &Arc<dyn ObjectStore>,
@@ -255,12 +256,13 @@ pub(crate) fn list(
     let listed: Result<Vec<ObjectMeta>, _> = listed.into_iter().collect();
     let mut listed = listed.map_err(|error| OpenError::Shards(error.to_string()))?;
     let ours = |object: &ObjectMeta| {
-        object.location.as_ref().starts_with(SYSTEM_DIR)
-            || object.location.as_ref().ends_with(".parquet")
+        let path = object.location.as_ref();
+        system_name(path).is_some() || shard_name(path).is_some()
     };
     if !listed.iter().any(ours) {
         return Err(OpenError::NoFolder(folder.to_owned()));
     }
+    refuse_unfinished_copy(objects, &folder.display())?;
     listed.sort_by(|one, other| one.location.cmp(&other.location));
     Ok(listed)
 }

@@ -12,7 +12,9 @@ use crate::compaction::ShardName;
 use crate::id_index::VerifiedRuns;
 use crate::layout::SYSTEM_DIR;
 use crate::local_object_store::{TEMPORARY_SUFFIX, is_lost};
+use crate::ownership::{NestedPlaces, shard_file_name, shard_name, system_name};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, VerifiedShard, verify_shard};
+use crate::side_by_side;
 use crate::store::dead_letter::DEAD_LETTER_FOLDER;
 use crate::wal::SeqNo;
 
@@ -34,11 +36,17 @@ impl Check<'_> {
         for path in catalog.keys().filter(|path| !present.contains(**path)) {
             self.report.damage(*path, "is missing, but the catalog lists it", RESTORE);
         }
+        let nested = NestedPlaces::in_listing(present.iter().copied());
+        for place in nested.iter() {
+            let found = "is another data folder, backup or cluster, and was not checked";
+            self.report.note(place, found, "move it out of this folder");
+        }
         for object in listed {
             let path = object.location.as_ref();
             match catalog.get(path) {
-                _ if path.starts_with(SYSTEM_DIR) => self.quarantined(path),
                 Some(shard) => self.shard(path, Some(shard), id_index),
+                None if nested.owner(path).is_some() => {}
+                None if system_name(path).is_some() => self.quarantined(path),
                 None => self.unlisted(object, known, id_index),
             }
         }
@@ -65,10 +73,20 @@ impl Check<'_> {
         id_index: Option<&VerifiedRuns>,
     ) {
         let path = object.location.as_ref();
-        let file = object.location.filename().unwrap_or_default();
-        let unfinished = file.strip_suffix(TEMPORARY_SUFFIX);
-        let name = unfinished.unwrap_or(file).strip_suffix(".parquet").and_then(ShardName::parse);
-        match (name, known) {
+        let unfinished = path.strip_suffix(TEMPORARY_SUFFIX);
+        match (shard_name(unfinished.unwrap_or(path)), known) {
+            (_, Some(known)) if known.replaced.iter().any(|replaced| replaced == path) => {
+                self.report.note(
+                    path,
+                    "was replaced by a merged shard",
+                    "nothing: it is removed after `delete_grace`",
+                );
+            }
+            (None, _) if shard_file_name(path).is_some() => self.report.note(
+                path,
+                "is named like a shard and is not in the folder of one, so needle ignores it",
+                "if its records belong here, move it to TENANT/SIGNAL/DAY and run `needle repair`",
+            ),
             (None, _) => self.report.note(
                 path,
                 "does not belong to needle",
@@ -79,13 +97,6 @@ impl Check<'_> {
                     path,
                     "is incomplete: its writing was interrupted",
                     "nothing: the next start removes it",
-                );
-            }
-            (Some(_), Some(known)) if known.replaced.iter().any(|replaced| replaced == path) => {
-                self.report.note(
-                    path,
-                    "was replaced by a merged shard",
-                    "nothing: it is removed after `delete_grace`",
                 );
             }
             (Some(name), Some(_)) if self.log_holds(&name) => {
@@ -111,13 +122,32 @@ impl Check<'_> {
         (name.first.0..=name.last.0).all(|frame| self.logged.contains(&SeqNo(frame)))
     }
 
+    /// Checks the shards of a catalog, and reads them side by side.
+    pub(super) fn listed_shards(&mut self, shards: &[ShardMeta], id_index: Option<&VerifiedRuns>) {
+        let objects = self.objects.clone();
+        let read = |shard: &ShardMeta| read_whole(&objects, &shard.path);
+        for (shard, read) in side_by_side::read(shards, |shard| shard.bytes, read) {
+            self.shard_bytes(&shard.path, read, Some(shard), id_index);
+        }
+    }
+
     pub(super) fn shard(
         &mut self,
         path: &str,
         known: Option<&ShardMeta>,
         id_index: Option<&VerifiedRuns>,
     ) {
-        let bytes = match read_whole(self.objects.as_ref(), path) {
+        self.shard_bytes(path, read_whole(&self.objects, path), known, id_index);
+    }
+
+    fn shard_bytes(
+        &mut self,
+        path: &str,
+        read: Result<Bytes, object_store::Error>,
+        known: Option<&ShardMeta>,
+        id_index: Option<&VerifiedRuns>,
+    ) {
+        let bytes = match read {
             Ok(bytes) => bytes,
             Err(error) => return self.report.not_read(path, &error, is_lost(&error), RESTORE),
         };

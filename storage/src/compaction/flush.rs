@@ -10,13 +10,13 @@ use futures::executor::block_on;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 
-use super::shard_name::ShardName;
 use super::shard_numbers::ShardNumbers;
 use crate::catalog::{Catalog, CatalogError, Checkpoint, FlushCommit};
 use crate::clock::Clock;
 use crate::id_index::{MeteredIdIndex, ShardKeys};
 use crate::memtable::{ImmutableMemtable, TombstonesByTenant};
 use crate::model::{IdHash, RecordId, Signal, Tenant, UnixNanos};
+use crate::ownership::ShardName;
 use crate::shard::{
     self, AgreeOnTypes, ColumnType, FlushIdSet, ReadFault, RowRanges, ShardError, ShardMeta,
     ShardReader,

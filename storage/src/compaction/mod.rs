@@ -5,14 +5,13 @@ mod flush;
 mod merge_policy;
 mod purge_filter;
 mod rewrite;
-mod shard_name;
 mod shard_numbers;
 mod trusted_clock;
 
+pub(crate) use crate::ownership::{Rewrite, ShardName};
 pub(crate) use flush::{FlushError, FlushOutput, NewShard, ShardWriter};
 pub(crate) use merge_policy::{MergeMode, choose_shards};
 pub(crate) use purge_filter::PurgeFilter;
 pub(crate) use rewrite::{RewriteOutcome, reading};
-pub(crate) use shard_name::{Rewrite, ShardName};
 pub(crate) use shard_numbers::{LocalNumbers, ShardNumbers};
 pub(crate) use trusted_clock::TrustedClock;

@@ -11,6 +11,7 @@ use object_store::path::Path;
 
 use super::flush::{FlushError, NewShard, ShardWriter};
 use super::purge_filter::PurgeFilter;
+use crate::ownership::{is_in_nested_place, shard_name};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, ShardReader, classify_read};
 
 /// The result of rewriting shards.
@@ -63,6 +64,10 @@ impl ShardWriter {
     /// Deletes the files of replaced shards that no query reads.
     pub(crate) fn collect(&self, replaced: &[&str]) -> Result<(), FlushError> {
         for path in replaced {
+            // A repair of an earlier version listed the shards of backups in subfolders, too.
+            if shard_name(path).is_none() && block_on(is_in_nested_place(&self.objects, path))? {
+                continue;
+            }
             match block_on(self.objects.delete(&Path::from(*path))) {
                 // Deleted before a crash, and still in the list.
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}

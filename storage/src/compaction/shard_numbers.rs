@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::shard_name::{Rewrite, ShardName};
 use crate::catalog::CatalogError;
+use crate::ownership::{Rewrite, ShardName};
 use crate::shard::ShardMeta;
 
 /// Where the numbers come from: from this process, or from the catalog of a cluster.

@@ -57,8 +57,8 @@ pub(crate) use merge::RUNS_MAX;
 pub(crate) use metered::{MeteredIdIndex, ShardKeys, keys_of};
 pub(crate) use registry::{RunRegistry, RunSize};
 use run::Run;
-pub(crate) use run_store::run_of;
 use run_store::{RunFiles, RunStore};
+pub(crate) use run_store::{run_file, run_of};
 use write::{RunName, RunWriter};
 
 /// Blocks of a piece: 4 MiB.

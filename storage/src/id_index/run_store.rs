@@ -39,12 +39,12 @@ impl RunFiles {
 impl RunStore {
     /// The object of a run.
     pub(super) fn run(&self, run: u64) -> Path {
-        self.path.clone().join(format!("{run:010}{RUN_SUFFIX}"))
+        self.path.clone().join(file_name(run, None))
     }
 
     /// The object of one of its pieces.
     pub(super) fn piece(&self, run: u64, piece: u32) -> Path {
-        self.path.clone().join(format!("{run:010}-{piece:05}{PIECE_SUFFIX}"))
+        self.path.clone().join(file_name(run, Some(piece)))
     }
 
     /// All runs and pieces by number, and the paths of incomplete files.
@@ -52,10 +52,11 @@ impl RunStore {
         let (mut runs, mut unfinished) = (BTreeMap::<u64, RunFiles>::new(), Vec::new());
         for object in block_on(self.objects.list(Some(&self.path)).collect::<Vec<_>>()) {
             let object = object.map_err(|error| refused("list", &self.path, error))?;
-            let name = object.location.filename().unwrap_or_default();
-            if let Some((run, piece)) = parse(name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name)) {
+            if let Some((run, piece)) = run_file(&self.path, object.location.as_ref()) {
                 match piece {
-                    _ if name.ends_with(TEMPORARY_SUFFIX) => unfinished.push(object.location),
+                    _ if object.location.as_ref().ends_with(TEMPORARY_SUFFIX) => {
+                        unfinished.push(object.location);
+                    }
                     None => runs.entry(run).or_default().bytes = Some(object.size),
                     Some(piece) => {
                         _ = runs.entry(run).or_default().pieces.insert(piece, object.size);
@@ -106,6 +107,21 @@ impl RunStore {
 /// The run to which an object belongs.
 pub(crate) fn run_of(object: &Path) -> Option<u64> {
     parse(object.filename()?).map(|(run, _)| run)
+}
+
+/// The run and the piece of a file in `folder`, also of an incomplete one. None unless needle
+/// writes exactly this path.
+pub(crate) fn run_file(folder: &Path, path: &str) -> Option<(u64, Option<u32>)> {
+    let name = path.strip_prefix(folder.as_ref())?.strip_prefix('/')?;
+    let name = name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name);
+    parse(name).filter(|(run, piece)| file_name(*run, *piece) == name)
+}
+
+fn file_name(run: u64, piece: Option<u32>) -> String {
+    match piece {
+        None => format!("{run:010}{RUN_SUFFIX}"),
+        Some(piece) => format!("{run:010}-{piece:05}{PIECE_SUFFIX}"),
+    }
 }
 
 /// The numbers in the file name of a run or a piece.

@@ -8,9 +8,11 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use object_store::{ObjectMeta, ObjectStore};
 
 use crate::catalog::{
@@ -20,12 +22,14 @@ use crate::catalog::{
 use crate::check::{list, read_whole};
 use crate::compaction::ShardName;
 use crate::disk::{Disk, FolderLock, LocalDisk, exists};
-use crate::id_index::VerifiedRuns;
+use crate::id_index::{VerifiedRuns, run_file};
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::{DurableLocalStore, is_lost, spell_as_known};
 use crate::metadata::DocumentKey;
-use crate::model::{RecordId, UnixNanos};
+use crate::model::{RecordId, Tenant, UnixNanos};
+use crate::ownership::{NestedPlaces, shard_file_name, shard_name, system_name};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, VerifiedShard, verify_shard};
+use crate::side_by_side;
 use crate::store::open::{self, OpenError};
 use crate::wal::{AcceptedRequest, PostponedFolder, SeqNo};
 use log::{LoggedFrames, flushed_before};
@@ -98,6 +102,8 @@ struct RepairPlan {
     quarantined: Vec<QuarantinedShard>,
     /// Shards whose records a replay of the log restores.
     left_to_log: Vec<IntactShard>,
+    /// Files that are named like shards, and are not where needle writes them.
+    ignored: Vec<String>,
 }
 
 impl Repair<'_> {
@@ -122,11 +128,30 @@ impl Repair<'_> {
         for quarantined in &plan.quarantined {
             self.move_away(quarantined)?;
         }
+        self.report_ignored(&plan.ignored);
         if !self.report.steps.is_empty() || id_index.is_none_or(|runs| !runs.complaints.is_empty())
         {
             self.delete_id_index(listed)?;
         }
         self.retry_postponed()
+    }
+
+    /// Tells how to get the records of ignored shards: if a rebuilt catalog lacks them, or if a
+    /// server would report them as missing.
+    fn report_ignored(&mut self, ignored: &[String]) {
+        let is_intact = self.report.steps.is_empty();
+        let mut folders: BTreeMap<&str, usize> = BTreeMap::new();
+        for path in ignored.iter().filter(|path| !is_intact || shard_name(path).is_some()) {
+            *folders.entry(path.rsplit_once('/').map_or(".", |(folder, _)| folder)).or_default() +=
+                1;
+        }
+        self.report.losses.extend(folders.into_iter().map(|(folder, shards)| {
+            format!(
+                "{shards} shards in {folder} are ignored, because they are not in the folder of \
+                 their tenant, signal and day: if their records belong here, move them to \
+                 TENANT/SIGNAL/DAY and repair again; otherwise move them out of the data folder"
+            )
+        }));
     }
 
     /// Lets the next start replay the frames that an earlier one postponed.
@@ -174,6 +199,7 @@ impl Repair<'_> {
         id_index: Option<&VerifiedRuns>,
     ) -> Result<RepairPlan, OpenError> {
         let (sound, mut quarantined) = examine_listed(&self.objects, listed, old)?;
+        let ignored = ignored_shards(listed, &sound, &quarantined);
         let (kept, copies) = without_copies(sound, old);
         let flushed = self.flushed(&kept, &quarantined, old, log);
         quarantined.extend(copies);
@@ -223,6 +249,7 @@ impl Repair<'_> {
             tombstones: old.tombstones.clone(),
             quarantined,
             left_to_log,
+            ignored,
         })
     }
 
@@ -373,10 +400,16 @@ impl Repair<'_> {
         if self.report.dry_run {
             return Ok(());
         }
+        // An earlier repair may have moved a file of the same name there.
+        let (mut free, mut number) = (to.clone(), 0);
+        while exists(self.disk, &free).map_err(unusable("read", &free))? {
+            number += 1;
+            free = with_suffix(&to, &format!(".{number}"));
+        }
         let folder = to.parent().expect("it is below the data folder");
         self.disk.create_folder(folder).map_err(unusable("create", folder))?;
         let from = self.folder.join(&quarantined.path);
-        self.rename(&from, &to)?;
+        self.rename(&from, &free)?;
         let left = from.parent().expect("it is below the data folder");
         self.disk.sync_folder(left).map_err(unusable("sync", left))
     }
@@ -386,7 +419,7 @@ impl Repair<'_> {
         let runs = listed
             .iter()
             .map(|object| object.location.as_ref())
-            .filter(|path| path.starts_with(&format!("{ID_INDEX_DIR}/")));
+            .filter(|path| run_file(&ID_INDEX_DIR.into(), path).is_some());
         let runs: Vec<&str> = runs.collect();
         if runs.is_empty() {
             return Ok(());
@@ -467,7 +500,14 @@ fn examine(
     objects: &dyn ObjectStore,
     path: &str,
 ) -> Result<Result<VerifiedShard, String>, OpenError> {
-    let bytes = match read_whole(objects, path) {
+    examine_bytes(path, read_whole(objects, path))
+}
+
+fn examine_bytes(
+    path: &str,
+    read: Result<Bytes, object_store::Error>,
+) -> Result<Result<VerifiedShard, String>, OpenError> {
+    let bytes = match read {
         Err(error) if is_lost(&error) => return Ok(Err(error.to_string())),
         Err(error) => {
             return Err(OpenError::Shards(format!(
@@ -484,26 +524,58 @@ fn examine(
     }
 }
 
-/// Verifies all listed shards. Returns the intact ones and the damaged ones.
+/// Verifies the listed shards that are needle's own: those of the old catalog, and those that are
+/// where needle writes them. Returns the intact ones and the damaged ones.
 fn examine_listed(
     objects: &dyn ObjectStore,
     listed: &[ObjectMeta],
     old: &RecoveredCatalog,
 ) -> Result<(Vec<IntactShard>, Vec<QuarantinedShard>), OpenError> {
     let (mut sound, mut quarantined) = (Vec::new(), Vec::new());
-    for path in listed
-        .iter()
-        .map(|object| object.location.as_ref())
-        .filter(|path| !path.starts_with(SYSTEM_DIR))
-    {
-        let file = path.rsplit('/').next().unwrap_or(path);
-        let Some(name) = file.strip_suffix(".parquet").and_then(ShardName::parse) else {
+    let known: HashSet<&str> = old.shards.iter().map(|shard| shard.path.as_str()).collect();
+    let own = listed.iter().filter_map(|object| {
+        let path = object.location.as_ref();
+        let name = if known.contains(path) { shard_file_name(path) } else { shard_name(path) };
+        Some((path, name?, object.size))
+    });
+    let own: Vec<(&str, ShardName, u64)> = own.collect();
+    let read =
+        side_by_side::read(&own, |(.., bytes)| *bytes, |(path, ..)| read_whole(objects, path));
+    for (&(path, name, _), read) in read {
+        let examined = examine_bytes(path, read)?;
+        if !known.contains(path) && examined.as_ref().is_ok_and(|shard| is_moved(&shard.meta)) {
             continue;
-        };
-        match examine_shard(path, name, examine(objects, path)?, old) {
+        }
+        match examine_shard(path, name, examined, old) {
             Ok(shard) => sound.push(shard),
             Err(damaged) => quarantined.push(damaged),
         }
     }
     Ok((sound, quarantined))
+}
+
+/// Whether a shard is in the folder of another tenant or signal, as after `cp -r default old`.
+fn is_moved(shard: &ShardMeta) -> bool {
+    let mut folders = shard.path.split('/');
+    // Earlier versions put `Shop` and `shop` into one folder where the file system ignores case.
+    let is_of_tenant = |tenant: Tenant| tenant.as_str().eq_ignore_ascii_case(shard.tenant.as_str());
+    !folders.next().and_then(Tenant::of_folder).is_some_and(is_of_tenant)
+        || folders.next() != Some(shard.signal.as_str())
+}
+
+/// The files that are named like shards, and belong neither to this folder nor to a place in it.
+fn ignored_shards(
+    listed: &[ObjectMeta],
+    sound: &[IntactShard],
+    damaged: &[QuarantinedShard],
+) -> Vec<String> {
+    let paths = || listed.iter().map(|object| object.location.as_ref());
+    let nested = NestedPlaces::in_listing(paths());
+    let own = sound.iter().map(|shard| shard.meta.path.as_str());
+    let own: HashSet<&str> = own.chain(damaged.iter().map(|shard| shard.path.as_str())).collect();
+    paths()
+        .filter(|path| shard_file_name(path).is_some() && system_name(path).is_none())
+        .filter(|path| !own.contains(path) && nested.owner(path).is_none())
+        .map(str::to_owned)
+        .collect()
 }

@@ -26,6 +26,7 @@ use crate::local_object_store::{DurableLocalStore, TEMPORARY_SUFFIX, spell_as_kn
 use crate::memtable::{DataGap, StoreState};
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
+use crate::ownership::{UnfinishedCopy, shard_name};
 use crate::settings::{Durability, StoreSettings};
 use crate::shard::ShardMeta;
 use crate::store::local::OneMachine;
@@ -177,6 +178,7 @@ pub(crate) fn recover(
     sync_leftovers(settings, disk.as_ref(), &own)?;
     let objects: Arc<dyn ObjectStore> =
         Arc::new(DurableLocalStore::new(disk.clone(), settings.data.clone()));
+    refuse_unfinished_copy(&objects, &settings.data.display())?;
     refuse_lost_catalog(disk.as_ref(), objects.as_ref(), &own.join(CATALOG_FILE))?;
     let catalog = Arc::new(SqliteCatalog::open(&own.join(CATALOG_FILE))?);
     let position = catalog.checkpoint()?;
@@ -400,6 +402,15 @@ fn state_of(
     state
 }
 
+/// Refuses a place that a copy has not filled yet. It would look whole, and lack records.
+pub(crate) fn refuse_unfinished_copy(
+    objects: &dyn ObjectStore,
+    place: &dyn std::fmt::Display,
+) -> Result<(), OpenError> {
+    let copy = block_on(UnfinishedCopy::read(objects))?;
+    copy.map_or(Ok(()), |copy| Err(OpenError::Settings(copy.refusal(place))))
+}
+
 /// Refuses to create a new catalog where there are shards. Otherwise frame numbers and record ids
 /// would be assigned twice, and new shards would overwrite old ones.
 fn refuse_lost_catalog(
@@ -415,14 +426,9 @@ fn refuse_lost_catalog(
         _ => {}
     }
     let mut listed = objects.list(None);
-    let is_shard = |object: &ObjectMeta| {
-        let file = object.location.filename().unwrap_or_default();
-        !object.location.as_ref().starts_with(SYSTEM_DIR)
-            && file.strip_suffix(".parquet").and_then(ShardName::parse).is_some()
-    };
     while let Some(object) = block_on(listed.next()) {
         let object = object.map_err(|error| OpenError::Shards(error.to_string()))?;
-        if is_shard(&object) {
+        if shard_name(object.location.as_ref()).is_some() {
             return Err(OpenError::Catalog(format!(
                 "catalog {} is missing or empty, and there are shards ({}): restore it from a \
                  backup, or run `needle repair`, which rebuilds it from them",
@@ -488,16 +494,9 @@ fn remove_leftovers(
         known.contains_key(location.as_ref())
             || garbage.iter().any(|path| path == location.as_ref())
     };
-    // Files that repair quarantined stay there.
-    let is_own = |location: &Path| location.as_ref().starts_with(SYSTEM_DIR);
-    for location in listed.iter().filter(|location| !is_known(location) && !is_own(location)) {
-        let file = location.filename().unwrap_or_default();
-        let unfinished = file.strip_suffix(TEMPORARY_SUFFIX);
-        let Some(name) =
-            unfinished.unwrap_or(file).strip_suffix(".parquet").and_then(ShardName::parse)
-        else {
-            continue;
-        };
+    for location in listed.iter().filter(|location| !is_known(location)) {
+        let unfinished = location.as_ref().strip_suffix(TEMPORARY_SUFFIX);
+        let Some(name) = shard_name(unfinished.unwrap_or(location.as_ref())) else { continue };
         // If it begins in shards and ends in the log, a replay wrote it that other flushes have
         // overtaken: a published flush ends where the next begins.
         let in_log = |frames: &RangeInclusive<SeqNo>| frames.contains(&name.last);

@@ -37,7 +37,7 @@ pub(crate) fn decode(request: &RawRequest) -> Result<DecodedRequest, String> {
     Ok(DecodedRequest { signal: Signal::Logs, records: builder.finish(), has_own_timestamps: true })
 }
 
-fn settings(folder: &Path) -> StoreSettings {
+pub(crate) fn settings(folder: &Path) -> StoreSettings {
     StoreSettings {
         data: folder.to_owned(),
         wal_segment_bytes: 64 << 10,

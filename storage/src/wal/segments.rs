@@ -226,7 +226,7 @@ impl SegmentedWal {
 
     /// Creates a new file with space for at least `frame_bytes`.
     fn rotate(&mut self, first: SeqNo, frame_bytes: u64) -> Result<(), WalError> {
-        let path = self.folder.join(format!("{:020}.{EXTENSION}", first.0));
+        let path = segment_path(&self.folder, first);
         let bytes = self.segment_bytes.max(HEADER.len() as u64 + frame_bytes);
         // A file that was created and has no frame has the same name as the new one, which replaces
         // it. If creating the new one fails, the old one must neither be written to nor be closed
@@ -353,11 +353,18 @@ fn read_into(file: &dyn DiskFile, buffer: &mut Vec<u8>) -> std::io::Result<()> {
     file.read_at(buffer, 0)
 }
 
+fn segment_path(folder: &Path, first: SeqNo) -> PathBuf {
+    folder.join(format!("{:020}.{EXTENSION}", first.0))
+}
+
 fn segment_paths(disk: &dyn Disk, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let paths = disk.list(folder)?.into_iter().map(|entry| folder.join(entry.name));
-    let mut paths: Vec<PathBuf> = paths
-        .filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION))
-        .collect();
+    // The log cuts and deletes its files, so it takes no other name for one of them.
+    let is_segment = |path: &PathBuf| {
+        let first = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
+        first.is_some_and(|first| *path == segment_path(folder, SeqNo(first)))
+    };
+    let mut paths: Vec<PathBuf> = paths.filter(is_segment).collect();
     paths.sort();
     Ok(paths)
 }

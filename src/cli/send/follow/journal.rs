@@ -94,7 +94,10 @@ impl Journal {
         if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
             fs::create_dir_all(folder).with_context(context)?;
         }
-        let lock = File::create(path.with_added_extension("lock")).with_context(context)?;
+        // The file may be another program's, so it keeps its content.
+        let lock =
+            File::options().append(true).create(true).open(path.with_added_extension("lock"));
+        let lock = lock.with_context(context)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => bail!(
@@ -103,6 +106,10 @@ impl Journal {
                 path.display()
             ),
             Err(fs::TryLockError::Error(error)) => return Err(error).with_context(context),
+        }
+        let new = path.with_added_extension("new");
+        if !is_replaceable(&new).with_context(context)? {
+            bail!("{} has no positions: choose another file with --state", new.display());
         }
         Ok(Journal { path, file: None, room: 0, saved: HashMap::new(), _lock: lock })
     }
@@ -247,6 +254,17 @@ impl State {
     }
 }
 
+/// Whether a file is missing, or is what an interrupted rewrite left: the beginning of a journal,
+/// or zeros after a power cut.
+fn is_replaceable(path: &Path) -> io::Result<bool> {
+    let mut first = Vec::new();
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
+        file => io::Read::read_to_end(&mut io::Read::take(file?, 12), &mut first)?,
+    };
+    Ok([br#"{"arguments""#, br#"{"positions""#, &[0; 12]].iter().any(|own| own.starts_with(&first)))
+}
+
 /// A file for each server, because positions are about what that server has.
 fn default_path(url: &str) -> anyhow::Result<PathBuf> {
     let strategy = etcetera::choose_base_strategy()
@@ -268,6 +286,18 @@ mod tests {
     use super::super::position::Log;
     use super::*;
     use crate::cli::send::LineBody;
+
+    #[test]
+    fn files_of_other_programs_beside_the_journal_keep_their_content() {
+        let folder = tempfile::tempdir().unwrap();
+        let [path, lock, new] = ["a", "a.lock", "a.new"].map(|name| folder.path().join(name));
+        fs::write(&lock, "mine").unwrap();
+        fs::write(&new, r#"{"argum"#).unwrap();
+        drop(Journal::open(Some(&path), "").unwrap());
+        assert_eq!(fs::read(&lock).unwrap(), b"mine");
+        fs::write(&new, "mine").unwrap();
+        assert!(Journal::open(Some(&path), "").is_err());
+    }
 
     #[test]
     fn what_was_saved_is_read_and_only_one_process_writes() {

@@ -22,8 +22,8 @@ use super::session::SIGNS_PER_LEASE;
 use super::settings::{ClusterSettings, NodeRoles};
 use crate::catalog::CatalogError;
 use crate::model::UnixNanos;
-use crate::ownership::shard_name;
-use crate::store::open::OpenError;
+use crate::ownership::{Place, shard_name};
+use crate::store::open::{OpenError, refuse_unfinished_copy};
 use crate::wal::AcceptedRequest;
 
 /// An object store, and the threads that talk to it.
@@ -49,7 +49,14 @@ pub(crate) struct ClusterAdmin {
 }
 
 impl ClusterAdmin {
+    /// Fails if the cluster is an unfinished copy.
     pub(crate) fn connect(settings: &ClusterSettings) -> Result<ClusterAdmin, OpenError> {
+        let cluster = ClusterAdmin::connect_to_fill(settings)?;
+        refuse_unfinished_copy(&cluster.objects, &Place::of_address(&settings.store))?;
+        Ok(cluster)
+    }
+
+    pub(crate) fn connect_to_fill(settings: &ClusterSettings) -> Result<ClusterAdmin, OpenError> {
         let ObjectsAt { objects, network } = ObjectsAt::open(&settings.store)?;
         let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default());
         let settings = ClusterSettings { roles: NodeRoles::NONE, ..settings.clone() };

@@ -30,7 +30,7 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
 use super::changes::Changes;
-use crate::disk::{Disk, read_all};
+use crate::disk::{Disk, Entry, read_all};
 use crate::id_index::run_of;
 
 const PIECE_BYTES: u64 = 256 << 10;
@@ -85,6 +85,16 @@ impl Pieces {
     }
 }
 
+/// Whether a file is named as the cache names its pieces. It deletes no other file.
+fn is_piece(entry: &Entry) -> bool {
+    let name = entry.name.to_string_lossy();
+    let mut parts = name.split('-');
+    let is_owner = |part: &str| part.len() == 32 && u128::from_str_radix(part, 16).is_ok();
+    !entry.is_folder
+        && parts.next().is_some_and(is_owner)
+        && parts.next_back().is_some_and(|piece| piece.parse::<u64>().is_ok())
+}
+
 impl CachedStore {
     /// A cache in this folder, with the pieces that an earlier process left there. It adds pieces
     /// once it [follows](CachedStore::follow) the catalog.
@@ -103,7 +113,7 @@ impl CachedStore {
             listed: HashSet::new(),
             unlisted: LruCache::new(UNLISTED_PIECES_MAX),
         };
-        for entry in disk.list(folder)? {
+        for entry in disk.list(folder)?.into_iter().filter(is_piece) {
             pieces.by_name.put(entry.name.to_string_lossy().into_owned(), entry.bytes);
             pieces.bytes += entry.bytes;
         }

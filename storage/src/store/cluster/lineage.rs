@@ -11,22 +11,12 @@ use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload, Result};
 
 use super::catalog::{PostgresCatalog, unsigned};
 use crate::catalog::CatalogError;
-use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
+use crate::layout::{LINEAGE_DIR, SYSTEM_DIR};
 
 pub(super) const WRONG_STORE: &str =
     "the object store has nothing of this catalog's cluster: give the --store of the other nodes";
 pub(super) const WRONG_CATALOG: &str = "the object store belongs to another catalog: give the \
     --catalog of the other nodes, or rebuild a lost one in an empty database with `needle repair`";
-pub(super) const STORE_IN_USE: &str = "the object store has a data folder or a backup: give an \
-    empty prefix with --store, and copy the data there with `needle migrate` or `needle restore`";
-
-/// Whether these are the objects of one machine.
-pub(super) async fn has_data_folder(objects: &dyn ObjectStore) -> Result<bool> {
-    match objects.head(&Path::from_iter([SYSTEM_DIR, CATALOG_FILE])).await {
-        Err(object_store::Error::NotFound { .. }) => Ok(false),
-        found => found.map(|_| true),
-    }
-}
 
 /// A version of a catalog.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +26,7 @@ pub(crate) struct Marker {
 }
 
 fn folder() -> Path {
-    Path::from_iter([SYSTEM_DIR, "cluster"])
+    Path::from_iter([SYSTEM_DIR, LINEAGE_DIR])
 }
 
 impl Marker {

@@ -37,6 +37,7 @@ pub(crate) mod log_object;
 mod metrics;
 mod mode;
 mod network;
+mod new_store;
 mod objects;
 mod open;
 mod parameter;
@@ -59,6 +60,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 
 use crate::disk::LocalDisk;
+use crate::ownership::{Place, UnfinishedCopy};
 
 use crate::wal::SharedDecoder;
 pub use access::{AccessMarks, AccessRecord};
@@ -73,7 +75,7 @@ pub(crate) use garbage::run_of;
 pub(crate) use install::NewContents;
 use journal::Journal;
 pub(crate) use journal::{JournalError, JournalState};
-use lineage::{Marker, STORE_IN_USE, WRONG_CATALOG, WRONG_STORE};
+use lineage::{Marker, WRONG_CATALOG, WRONG_STORE};
 use log_object::Decoders;
 use metrics::ClusterMetrics;
 use network::Network;
@@ -129,7 +131,7 @@ impl Node {
         let catalog = PostgresCatalog::open(settings, network.clone(), metrics.clone())?;
         let catalog = Arc::new(catalog);
         let journal = Journal::new(remote.clone(), catalog.clone());
-        let lineage = check_lineage(&catalog, &journal, &remote, &network)?;
+        let lineage = check_lineage(&catalog, &journal, &remote, &settings.store, &network)?;
         let unusable = |error| format!("the cache {} cannot be used: {error}", folder.display());
         let disk = Arc::new(LocalDisk);
         let cached = CachedStore::open(
@@ -190,13 +192,15 @@ fn check_lineage(
     catalog: &PostgresCatalog,
     journal: &Journal,
     objects: &dyn ObjectStore,
+    address: &str,
     network: &Network,
 ) -> Result<String, String> {
     let unusable = |error: &dyn fmt::Display| format!("the object store cannot be used: {error}");
-    let listed = match network
-        .wait(async { tokio::time::timeout(START_TIMEOUT, Marker::list(objects)).await })
-    {
-        Ok(listed) => listed.map_err(|error| unusable(&error)),
+    let reading = async { tokio::try_join!(Marker::list(objects), UnfinishedCopy::read(objects)) };
+    let listed = match network.wait(async { tokio::time::timeout(START_TIMEOUT, reading).await }) {
+        Ok(Ok((_, Some(copy)))) => return Err(copy.refusal(&Place::of_address(address))),
+        Ok(Ok((markers, None))) => Ok(markers),
+        Ok(Err(error)) => Err(unusable(&error)),
         Err(_) => Err(unusable(&"it does not answer")),
     };
     // After the listing, so that no marker is newer.
@@ -209,9 +213,7 @@ fn check_lineage(
             return Ok(own.lineage);
         }
         Ok(None) if own.version == 0 => {
-            if network.wait(lineage::has_data_folder(objects)).map_err(|error| unusable(&error))? {
-                return Err(STORE_IN_USE.to_owned());
-            }
+            new_store::require_unused(objects, address, network).map_err(|e| unusable(&e))??;
             // Nodes that start at the same time write the same marker.
             if let Err(error) = network.wait(own.write(objects))
                 && !network.wait(Marker::list(objects)).is_ok_and(|found| found.contains(&own))

@@ -66,6 +66,15 @@ fn the_oldest_pieces_make_room() {
 }
 
 #[test]
+fn other_files_in_the_folder_of_the_cache_stay() {
+    let folder = tempfile::tempdir().unwrap();
+    let [piece, other] = [&format!("{:032x}-0", 7), "notes-1"].map(|name| folder.path().join(name));
+    [&piece, &other].iter().for_each(|file| fs::write(file, "bytes").unwrap());
+    cache(folder.path(), 0);
+    assert!(!piece.exists() && other.exists());
+}
+
+#[test]
 fn only_what_the_catalog_lists_is_on_disk() {
     let folder = tempfile::tempdir().unwrap();
     let (store, cache) = cache(folder.path(), u64::MAX);
