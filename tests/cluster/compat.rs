@@ -29,6 +29,32 @@ fn a_cluster_of_2e06faa_gives_the_answers_of_its_program_and_takes_new_records()
 }
 
 #[test]
+fn after_the_migration_a_running_node_of_2e06faa_commits_and_may_not_delete() {
+    let cluster = Cluster::on_files();
+    copy("2e06faa/store", cluster.path("store").as_ref());
+    let dump = repository().join("tests/compat/2e06faa/catalog.sql");
+    cluster.postgres.sql(&std::fs::read_to_string(dump).unwrap());
+    drop(cluster.node("query"));
+    // The statements of that program.
+    let as_old_node =
+        |sql: &str| cluster.postgres.sql(&format!("set search_path to needle; {sql}"));
+    let committed = as_old_node(
+        "with next as (update head set version = version + 1 returning version)
+        insert into log_objects
+            (version, session, number, bytes, record_first, records, memory, repeated)
+        select version, 77, 5, 0, 0, 0, 0, '{}' from next;
+        select settled from log_writers, head join history using (version) where session = 77",
+    );
+    assert!(committed.ends_with("\n5\n"), "{committed}");
+    let refused = as_old_node(
+        "do $$ begin insert into leases values ('maintenance', 77, now());
+        exception when raise_exception then perform set_config('test.refusal', sqlerrm, false);
+        end $$; show test.refusal",
+    );
+    assert!(refused.contains("install the newer version"), "{refused}");
+}
+
+#[test]
 fn words_are_found_in_shards_with_only_runs_and_an_index_node_rewrites_them() {
     let (cluster, folder) = (Cluster::on_files(), tempfile::tempdir().unwrap());
     copy("runs", folder.path());

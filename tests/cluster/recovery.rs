@@ -6,7 +6,7 @@ use crate::records::{assert_has_lines, lines};
 
 /// Runs a command that reports a problem, and returns what it prints.
 #[track_caller]
-fn reports(cluster: &Cluster, arguments: &[&str]) -> String {
+pub(crate) fn reports(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.run(arguments);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
