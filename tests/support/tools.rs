@@ -24,14 +24,22 @@ pub fn azurite() -> PathBuf {
 
 /// The server of MinIO: the one on the `PATH`, or else that of conda-forge.
 pub fn minio() -> PathBuf {
+    find_minio().expect("MinIO is missing: run `make interop`")
+}
+
+/// Like [`minio`], for a test that can use another server.
+pub fn find_minio() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let mut programs = std::env::split_paths(&path).map(|folder| folder.join("minio"));
-    let found = programs.find(|program| program.is_file());
-    found.unwrap_or_else(|| installed("minio", "make interop").join("bin/minio"))
+    let folders = std::env::split_paths(&path).chain([folder_of("minio").join("bin")]);
+    folders.map(|folder| folder.join("minio")).find(|program| program.is_file())
 }
 
 fn installed(name: &str, command: &str) -> PathBuf {
-    let folder = crate::profile_folder().with_file_name("tools").join(name);
+    let folder = folder_of(name);
     assert!(folder.is_dir(), "{} is missing: run `{command}`", folder.display());
     folder
+}
+
+fn folder_of(name: &str) -> PathBuf {
+    crate::profile_folder().with_file_name("tools").join(name)
 }

@@ -129,5 +129,9 @@ fn ask(method: &str, url: &str, body: &[u8]) -> Result<(u16, String), String> {
 }
 
 fn succeeded((status, text): (u16, String)) -> Result<String, String> {
-    if status == 200 { Ok(text) } else { Err(format!("{status} {text}")) }
+    if status == 200 {
+        return Ok(text);
+    }
+    let error: Value = serde_json::from_str(&text).unwrap_or_default();
+    Err(format!("{status} {}", error["message"].as_str().unwrap_or(&text)))
 }

@@ -13,7 +13,8 @@ use crate::harness::{Process, needle, poll, say};
 use crate::nodes::Cluster;
 use crate::random::Random;
 use crate::relay::Relay;
-use crate::servers::{PgBouncer, catalog_at};
+use crate::servers::{PgBouncer, S3, catalog_at};
+use crate::tools;
 
 pub(super) const LEASE_MS: u64 = 3_000;
 
@@ -48,7 +49,8 @@ pub(super) struct Running {
 
 impl<'a> Deployment<'a> {
     pub(super) fn start(seed: u64, clients: &'a Clients, random: &mut Random) -> Deployment<'a> {
-        let (cluster, begun) = (Cluster::start(), Instant::now());
+        let s3 = if tools::find_minio().is_some() { S3::minio() } else { S3::start() };
+        let (cluster, begun) = (Cluster::on(s3), Instant::now());
         let flush_ms = *random.pick(&[500, 2_000, 10_000]);
         cluster.configure(&format!(
             "[cluster]\nlease_ms = {LEASE_MS}\ncommit_interval_ms = 20\n\
