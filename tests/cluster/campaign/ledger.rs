@@ -171,7 +171,10 @@ impl Ledger {
             if holds(entry.deleted.as_ref()) && copies_max == 1 {
                 batch.deletion = Answer::Yes;
             }
-            Expected { batch, copies_max, tries: entry.tries }
+            let Entry { tries, stored, deleted, .. } = entry;
+            let history =
+                format!("{tries} tries, {}, {}", tell("stored", stored), tell("deleted", deleted));
+            Expected { batch, copies_max, history }
         };
         Expectation(self.entries.iter().map(expected).collect())
     }
@@ -179,6 +182,13 @@ impl Ledger {
 
 fn holds(acknowledgement: Option<&Acknowledgement>, moment: Instant) -> bool {
     acknowledgement.is_some_and(|given| !given.is_in_doubt && given.since < moment)
+}
+
+fn tell(what: &str, acknowledgement: &Option<Acknowledgement>) -> String {
+    let Some(Acknowledgement { node, since, .. }) = acknowledgement else {
+        return format!("not known as {what}");
+    };
+    format!("{what} at {node} {:.2?} earlier", since.elapsed())
 }
 
 impl fmt::Display for Ledger {
@@ -195,7 +205,7 @@ pub(super) struct Expectation(Vec<Expected>);
 struct Expected {
     batch: Batch,
     copies_max: usize,
-    tries: usize,
+    history: String,
 }
 
 impl Expectation {
@@ -206,7 +216,7 @@ impl Expectation {
             found.entry(found_record(record).service).or_default().push(record);
         }
         let mut errors = Vec::new();
-        for Expected { batch, copies_max, tries } in &self.0 {
+        for Expected { batch, copies_max, history } in &self.0 {
             let service = format!("producer-{}", batch.producer);
             let mut copies: BTreeMap<&str, usize> = BTreeMap::new();
             let records = found.remove(service.as_str()).unwrap_or_default();
@@ -217,7 +227,7 @@ impl Expectation {
             });
             let verdict = Oracle { batches: vec![batch.clone()] }.judge(counted);
             if !verdict.is_good() {
-                errors.push(format!("{} ({tries} tries): {verdict}", batch.order()));
+                errors.push(format!("{} ({history}): {verdict}", batch.order()));
             }
         }
         errors.extend(found.keys().map(|service| format!("foreign records of {service:?}")));

@@ -22,13 +22,19 @@ pub(super) fn recover(on: &mut Deployment<'_>, backups: &mut Backups, is_unatten
         on.finish(running);
     }
     backups.wait_for_running(on);
-    attend(on, works);
-    if is_unattended && on.clients.ledger().has_loss() {
-        on.note("wait until the nodes find what is lost");
-        attend(on, has_everything);
+    if on.clients.ledger().has_loss() {
+        // Nodes cannot tell an empty database from a wrong address.
+        let is_empty =
+            on.cluster.postgres.sql("select to_regnamespace('needle')").trim().is_empty();
+        if is_unattended && !is_empty {
+            on.note("wait until the nodes find what is lost");
+            attend(on, |on| works(on).and_then(|()| has_everything(on)));
+        } else {
+            is_sound_or_repair(on);
+        }
     }
-    if on.run(&["check"]) != Some(0) {
-        repair(on);
+    attend(on, works);
+    if !is_sound_or_repair(on) {
         attend(on, works);
         assert_eq!(on.run(&["check"]), Some(0), "the cluster is not sound after a repair");
     }
@@ -64,6 +70,16 @@ fn attend(on: &mut Deployment<'_>, condition: impl Fn(&mut Deployment<'_>) -> Re
         }
         on.pause(300);
     }
+}
+
+/// Runs `check`, and `repair` if it finds damage. Returns whether the cluster was sound.
+fn is_sound_or_repair(on: &mut Deployment<'_>) -> bool {
+    let code = on.run(&["check"]);
+    if code != Some(0) {
+        assert_eq!(code, Some(2), "check does not examine the cluster");
+        repair(on);
+    }
+    code == Some(0)
 }
 
 fn repair(on: &mut Deployment<'_>) {
