@@ -31,6 +31,24 @@ pub trait Disk: Send + Sync + Debug {
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes the directory entries of a folder durable.
     fn sync_folder(&self, folder: &Path) -> io::Result<()>;
+    /// Like [`Disk::create`], but fails if the file exists. A disk that processes share does both
+    /// in one step.
+    fn create_new(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
+        require_absent(self, path).and_then(|()| self.create(path))
+    }
+    /// Like [`Disk::rename`], but fails if `to` exists. A disk that processes share does both in
+    /// one step.
+    fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
+        require_absent(self, to).and_then(|()| self.rename(from, to))
+    }
+}
+
+fn require_absent(disk: &(impl Disk + ?Sized), path: &Path) -> io::Result<()> {
+    match disk.open_read(path) {
+        Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// An entry of a folder.
@@ -136,6 +154,25 @@ impl Disk for LocalDisk {
 
     fn sync_folder(&self, folder: &Path) -> io::Result<()> {
         File::open(folder)?.sync_all()
+    }
+
+    fn create_new(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
+        let file =
+            OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(path);
+        Ok(Box::new(LocalFile(file?)))
+    }
+
+    /// link(2) never replaces a name, also on NFS.
+    fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let lacks_links = |error: &io::Error| {
+            matches!(Errno::from_io_error(error), Some(Errno::PERM | Errno::NOTSUP | Errno::NOSYS))
+        };
+        match std::fs::hard_link(from, to) {
+            Err(error) if lacks_links(&error) => {
+                require_absent(self, to).and_then(|()| self.rename(from, to))
+            }
+            linked => linked.and_then(|()| self.remove(from)),
+        }
     }
 }
 

@@ -76,18 +76,35 @@ impl DurableLocalStore {
         let file_path = self.file(location);
         let folder = file_path.parent().expect("an object lies below the root");
         self.disk.create_folder(folder)?;
-        let mut temporary = file_path.clone().into_os_string();
-        temporary.push(TEMPORARY_SUFFIX);
-        let file = self.disk.create(temporary.as_ref())?;
-        let mut offset = 0;
-        for chunk in payload {
-            file.write_at(chunk, offset)?;
-            offset += chunk.len() as u64;
-        }
-        file.sync_data()?;
-        self.disk.rename(temporary.as_ref(), &file_path)?;
+        let temporary = with_suffix(&file_path, TEMPORARY_SUFFIX);
+        fill(self.disk.create(&temporary)?.as_ref(), payload)?;
+        self.disk.rename(&temporary, &file_path)?;
         self.open.close(&file_path);
         self.disk.sync_folder(folder)
+    }
+
+    /// Writes an object unless it exists. Of several processes that try at once, one succeeds.
+    fn write_new(&self, location: &Path, payload: &PutPayload) -> io::Result<()> {
+        let file_path = self.file(location);
+        let folder = file_path.parent().expect("an object lies below the root");
+        self.disk.create_folder(folder)?;
+        let (mut temporary, mut taken) = (with_suffix(&file_path, TEMPORARY_SUFFIX), 0);
+        let file = loop {
+            match self.disk.create_new(&temporary) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => taken += 1,
+                created => break created?,
+            }
+            temporary = with_suffix(&file_path, &format!(".{taken}{TEMPORARY_SUFFIX}"));
+        };
+        let written = fill(file.as_ref(), payload)
+            .and_then(|()| self.disk.rename_new(&temporary, &file_path));
+        if written.is_err() {
+            // The first error says more.
+            let _ = self.disk.remove(&temporary);
+        }
+        self.open.close(&file_path);
+        // Also if the object exists, because the caller relies on it if it has the same bytes.
+        self.disk.sync_folder(folder).and(written)
     }
 
     fn read(&self, location: &Path, ranges: &[Range<u64>]) -> io::Result<Vec<Bytes>> {
@@ -121,6 +138,22 @@ impl DurableLocalStore {
         }
         Ok(objects)
     }
+}
+
+fn with_suffix(path: &FilePath, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+/// Writes the content of a new file, and syncs it.
+fn fill(file: &dyn DiskFile, payload: &PutPayload) -> io::Result<()> {
+    let mut offset = 0;
+    for chunk in payload {
+        file.write_at(chunk, offset)?;
+        offset += chunk.len() as u64;
+    }
+    file.sync_data()
 }
 
 impl fmt::Display for DurableLocalStore {
@@ -194,19 +227,12 @@ impl ObjectStore for DurableLocalStore {
         payload: PutPayload,
         options: PutOptions,
     ) -> Result<PutResult> {
-        match options.mode {
-            PutMode::Overwrite => {}
-            // Not atomic: it finds a name that was used earlier, and no two writers share a name.
-            PutMode::Create => {
-                match crate::disk::exists(self.disk.as_ref(), &self.file(location)) {
-                    Ok(false) => {}
-                    Ok(true) => return Err(failed(location, io::ErrorKind::AlreadyExists.into())),
-                    Err(error) => return Err(failed(location, error)),
-                }
-            }
+        let written = match options.mode {
+            PutMode::Overwrite => self.write(location, &payload),
+            PutMode::Create => self.write_new(location, &payload),
             PutMode::Update(_) => return Err(unsupported("conditional update")),
-        }
-        self.write(location, &payload).map_err(|error| failed(location, error))?;
+        };
+        written.map_err(|error| failed(location, error))?;
         Ok(PutResult { e_tag: None, version: None })
     }
 

@@ -3,7 +3,7 @@
 
 use std::error::Error;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Barrier};
 
 use futures::TryStreamExt as _;
 use futures::executor::block_on;
@@ -136,7 +136,34 @@ fn columns(catalog: &dyn Catalog) -> Outcome {
     Ok(())
 }
 
+/// Of the writers that create one name at the same time, one succeeds, and its bytes stay.
+fn race_for_names(store: &dyn ObjectStore) -> Outcome {
+    const WRITERS: u8 = 3;
+    for round in 0..10 {
+        let (path, start) = (&format!("race/{round}").into(), &Barrier::new(WRITERS.into()));
+        let create = |writer: u8| {
+            start.wait();
+            block_on(store.put_opts(path, vec![writer; 1_000].into(), PutMode::Create.into()))
+        };
+        let mut winners = Vec::new();
+        std::thread::scope(|scope| {
+            let writers: Vec<_> = (0..WRITERS).map(|at| scope.spawn(move || create(at))).collect();
+            for (writer, outcome) in (0..WRITERS).zip(writers) {
+                match outcome.join().expect("a writer does not panic") {
+                    Err(object_store::Error::AlreadyExists { .. }) => {}
+                    outcome => winners.push(outcome.map(|_| writer)?),
+                }
+            }
+            Outcome::Ok(())
+        })?;
+        assert_eq!(winners.len(), 1, "{winners:?}");
+        assert_eq!(block_on(block_on(store.get(path))?.bytes())?, vec![winners[0]; 1_000]);
+    }
+    Ok(())
+}
+
 fn objects(store: &dyn ObjectStore) -> Outcome {
+    race_for_names(store)?;
     block_on(async {
         let (folder, path) = ("a".into(), "a/b/c".into());
         let create =
