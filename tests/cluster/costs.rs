@@ -63,6 +63,12 @@ fn a_batch_takes_at_most_one_write() {
     let (cluster, batches) = (Cluster::start(), size("CLUSTER_RECORDS", 19_200).div_ceil(BATCH));
     cluster.configure("");
     let [ingest, index, query] = &["ingest", "index", "query"].map(|role| cluster.node(role));
+    // A busy machine makes writes slow, and a slow write is sent twice.
+    let writes = || {
+        ingest.metric("needle_cluster_object_writes_total")
+            - ingest.metric("needle_cluster_object_repeated_writes_total")
+    };
+    let at_start = writes();
     count(&format!("{} records", batches * BATCH), &[ingest, index, query], || {
         std::thread::scope(|scope| {
             for sender in 0..SENDERS {
@@ -76,7 +82,7 @@ fn a_batch_takes_at_most_one_write() {
         });
         query.flush(true);
     });
-    assert!(ingest.metric("needle_cluster_object_writes_total") <= batches + 1);
+    assert!(writes() - at_start <= batches);
     for cache in ["empty", "filled"] {
         let ask =
             || drop(query.get("/api/v1/aggregate", &[("q", "* | avg(ms) by service")]).expect(200));

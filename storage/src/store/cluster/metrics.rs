@@ -11,6 +11,7 @@ use prometheus_client::registry::{Registry, Unit};
 pub(crate) struct ObjectRequests {
     pub(crate) reads: Counter,
     pub(crate) writes: Counter,
+    pub(crate) repeated_writes: Counter,
     pub(crate) deletes: Counter,
     pub(crate) lists: Counter,
     pub(crate) failures: Counter,
@@ -32,10 +33,16 @@ impl ClusterMetrics {
     pub(crate) fn register(registry: &mut Registry) -> ClusterMetrics {
         let metrics = ClusterMetrics::default();
         let cluster = registry.sub_registry_with_prefix("needle_cluster");
-        let ObjectRequests { reads, writes, deletes, lists, failures } = &metrics.objects;
+        let ObjectRequests { reads, writes, repeated_writes, deletes, lists, failures } =
+            &metrics.objects;
         for (name, help, counter) in [
             ("object_reads", "Reads from the object store", reads),
             ("object_writes", "Writes to the object store", writes),
+            (
+                "object_repeated_writes",
+                "Writes that were sent again after a failure or a slow answer",
+                repeated_writes,
+            ),
             ("object_deletes", "Deletions in the object store", deletes),
             ("object_lists", "Listings of the object store", lists),
             ("object_failures", "Requests to the object store that failed or timed out", failures),

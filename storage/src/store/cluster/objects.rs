@@ -28,7 +28,7 @@ use super::network::Network;
 use super::store_address;
 use create::{Creation, transfer_time};
 
-/// How long the first byte of a read may take, with the retries of the client.
+/// How long the first byte of a read, or the listing of one small folder, may take.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a write may take, beside the time for its bytes.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -251,7 +251,7 @@ impl ObjectStore for RemoteStore {
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         let (store, prefix) = (self.store.clone(), prefix.cloned());
         let listing = async move { store.list_with_delimiter(prefix.as_ref()).await };
-        self.run(&self.requests.lists, within(STALL_TIMEOUT, listing)).await
+        self.run(&self.requests.lists, within(READ_TIMEOUT, listing)).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {

@@ -58,6 +58,7 @@ impl Creation<'_> {
                 },
                 () = sleep_until(next_try), if running.len() < RUNNING_MAX => {
                     requests.writes.inc();
+                    requests.repeated_writes.inc();
                     running.push(self.try_once());
                     next_try = Instant::now() + hedge_after * running.len() as u32;
                 }
