@@ -1,5 +1,7 @@
 //! Encodes and decodes cursors: opaque texts that say where a page ended.
 
+use std::fmt;
+
 use needle_storage::model::{RecordId, UnixNanos};
 
 use crate::error::QueryError;
@@ -27,7 +29,7 @@ pub(crate) fn to_record(order: Order, cursor: &str) -> Result<(UnixNanos, Record
         }
         _ => return Err(unreadable(cursor)),
     };
-    let number = |hex: &str| u64::from_str_radix(hex, 16).map_err(|_| unreadable(cursor));
+    let number = |hex: &str| number(hex, 16).ok_or_else(|| unreadable(cursor));
     Ok((UnixNanos(number(&digits[..16])?), RecordId(number(&digits[16..])?)))
 }
 
@@ -38,48 +40,91 @@ fn letter(order: Order) -> char {
     }
 }
 
+/// A cursor of a list of journeys: a position among the records that were accepted before `until`.
+/// A later record would move its journey to another page.
+pub(crate) fn of_list(until: RecordId, position: &str) -> String {
+    format!("u{:x}.{position}", until.0)
+}
+
+/// Decodes a cursor of [`of_list`]. Any other text is a position among all records, as the cursors
+/// of older servers are.
+pub(crate) fn to_list(cursor: &str) -> (Option<RecordId>, &str) {
+    let parts = cursor.strip_prefix('u').and_then(|rest| rest.split_once('.'));
+    parts
+        .and_then(|(until, position)| Some((Some(RecordId(number(until, 16)?)), position)))
+        .unwrap_or((None, cursor))
+}
+
+/// Names the state of a journey that its pages share. With it any node stitches the same tree, or
+/// notices that it cannot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct JourneySnapshot {
+    /// The tree consists of records that were accepted before this one.
+    pub(crate) until: RecordId,
+    /// The time of the first page. It decides whether the journey is still arriving.
+    pub(crate) now: UnixNanos,
+    /// A hash of the nodes and of the records on them.
+    pub(crate) digest: u64,
+}
+
+impl fmt::Display for JourneySnapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:x}-{:x}-{:x}", self.until.0, self.now.0, self.digest)
+    }
+}
+
+impl JourneySnapshot {
+    fn parse(text: &str) -> Option<JourneySnapshot> {
+        let numbers: Option<Vec<u64>> = text.split('-').map(|part| number(part, 16)).collect();
+        let [until, now, digest] = numbers?.try_into().ok()?;
+        Some(JourneySnapshot { until: RecordId(until), now: UnixNanos(now), digest })
+    }
+}
+
 /// The start of a page of a journey: a node in tree order, after the first `log` logs of that node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct NodeCursor {
+pub(crate) struct NodePosition {
     pub(crate) node: usize,
     pub(crate) log: usize,
-    /// The number of the stitching that the position belongs to, or `None` for any.
-    pub(crate) stitching: Option<u64>,
+}
+
+/// The tree that the position of a cursor is in.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum CursorTree {
+    /// The client gave only a position.
+    #[default]
+    Any,
+    /// An older server numbered the tree. The number means nothing to another process.
+    Unknown,
+    Of(JourneySnapshot),
 }
 
 /// The cursor behind the last node of a page, or behind the last log if the page ends within a
 /// node.
-pub(crate) fn of_node(place: NodeCursor) -> String {
-    let NodeCursor { node, log, stitching } = place;
-    match stitching {
-        Some(stitching) => format!("n{node}.{log}.{stitching}"),
-        None if log > 0 => format!("n{node}.{log}"),
-        None => format!("n{node}"),
-    }
+pub(crate) fn of_node(NodePosition { node, log }: NodePosition, of: JourneySnapshot) -> String {
+    format!("n{node}.{log}.{of}")
 }
 
-/// Decodes a cursor of [`of_node`].
-pub(crate) fn to_node(cursor: &str) -> Result<NodeCursor, QueryError> {
-    let number = |digits: &str| {
-        digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse::<u64>().ok()).flatten()
+/// Decodes a cursor of [`of_node`], or its beginning.
+pub(crate) fn to_node(cursor: &str) -> Result<(NodePosition, CursorTree), QueryError> {
+    let index = |digits: &str| usize::try_from(number(digits, 10)?).ok();
+    let decoded = || {
+        let mut parts = cursor.strip_prefix('n')?.splitn(3, '.');
+        let node = index(parts.next()?)?;
+        let log = parts.next().map_or(Some(0), index)?;
+        let tree = match parts.next() {
+            None => CursorTree::Any,
+            Some(text) if number(text, 10).is_some() => CursorTree::Unknown,
+            Some(text) => CursorTree::Of(JourneySnapshot::parse(text)?),
+        };
+        Some((NodePosition { node, log }, tree))
     };
-    let numbers = cursor
-        .strip_prefix('n')
-        .and_then(|place| place.split('.').map(number).collect::<Option<Vec<u64>>>());
-    let place = |node, log, stitching| {
-        Some(NodeCursor {
-            node: usize::try_from(node).ok()?,
-            log: usize::try_from(log).ok()?,
-            stitching,
-        })
-    };
-    let place = match numbers.as_deref() {
-        Some([node]) => place(*node, 0, None),
-        Some([node, log]) => place(*node, *log, None),
-        Some([node, log, stitching]) => place(*node, *log, Some(*stitching)),
-        _ => None,
-    };
-    place.ok_or_else(|| unreadable(cursor))
+    decoded().ok_or_else(|| unreadable(cursor))
+}
+
+/// A number without a sign.
+fn number(digits: &str, radix: u32) -> Option<u64> {
+    u64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'))
 }
 
 fn unreadable(cursor: &str) -> QueryError {
@@ -98,12 +143,16 @@ mod tests {
     proptest! {
         #[test]
         fn a_cursor_can_be_decoded(time: u64, id: u64, ascending: bool, node: usize, log: usize,
-            stitching: Option<u64>) {
+            digest: u64) {
             let order = if ascending { Order::Ascending } else { Order::Descending };
             let place = (UnixNanos(time), RecordId(id));
             prop_assert_eq!(to_record(order, &of_record(order, place)).expect("our own"), place);
-            let place = NodeCursor { node, log, stitching };
-            prop_assert_eq!(to_node(&of_node(place)).expect("our own"), place);
+            let position = NodePosition { node, log };
+            let of = JourneySnapshot { until: place.1, now: place.0, digest };
+            prop_assert_eq!(to_node(&of_node(position, of)).expect("our own"),
+                (position, CursorTree::Of(of)));
+            let of_list = of_list(place.1, "s5.a.b");
+            prop_assert_eq!(to_list(&of_list), (Some(place.1), "s5.a.b"));
         }
 
         #[test]
@@ -130,6 +179,9 @@ mod tests {
             "n1.",
             "n.1",
             "n1.2.3.4",
+            "n+1",
+            "n1.2.a-b",
+            "n1.2.a-b-c-d",
             "n99999999999999999999999",
             "5",
             "é23456789012345678901234567890123",

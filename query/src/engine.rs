@@ -1,46 +1,37 @@
 //! Runs queries: each on a blocking thread and over one consistent snapshot. A query is cancelled
 //! when the client disconnects.
 
+mod context;
 mod explore;
+mod journeys;
+mod tails;
 
-use std::cell::Cell;
-use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use futures::Stream;
-use needle_sql::{Executor, QuerySource};
-use needle_storage::model::{IdTerm, Record, RecordId, Tenant, UnixNanos};
+use needle_sql::Executor;
+use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::predicate::{IdKind, IdTest, Predicate};
-use needle_storage::{
-    ClusterReport, ColumnScan, Coverage, ExcludedRecords, FoundRecords, MatchesByPredicate,
-    ReadError, RecordPlace, RecordsSince, Search, Snapshot, Store,
-};
-use parking_lot::Mutex;
+use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
-use crate::aggregate;
-use crate::error::{QueryError, predicate_in, predicate_of};
-use crate::graph::{GraphScope, Visit};
-use crate::journey_cache::{CacheKey, CachedJourney, JourneyCache};
-use crate::limits::{JOURNEY_WHOLE_MAX, TAIL_BACKFILL_MAX};
+use crate::error::{QueryError, predicate_in};
+use crate::graph::GraphScope;
+use crate::journey_cache::JourneyCache;
 use crate::metrics::Metrics;
-use crate::prefer_ids::prefer_ids;
 use crate::response::{
     AggregateRequest, CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer,
     FieldValuesRequest, FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer,
-    HistogramRequest, Journey, JourneyRequest, JourneysAnswer, Order, PatternsAnswer,
-    PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer, TailEvent,
+    HistogramRequest, PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer,
 };
 use crate::services::ServiceStats;
-use crate::stitch::{OffsetObservation, RecordVisitor, StitchOptions};
 use crate::table::Table;
-use crate::tail::{TailDispatcher, TailRequest};
 use crate::{
-    compare, fields, graph, histogram, journey, journey_search, neighbor_clocks, patterns, search,
-    services, sql, tail, warnings,
+    aggregate, compare, fields, graph, histogram, neighbor_clocks, patterns, search, services, sql,
 };
+use context::QueryContext;
+use tails::TailDispatchers;
 
 /// Settings of the query engine.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -88,9 +79,6 @@ pub struct QueryEngine {
     executor: Executor,
     offset_cache: neighbor_clocks::OffsetCache,
 }
-
-/// The dispatcher of each tenant that has open tails.
-type TailDispatchers = Arc<Mutex<HashMap<Tenant, Weak<TailDispatcher<StoreTailSource>>>>>;
 
 impl QueryEngine {
     /// An engine over `store` with the default settings.
@@ -281,102 +269,6 @@ impl QueryEngine {
         .await
     }
 
-    /// The journey of an id, or `None` if no record carries the id.
-    pub async fn journey(
-        &self,
-        tenant: &Tenant,
-        request: JourneyRequest,
-    ) -> Result<Option<Journey>, QueryError> {
-        let (cache, key, deletions) = (
-            self.journey_cache.clone(),
-            CacheKey::of(tenant, &request),
-            self.journey_cache.deletions(),
-        );
-        let answer = self.run("journey", tenant, move |context| {
-            let page = journey::JourneyPage::of(&request)?;
-            let same = page
-                .stitching()
-                .and_then(|number| cache.get(&key, number))
-                .or_else(|| cache.get_fresh(&key, &context.snapshot));
-            if let Some(CachedJourney { number, outline, snapshot }) = same {
-                return Ok(Some(page.of_cached(
-                    &QueryContext { snapshot, ..context },
-                    &outline,
-                    number,
-                )?));
-            }
-            let options = StitchOptions {
-                inferred: request.inferred,
-                corrected: request.corrected,
-                now: now(),
-            };
-            let Some(outline) =
-                neighbor_clocks::outline(&context, &request.id, options, JOURNEY_WHOLE_MAX)?
-            else {
-                return Ok(None);
-            };
-            if !page.leaves_some(&outline) {
-                return Ok(Some(page.of_outline(&context, outline)?));
-            }
-            let CachedJourney { number, outline, .. } =
-                cache.insert(key, Arc::new(outline), context.snapshot.clone(), deletions);
-            Ok(Some(page.of_cached(&context, &outline, number)?))
-        });
-        let answer = answer.await;
-        self.journey_cache.used();
-        answer
-    }
-
-    /// The whole tree of a journey, without the contents of its records, or `None` if no record
-    /// carries the id.
-    pub async fn journey_outline(
-        &self,
-        tenant: &Tenant,
-        request: JourneyRequest,
-    ) -> Result<Option<Journey>, QueryError> {
-        let (cache, key, deletions) = (
-            self.journey_cache.clone(),
-            CacheKey::of(tenant, &request),
-            self.journey_cache.deletions(),
-        );
-        let answer = self.run("journey", tenant, move |context| {
-            let options = StitchOptions {
-                inferred: request.inferred,
-                corrected: request.corrected,
-                now: now(),
-            };
-            if let Some(same) = cache.get_fresh(&key, &context.snapshot) {
-                return Ok(Some(same.outline.journey.clone()));
-            }
-            let Some(outline) = neighbor_clocks::outline(&context, &request.id, options, 0)? else {
-                return Ok(None);
-            };
-            let journey = outline.journey.clone();
-            // A client that draws a large journey requests the records of some of its nodes next.
-            if journey.nodes_total > JOURNEY_WHOLE_MAX {
-                cache.insert(key, Arc::new(outline), context.snapshot.clone(), deletions);
-            }
-            Ok(Some(journey))
-        });
-        let answer = answer.await;
-        self.journey_cache.used();
-        answer
-    }
-
-    /// Finds journeys with a matching record, newest match first.
-    pub async fn journeys(
-        &self,
-        tenant: &Tenant,
-        request: SearchRequest,
-    ) -> Result<JourneysAnswer, QueryError> {
-        self.run("journeys", tenant, move |context| {
-            let mut wanted = search::plan(&SearchRequest { order: Order::Descending, ..request })?;
-            context.prefer_ids(&mut wanted.predicate)?;
-            Ok(journey_search::find(&context, &wanted, now())?)
-        })
-        .await
-    }
-
     /// Lists the services with records between two times.
     pub async fn services(
         &self,
@@ -414,43 +306,6 @@ impl QueryEngine {
         .await
     }
 
-    /// Streams new matching records, starting at `cursor` or at the present, after up to `backfill`
-    /// older matches. Sends a heartbeat event after this long without a match. Must be called
-    /// within a Tokio runtime.
-    pub fn tail(
-        &self,
-        tenant: &Tenant,
-        query: &str,
-        cursor: Option<RecordId>,
-        backfill: usize,
-        heartbeat: Duration,
-    ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
-        let predicate = predicate_of(query)?;
-        if backfill > TAIL_BACKFILL_MAX {
-            return Err(QueryError::Parameter(format!(
-                "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \
-                 them, and start the tail without them"
-            )));
-        }
-        let request =
-            TailRequest { query: query.trim().to_owned(), predicate, cursor, backfill, heartbeat };
-        Ok(tail::follow(self.tail_dispatcher(tenant), request))
-    }
-
-    /// The dispatcher of a tenant's tails. It is created for the first tail and dropped with the
-    /// last.
-    fn tail_dispatcher(&self, tenant: &Tenant) -> Arc<TailDispatcher<StoreTailSource>> {
-        let mut dispatchers = self.tail_dispatchers.lock();
-        if let Some(dispatcher) = dispatchers.get(tenant).and_then(Weak::upgrade) {
-            return dispatcher;
-        }
-        dispatchers.retain(|_, dispatcher| dispatcher.strong_count() > 0);
-        let source = StoreTailSource { store: self.store.clone(), tenant: tenant.clone() };
-        let dispatcher = TailDispatcher::start(source, self.store.accepted());
-        dispatchers.insert(tenant.clone(), Arc::downgrade(&dispatcher));
-        dispatcher
-    }
-
     /// Deletes all records that carry an id, in any format, and returns their number.
     pub async fn delete(&self, tenant: &Tenant, id: &str) -> Result<CountAnswer, QueryError> {
         let Some(test) = IdTest::exact(IdKind::Any, id) else {
@@ -460,9 +315,6 @@ impl QueryEngine {
         };
         let deleted = self.store.delete(tenant, test.terms()).await.map_err(QueryError::Storage)?;
         self.journey_cache.clear();
-        if let Some(dispatcher) = self.tail_dispatchers.lock().get(tenant).and_then(Weak::upgrade) {
-            dispatcher.clear_buffers();
-        }
         Ok(CountAnswer {
             count: deleted.records,
             notes: Vec::new(),
@@ -516,8 +368,7 @@ impl QueryEngine {
         let task = tokio::task::spawn_blocking(move || {
             store.catch_up();
             let snapshot = Arc::new(store.snapshot(&tenant));
-            let context =
-                QueryContext { snapshot, cancelled_flag: cancelled.clone(), tenant, offset_cache };
+            let context = QueryContext::new(snapshot, cancelled.clone(), tenant, offset_cache);
             let answer = query(context);
             if cancelled.load(Ordering::Relaxed) && answer.is_err() {
                 metrics.answered(kind, "withdrawn", began.elapsed().as_secs_f64());
@@ -546,185 +397,6 @@ struct CancelOnDrop(Arc<AtomicBool>);
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
-    }
-}
-
-/// What one query reads from: a consistent view of the tenant's records.
-struct QueryContext {
-    snapshot: Arc<Snapshot>,
-    cancelled_flag: Arc<AtomicBool>,
-    tenant: Tenant,
-    offset_cache: neighbor_clocks::OffsetCache,
-}
-
-impl QueryContext {
-    fn cancelled(&self) -> impl Fn() -> bool {
-        || self.cancelled_flag.load(Ordering::Relaxed)
-    }
-
-    fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), ReadError> {
-        prefer_ids(predicate, &self.snapshot, &self.cancelled())
-    }
-
-    /// The warnings for a response. If the known fields cannot be read, the response is sent
-    /// without the warnings about them.
-    fn notes(&self, predicate: &Predicate, is_empty: bool) -> Vec<String> {
-        let cancelled = self.cancelled();
-        let known = |extent| match extent {
-            warnings::Known::Noted => {
-                self.snapshot.known_fields(&cancelled).ok().map(|(counts, _)| counts)
-            }
-            warnings::Known::All => {
-                let all = self.snapshot.fields(&Predicate::All, None, None, &cancelled);
-                all.ok().map(|(counts, _)| counts)
-            }
-        };
-        warnings::of(predicate, is_empty, known)
-    }
-
-    /// The source for the SQL tables of this query.
-    fn source(&self) -> QuerySource {
-        QuerySource::new(self.snapshot.clone(), self.cancelled_flag.clone())
-    }
-}
-
-impl journey_search::SearchReader for QueryContext {
-    fn search(&self, search: &Search) -> Result<FoundRecords, ReadError> {
-        self.snapshot.search(search, &self.cancelled())
-    }
-}
-
-impl graph::GraphReader for QueryContext {
-    fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
-        self.snapshot.scan_columns(scan, &self.cancelled(), visit)
-    }
-}
-
-impl journey::JourneyReader for QueryContext {
-    fn by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        whole_max: usize,
-        take: &mut RecordVisitor<'_>,
-    ) -> Result<Coverage, ReadError> {
-        journey::read_outlines(&self.snapshot, terms, known, whole_max, &self.cancelled(), take)
-    }
-
-    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
-        self.snapshot.records_at(places)
-    }
-}
-
-impl neighbor_clocks::ClockReader for QueryContext {
-    fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
-        self.snapshot.scan_columns(scan, &self.cancelled(), visit)
-    }
-
-    fn few_by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        max: usize,
-        take: &mut RecordVisitor<'_>,
-    ) -> Result<Option<Coverage>, ReadError> {
-        let taken = Cell::new(0);
-        let enough = || taken.get() > max || self.cancelled_flag.load(Ordering::Relaxed);
-        let read = journey::read_outlines(
-            &self.snapshot,
-            terms,
-            known,
-            0,
-            &enough,
-            &mut |record, place| {
-                taken.set(taken.get() + 1);
-                if taken.get() <= max {
-                    take(record, place);
-                }
-            },
-        );
-        match read {
-            Err(ReadError::Cancelled) if !self.cancelled_flag.load(Ordering::Relaxed) => Ok(None),
-            Ok(_) if taken.get() > max => Ok(None),
-            read => read.map(Some),
-        }
-    }
-
-    fn cached_offsets(&self, id: &str) -> Option<Arc<Vec<OffsetObservation>>> {
-        self.offset_cache.get(&self.tenant, &self.snapshot, id)
-    }
-
-    fn cache_offsets(&self, id: &str, observations: &Arc<Vec<OffsetObservation>>) {
-        self.offset_cache.insert(&self.tenant, &self.snapshot, id, observations);
-    }
-}
-
-/// The store as a source for tails.
-struct StoreTailSource {
-    store: Arc<Store>,
-    tenant: Tenant,
-}
-
-impl tail::TailSource for StoreTailSource {
-    fn next_record_id(&self) -> RecordId {
-        self.store.snapshot(&self.tenant).next_record_id()
-    }
-
-    fn newest(
-        &self,
-        predicate: &Predicate,
-        until: RecordId,
-        limit: usize,
-    ) -> Result<Vec<Record>, ReadError> {
-        let snapshot = self.store.snapshot(&self.tenant);
-        let mut predicate = predicate.clone();
-        prefer_ids(&mut predicate, &snapshot, &|| false)?;
-        let mut newest: Vec<Record> = Vec::new();
-        let mut after = None;
-        // The search also finds records that were accepted after `until`. They are left out here,
-        // because the tail sends them later.
-        while newest.len() < limit {
-            let wanted = Search {
-                predicate: predicate.clone(),
-                start: None,
-                end: None,
-                ascending: false,
-                after,
-                limit,
-            };
-            let found = snapshot.search(&wanted, &|| false)?;
-            after = found
-                .records
-                .last()
-                .map(|record| (record.common().time, record.common().record_id));
-            newest.extend(
-                found.records.into_iter().filter(|record| record.common().record_id < until),
-            );
-            if !found.more || after.is_none() {
-                break;
-            }
-        }
-        newest.truncate(limit);
-        newest.reverse();
-        Ok(newest)
-    }
-
-    fn accepted_from(
-        &self,
-        from: RecordId,
-        predicate: &Predicate,
-        limit: usize,
-    ) -> Result<RecordsSince, ReadError> {
-        self.store.snapshot(&self.tenant).accepted_from(from, predicate, limit)
-    }
-
-    fn accepted_between(
-        &self,
-        from: RecordId,
-        until: RecordId,
-        predicates: &[&Predicate],
-    ) -> Result<MatchesByPredicate, ReadError> {
-        self.store.snapshot(&self.tenant).accepted_between(from, until, predicates)
     }
 }
 

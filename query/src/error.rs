@@ -29,6 +29,9 @@ pub enum QueryError {
     /// A parameter is invalid.
     #[error("{0}")]
     Parameter(String),
+    /// The records of the earlier pages are not all there, so that no page continues them.
+    #[error("{0}")]
+    StaleCursor(String),
     /// The data could not be read.
     #[error("{0}")]
     Storage(String),

@@ -4,6 +4,7 @@
 //! without what they say. Only the records of the requested page are read completely.
 
 use std::collections::{BTreeSet, HashMap};
+use std::hash::Hasher as _;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -12,8 +13,9 @@ use needle_storage::{
     Coverage, ExcludedRecords, FoundRecords, HeaderProjection, ReadError, RecordPlace, Search,
     Snapshot,
 };
+use twox_hash::XxHash3_64;
 
-use crate::cursor::{self, NodeCursor};
+use crate::cursor::{self, CursorTree, JourneySnapshot, NodePosition};
 use crate::error::QueryError;
 use crate::limits::{PAGE_LOGS_MAX, PAGE_NODES_DEFAULT};
 use crate::response::{CompletenessState, Journey, JourneyRequest, NodeLog};
@@ -64,6 +66,10 @@ pub(crate) struct JourneyOutline {
     /// The records of each node.
     records: Vec<NodeRecords>,
     log_bodies: LogBodies,
+    /// What was searched for, how many records were found, and what could not be read.
+    terms: Vec<IdTerm>,
+    records_found: u64,
+    pub(crate) failures: Vec<String>,
 }
 
 /// The journey of an id, stitched from the outlines of its records. `None` when nothing carries the
@@ -76,7 +82,7 @@ pub(crate) fn outline(
 ) -> Result<Option<JourneyOutline>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
     let stitched = stitch(id, &mut collected, options, Arc::default());
-    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected.log_bodies)))
+    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
 }
 
 /// The outlines of all records that an id leads to.
@@ -95,9 +101,40 @@ impl JourneyOutline {
     /// Of lines that were stitched, and what is known of their records as a whole.
     pub(crate) fn of(
         StitchedJourney { journey, records, .. }: StitchedJourney,
-        log_bodies: LogBodies,
+        CollectedRecords { log_bodies, terms, records_found, failures, .. }: CollectedRecords,
     ) -> JourneyOutline {
-        JourneyOutline { journey, records, log_bodies }
+        JourneyOutline { journey, records, log_bodies, terms, records_found, failures }
+    }
+
+    /// Whether a later snapshot has the same records of this journey before `until`. No record is
+    /// added there, so their number tells: it falls with each deletion and expiry, whichever node
+    /// did that and whether or not a tombstone is left.
+    pub(crate) fn is_intact_in(&self, snapshot: &Snapshot, until: RecordId) -> bool {
+        let (records, coverage) = snapshot.count_with(&self.terms, until);
+        records == self.records_found && coverage.failures == self.failures
+    }
+
+    /// A hash of the tree and of the records on its nodes, the same on every machine.
+    pub(crate) fn digest(&self) -> u64 {
+        let mut hasher = XxHash3_64::new();
+        for (node, records) in self.journey.nodes.iter().zip(&self.records) {
+            let loaded = node.span.as_ref().map(|span| span.common.record_id);
+            let span = loaded.or(records.span_at.map(|(record_id, _)| record_id));
+            let sizes = [node.node_id.len(), node.depth, records.logs.len()].map(|it| it as u64);
+            let own = [node.start.0, span.map_or(u64::MAX, |record_id| record_id.0)];
+            let logs = records.logs.iter().map(|log| log.record_id.0);
+            for number in sizes.into_iter().chain(own).chain(logs) {
+                hasher.write(&number.to_le_bytes());
+            }
+            hasher.write(node.node_id.as_bytes());
+        }
+        hasher.finish()
+    }
+
+    /// All of it on one page, without a copy.
+    pub(crate) fn into_page(self, read: &impl JourneyReader) -> Result<Journey, ReadError> {
+        let JourneyOutline { journey, records, mut log_bodies, .. } = self;
+        filled(read, journey, records, |record_id| log_bodies.remove(&record_id))
     }
 
     /// What is said of the journey as a whole, without its nodes.
@@ -203,7 +240,9 @@ impl LoadedRecords {
 /// Which part of a journey is requested.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JourneyPage {
-    from: NodeCursor,
+    from: NodePosition,
+    /// The tree that `from` is a position in.
+    pub(crate) tree: CursorTree,
     nodes: usize,
     logs: usize,
 }
@@ -215,17 +254,19 @@ impl JourneyPage {
                 "limit is 0: ask for at least 1, or leave it out".to_owned(),
             ));
         }
-        let from = request.cursor.as_deref().map(cursor::to_node).transpose()?.unwrap_or_default();
+        let (from, tree) =
+            request.cursor.as_deref().map(cursor::to_node).transpose()?.unwrap_or_default();
         Ok(JourneyPage {
             from,
+            tree,
             nodes: request.limit.unwrap_or(PAGE_NODES_DEFAULT),
             logs: PAGE_LOGS_MAX,
         })
     }
 
-    /// The stitching that the page is of, if it is not the first.
-    pub(crate) fn stitching(&self) -> Option<Option<u64>> {
-        (self.from != NodeCursor::default()).then_some(self.from.stitching)
+    /// Whether the page begins at the first node.
+    pub(crate) fn is_first(&self) -> bool {
+        self.from == NodePosition::default()
     }
 
     /// Whether this page is not all of a journey.
@@ -237,48 +278,28 @@ impl JourneyPage {
     /// This page of a journey, its records as a whole. It ends after so many nodes, or before the
     /// node whose logs are too many for one page; a node that has more than a page of them by
     /// itself goes on where the next page begins.
-    pub(crate) fn of_outline(
-        &self,
-        read: &impl JourneyReader,
-        outlined: JourneyOutline,
-    ) -> Result<Journey, ReadError> {
-        let JourneyOutline { mut journey, mut records, mut log_bodies } = outlined;
-        let (range, end) = self.range(&records);
-        journey.next_cursor = (end.node < records.len()).then(|| cursor::of_node(end));
-        journey.nodes = journey.nodes.drain(range.clone()).collect();
-        let records = records.drain(range).collect();
-        self.filled(read, journey, records, end, |record_id| log_bodies.remove(&record_id))
-    }
-
-    /// The same of a journey that is kept for other pages.
     pub(crate) fn of_cached(
         &self,
         read: &impl JourneyReader,
         outlined: &JourneyOutline,
-        stitching: u64,
+        snapshot: JourneySnapshot,
     ) -> Result<Journey, ReadError> {
-        let JourneyOutline { journey, records, log_bodies } = outlined;
+        let JourneyOutline { journey, records, log_bodies, .. } = outlined;
         let (range, end) = self.range(records);
-        let next = NodeCursor { stitching: Some(stitching), ..end };
-        let journey = Journey {
+        let mut journey = Journey {
             nodes: journey.nodes[range.clone()].to_vec(),
-            next_cursor: (end.node < records.len()).then(|| cursor::of_node(next)),
+            next_cursor: (end.node < records.len()).then(|| cursor::of_node(end, snapshot)),
             ..outlined.head()
         };
-        self.filled(read, journey, records[range].to_vec(), end, |record_id| {
-            log_bodies.get(&record_id).cloned()
-        })
-    }
-
-    /// Puts the whole records of a page into its nodes.
-    fn filled(
-        &self,
-        read: &impl JourneyReader,
-        mut journey: Journey,
-        mut records: Vec<NodeRecords>,
-        end: NodeCursor,
-        mut text: impl FnMut(RecordId) -> Option<Log>,
-    ) -> Result<Journey, ReadError> {
+        if self.tree == CursorTree::Unknown {
+            journey.completeness.state = CompletenessState::Partial;
+            journey.completeness.reasons.push(
+                "the cursor is from an older version of needle, so this page may repeat or skip \
+                 nodes: load the journey again"
+                    .to_owned(),
+            );
+        }
+        let mut records = records[range].to_vec();
         if end.log > 0
             && let Some(last) = records.last_mut()
         {
@@ -287,38 +308,11 @@ impl JourneyPage {
         if let Some(first) = records.first_mut() {
             first.logs.drain(..self.from.log.min(first.logs.len()));
         }
-        let logs = records.iter().flat_map(|records| &records.logs);
-        let spans = records.iter().filter_map(|records| records.span_at.map(|(_, place)| place));
-        let mut found = LoadedRecords::read(read, spans.chain(logs.filter_map(|log| log.place)))?;
-        let mut missing = 0;
-        for (node, NodeRecords { span_at, logs, .. }) in journey.nodes.iter_mut().zip(records) {
-            if let Some((record_id, _)) = span_at {
-                match found.records.remove(&record_id) {
-                    Some(Record::Span(span)) => node.span = Some(span),
-                    _ => missing += 1,
-                }
-            }
-            let whole = |log: &LogHeader| {
-                let record = text(log.record_id).map(Record::Log);
-                let record = record.or_else(|| found.records.remove(&log.record_id))?;
-                Some(NodeLog { record, inferred: log.placement.inference() })
-            };
-            node.logs = logs.iter().filter_map(whole).collect();
-            missing += logs.len() - node.logs.len();
-            explain_failure(node);
-        }
-        if missing > 0 {
-            let failures = found.coverage.failures.join("; ");
-            journey.completeness.reasons.push(format!(
-                "what {missing} records of this page say could not be read: {failures}"
-            ));
-            journey.completeness.state = CompletenessState::Partial;
-        }
-        Ok(journey)
+        filled(read, journey, records, |record_id| log_bodies.get(&record_id).cloned())
     }
 
     /// The nodes of this page, and where the next one begins.
-    fn range(&self, records: &[NodeRecords]) -> (Range<usize>, NodeCursor) {
+    fn range(&self, records: &[NodeRecords]) -> (Range<usize>, NodePosition) {
         let first = self.from.node.min(records.len());
         let last = first.saturating_add(self.nodes).min(records.len());
         let mut logs = 0;
@@ -326,33 +320,72 @@ impl JourneyPage {
             let from = if node == first { self.from.log.min(on_node.len()) } else { 0 };
             let more = on_node.len() - from;
             if logs > 0 && logs + more > self.logs {
-                return (first..node, NodeCursor { node, ..NodeCursor::default() });
+                return (first..node, NodePosition { node, log: 0 });
             }
             if more > self.logs {
-                return (
-                    first..node + 1,
-                    NodeCursor { node, log: from + self.logs, stitching: None },
-                );
+                return (first..node + 1, NodePosition { node, log: from + self.logs });
             }
             logs += more;
         }
-        (first..last, NodeCursor { node: last, ..NodeCursor::default() })
+        (first..last, NodePosition { node: last, log: 0 })
     }
+}
+
+/// Puts the whole records of a page into its nodes.
+fn filled(
+    read: &impl JourneyReader,
+    mut journey: Journey,
+    records: Vec<NodeRecords>,
+    mut text: impl FnMut(RecordId) -> Option<Log>,
+) -> Result<Journey, ReadError> {
+    let logs = records.iter().flat_map(|records| &records.logs);
+    let spans = records.iter().filter_map(|records| records.span_at.map(|(_, place)| place));
+    let mut found = LoadedRecords::read(read, spans.chain(logs.filter_map(|log| log.place)))?;
+    let mut missing = 0;
+    for (node, NodeRecords { span_at, logs, .. }) in journey.nodes.iter_mut().zip(records) {
+        if let Some((record_id, _)) = span_at {
+            match found.records.remove(&record_id) {
+                Some(Record::Span(span)) => node.span = Some(span),
+                _ => missing += 1,
+            }
+        }
+        let whole = |log: &LogHeader| {
+            let record = text(log.record_id).map(Record::Log);
+            let record = record.or_else(|| found.records.remove(&log.record_id))?;
+            Some(NodeLog { record, inferred: log.placement.inference() })
+        };
+        node.logs = logs.iter().filter_map(whole).collect();
+        missing += logs.len() - node.logs.len();
+        explain_failure(node);
+    }
+    if missing > 0 {
+        let failures = found.coverage.failures.join("; ");
+        journey
+            .completeness
+            .reasons
+            .push(format!("what {missing} records of this page say could not be read: {failures}"));
+        journey.completeness.state = CompletenessState::Partial;
+    }
+    Ok(journey)
 }
 
 #[cfg(test)]
 impl JourneyOutline {
     /// All of it on one page.
     pub(crate) fn whole(self, read: &impl JourneyReader) -> Journey {
-        let all = JourneyPage { from: NodeCursor::default(), nodes: usize::MAX, logs: usize::MAX };
-        all.of_outline(read, self).expect("memory does not fail")
+        self.into_page(read).expect("memory does not fail")
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use needle_storage::model::UnixNanos;
+
     use super::*;
     use crate::stitch::tests::builder::{Shop, checkout, options, trace};
+
+    const SNAPSHOT: JourneySnapshot =
+        JourneySnapshot { until: RecordId(1), now: UnixNanos(2), digest: 3 };
 
     /// All pages, each from a journey that was stitched again.
     fn pages(shop: &Shop, nodes: Option<usize>) -> Vec<Journey> {
@@ -371,7 +404,7 @@ mod tests {
                 .expect("the id is carried");
             let page = JourneyPage::of(&request)
                 .expect("our own cursor")
-                .of_outline(shop, outlined)
+                .of_cached(shop, &outlined, SNAPSHOT)
                 .expect("memory does not fail");
             request.cursor = page.next_cursor.clone();
             pages.push(page);
@@ -404,7 +437,7 @@ mod tests {
             .expect("the id is carried");
         let page = JourneyPage::of(&request)
             .expect("a cursor")
-            .of_outline(&checkout(), behind)
+            .of_cached(&checkout(), &behind, SNAPSHOT)
             .expect("memory does not fail");
         assert!(page.nodes.is_empty() && page.next_cursor.is_none());
         request.limit = Some(0);

@@ -1,5 +1,5 @@
 //! Caches the last large journey while a client reads it page by page. Otherwise each page would
-//! need seconds for stitching, and records that arrive between two pages would shift the rest.
+//! need seconds for stitching. No cursor relies on the cache.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use needle_storage::Snapshot;
 use needle_storage::model::Tenant;
 use parking_lot::Mutex;
 
+use crate::cursor::JourneySnapshot;
 use crate::journey::JourneyOutline;
 use crate::response::{CompletenessState, JourneyRequest};
 
@@ -37,11 +38,25 @@ impl CacheKey {
 /// A stitched journey, and the snapshot that contains its records.
 #[derive(Clone)]
 pub(crate) struct CachedJourney {
-    /// The number of this stitching. The cursors of its pages contain it, so that all pages come
-    /// from the same stitching.
-    pub(crate) number: u64,
+    pub(crate) name: JourneySnapshot,
     pub(crate) outline: Arc<JourneyOutline>,
     pub(crate) snapshot: Arc<Snapshot>,
+}
+
+impl CachedJourney {
+    /// Whether stitching all records of `present` would give the same answer.
+    fn is_fresh(&self, present: &Snapshot) -> bool {
+        let completeness = &self.outline.journey.completeness;
+        completeness.state != CompletenessState::Arriving
+            && completeness.shards_failed == 0
+            && self.name.until == present.next_record_id()
+            && self.snapshot.is_same(present)
+    }
+
+    /// Whether `present` still has all its records.
+    fn is_intact(&self, present: &Snapshot) -> bool {
+        self.snapshot.is_same(present) || self.outline.is_intact_in(present, self.name.until)
+    }
 }
 
 /// The cache holds one journey.
@@ -52,77 +67,67 @@ pub(crate) struct JourneyCache(Arc<Mutex<Slot>>);
 struct Slot {
     /// The number of uses. The journey is dropped if no further use follows the last one in time.
     uses: u64,
-    last_number: u64,
-    deletions: u64,
     cached: Option<(CacheKey, CachedJourney)>,
 }
 
 impl JourneyCache {
-    /// The cached journey if it has this key, and this number if one is given.
-    pub(crate) fn get(&self, key: &CacheKey, number: Option<u64>) -> Option<CachedJourney> {
-        let slot = self.0.lock();
-        let (cached_key, cached) = slot.cached.as_ref()?;
-        let is_wanted = cached_key == key && number.is_none_or(|number| number == cached.number);
-        is_wanted.then(|| cached.clone())
+    /// The cached journey if it has this key, has this name if one is given, and `present` still
+    /// has all its records.
+    pub(crate) fn get(
+        &self,
+        key: &CacheKey,
+        name: Option<JourneySnapshot>,
+        present: &Snapshot,
+    ) -> Option<CachedJourney> {
+        self.get_if(key, |cached| {
+            name.is_none_or(|name| name == cached.name) && cached.is_intact(present)
+        })
     }
 
-    /// The cached journey if it has this key and no records were added or deleted since. An
-    /// outdated one is dropped to free its memory before the next stitching.
-    pub(crate) fn get_fresh(&self, key: &CacheKey, snapshot: &Snapshot) -> Option<CachedJourney> {
-        let mut slot = self.0.lock();
-        let (_, cached) = slot.cached.as_ref().filter(|(cached_key, _)| cached_key == key)?;
-        let settled = cached.outline.journey.completeness.state != CompletenessState::Arriving;
-        if settled && cached.snapshot.is_same(snapshot) {
-            return Some(cached.clone());
+    /// The cached journey if it has this key and no records were added or deleted since.
+    pub(crate) fn get_fresh(&self, key: &CacheKey, present: &Snapshot) -> Option<CachedJourney> {
+        self.get_if(key, |cached| cached.is_fresh(present))
+    }
+
+    /// A journey with this key that does not fit is dropped, to free its memory before the next
+    /// stitching.
+    fn get_if(
+        &self,
+        key: &CacheKey,
+        fits: impl FnOnce(&CachedJourney) -> bool,
+    ) -> Option<CachedJourney> {
+        let (_, cached) = self.0.lock().cached.clone().filter(|(own, _)| own == key)?;
+        // Without the lock, because it may read shards.
+        if fits(&cached) {
+            self.note_use();
+            return Some(cached);
         }
-        slot.cached = None;
+        self.0.lock().cached.take_if(|(_, now)| Arc::ptr_eq(&now.outline, &cached.outline));
         None
     }
 
-    /// The number of deletions so far.
-    pub(crate) fn deletions(&self) -> u64 {
-        self.0.lock().deletions
+    /// Caches a journey in place of the previous one.
+    pub(crate) fn insert(&self, key: CacheKey, journey: CachedJourney) {
+        self.0.lock().cached = Some((key, journey));
+        self.note_use();
     }
 
-    /// Caches a journey in place of the previous one, and gives it a number. It is not cached if
-    /// records were deleted after `deletions` was read, because its snapshot may still contain
-    /// them.
-    pub(crate) fn insert(
-        &self,
-        key: CacheKey,
-        outline: Arc<JourneyOutline>,
-        snapshot: Arc<Snapshot>,
-        deletions: u64,
-    ) -> CachedJourney {
-        let mut slot = self.0.lock();
-        slot.last_number += 1;
-        let cached = CachedJourney { number: slot.last_number, outline, snapshot };
-        if slot.deletions == deletions {
-            slot.cached = Some((key, cached.clone()));
-        }
-        cached
-    }
-
-    /// Drops the journey after a deletion, because deleted records must not be shown.
+    /// Drops the journey, so that its snapshot keeps no files with deleted records.
     pub(crate) fn clear(&self) {
-        let mut slot = self.0.lock();
-        slot.deletions += 1;
-        slot.cached = None;
+        self.0.lock().cached = None;
     }
 
     /// Counts a use, and drops the journey if no other use follows in time.
-    pub(crate) fn used(&self) {
+    fn note_use(&self) {
         let use_number = {
             let mut slot = self.0.lock();
-            if slot.cached.is_none() {
-                return;
-            }
             slot.uses += 1;
             slot.uses
         };
-        let slot = self.0.clone();
+        let slot = Arc::downgrade(&self.0);
         tokio::spawn(async move {
             tokio::time::sleep(CACHED_FOR).await;
+            let Some(slot) = slot.upgrade() else { return };
             let mut slot = slot.lock();
             if slot.uses == use_number {
                 slot.cached = None;

@@ -75,7 +75,7 @@ pub(crate) fn outline(
         }
         None => Some(stitched),
     };
-    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected.log_bodies)))
+    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
 }
 
 /// The clock offsets from the neighbors of a journey.

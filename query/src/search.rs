@@ -1,7 +1,8 @@
 //! Converts search requests into searches of the storage crate, and the results into responses.
 
+use needle_storage::model::RecordId;
 use needle_storage::predicate::Predicate;
-use needle_storage::{Coverage, FoundRecords, Search};
+use needle_storage::{Coverage, FoundRecords, ReadError, Search, Snapshot};
 
 use crate::cursor;
 use crate::error::{QueryError, predicate_in};
@@ -29,6 +30,36 @@ pub(crate) fn plan(request: &SearchRequest) -> Result<Search, QueryError> {
 /// The predicate of a request, after a check of its time range.
 pub(crate) fn predicate_in_range(request: &SearchRequest) -> Result<Predicate, QueryError> {
     predicate_in(&request.query, request.start, request.end)
+}
+
+/// Searches among the records that were accepted before `until`.
+pub(crate) fn before(
+    snapshot: &Snapshot,
+    search: &Search,
+    until: RecordId,
+    cancelled: &dyn Fn() -> bool,
+) -> Result<FoundRecords, ReadError> {
+    let (mut search, mut earlier) = (search.clone(), FoundRecords::default());
+    let limit = search.limit;
+    loop {
+        let FoundRecords { records, more, coverage } = snapshot.search(&search, cancelled)?;
+        search.after = records.last().map(|last| (last.common().time, last.common().record_id));
+        let has_later = records.iter().any(|record| record.common().record_id >= until);
+        earlier.records.extend(records.into_iter().filter(|it| it.common().record_id < until));
+        earlier.coverage.shards_searched = coverage.shards_searched;
+        for failure in coverage.failures {
+            if !earlier.coverage.failures.contains(&failure) {
+                earlier.coverage.failures.push(failure);
+            }
+        }
+        if !more || !has_later || earlier.records.len() >= limit {
+            earlier.more = more || earlier.records.len() > limit;
+            earlier.records.truncate(limit);
+            return Ok(earlier);
+        }
+        // Many later records take few searches.
+        search.limit = search.limit.saturating_mul(2).min(SEARCH_LIMIT_MAX);
+    }
 }
 
 /// The response for the found records.

@@ -159,7 +159,7 @@ fn request(query: &str) -> SearchRequest {
 /// A store with some rows.
 pub(crate) struct TestStore {
     pub(crate) store: Arc<Store>,
-    runtime: tokio::runtime::Runtime,
+    pub(crate) runtime: tokio::runtime::Runtime,
     folder: tempfile::TempDir,
 }
 
@@ -176,7 +176,8 @@ impl TestStore {
     pub(crate) fn of_shards(groups: &[&[Row]]) -> TestStore {
         let folder = tempfile::tempdir().expect("a folder");
         let store = open(folder.path());
-        let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
         let test_store = TestStore { store, runtime, folder };
         for (part, rows) in (0..).zip(groups) {
             test_store.append(rows, part);
@@ -201,7 +202,8 @@ impl TestStore {
         TestStore { store, runtime, folder }
     }
 
-    fn engine(&self) -> QueryEngine {
+    /// An engine with empty caches, like that of another node.
+    pub(crate) fn engine(&self) -> QueryEngine {
         QueryEngine::new(self.store.clone(), &mut Registry::default())
     }
 
@@ -215,7 +217,7 @@ impl TestStore {
         self.runtime.block_on(engine.count(&tenant, request(query))).expect("a count")
     }
 
-    fn append(&self, rows: &[Row], part: u8) {
+    pub(crate) fn append(&self, rows: &[Row], part: u8) {
         for (number, signal) in Signal::ALL.into_iter().enumerate() {
             let body = vec![part, number as u8].into();
             let format = BodyFormat::OtlpLogsJson;

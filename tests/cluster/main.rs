@@ -12,6 +12,7 @@ mod compat;
 mod contract;
 mod copies;
 mod costs;
+mod cursors;
 mod distributed;
 mod failures;
 mod history;

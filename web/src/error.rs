@@ -95,7 +95,7 @@ pub(crate) struct ErrorBody {
 pub(crate) struct ErrorDetail {
     /// The code for programs: `bad_query`, `bad_parameter`, `not_found`, `method_not_allowed`,
     /// `not_acceptable`, `cross_site`, `too_large`, `unauthenticated`, `forbidden`, `too_often`,
-    /// `timeout`, `storage`, `internal`.
+    /// `stale_cursor`, `timeout`, `storage`, `internal`.
     pub(crate) code: &'static str,
     /// What is wrong, and what to do about it.
     pub(crate) message: String,
@@ -124,6 +124,7 @@ impl ApiError {
             ApiError::Query(QueryError::TooLarge(_)) => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
             }
+            ApiError::Query(QueryError::StaleCursor(_)) => (StatusCode::CONFLICT, "stale_cursor"),
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
             ApiError::Query(_)
             | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
@@ -224,6 +225,7 @@ mod tests {
         };
         for (error, status, code) in [
             (unusable, 400, "bad_parameter"),
+            (QueryError::StaleCursor("changed".to_owned()).into(), 409, "stale_cursor"),
             (QueryError::Parameter("cursor".to_owned()).into(), 400, "bad_parameter"),
             (ApiError::UnknownId { id: "x".to_owned() }, 404, "not_found"),
             (QueryError::Statement("no table".to_owned()).into(), 400, "bad_query"),

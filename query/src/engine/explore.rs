@@ -6,28 +6,13 @@ use super::{QueryEngine, now};
 use crate::error::{QueryError, predicate_in};
 use crate::graph::{self, GraphScope};
 use crate::id_prefix::Finder;
+use crate::latency;
 use crate::response::{
-    IdsAnswer, IdsRequest, JourneysAnswer, LatencyAnswer, LatencyRequest, SearchRequest,
-    TimeSpentAnswer, TimeSpentRequest,
+    IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, TimeSpentAnswer, TimeSpentRequest,
 };
 use crate::stitch::StitchOptions;
-use crate::{latency, search, slowest};
 
 impl QueryEngine {
-    /// Journeys that contain a match, the slowest first.
-    pub async fn slowest_journeys(
-        &self,
-        tenant: &Tenant,
-        request: SearchRequest,
-    ) -> Result<JourneysAnswer, QueryError> {
-        self.run("journeys", tenant, move |reading| {
-            let mut wanted = search::plan(&SearchRequest { cursor: None, ..request.clone() })?;
-            reading.prefer_ids(&mut wanted.predicate)?;
-            slowest::find(&reading, &wanted, request.cursor.as_deref(), now())
-        })
-        .await
-    }
-
     /// How long matching spans took, over time.
     pub async fn latency(
         &self,

@@ -54,7 +54,8 @@
 //! # Invariants
 //!
 //! - Every record is in the answer exactly once.
-//! - The answer does not depend on the order in which records arrived.
+//! - The answer does not depend on the order in which records arrived, on the order in which they
+//!   are read, or on the order of a hash table. Pages from different nodes rely on that.
 //! - Nothing recurses, so a chain of 10,000 spans needs no deep stack.
 //! - Modules use only modules above them in this list: `collect`, `tree`, `matching`, `infer`,
 //!   `report`.

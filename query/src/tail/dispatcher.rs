@@ -30,9 +30,6 @@ struct DispatcherState {
     /// Records before this one have been read.
     next: RecordId,
     subscriptions: Vec<Weak<TailSubscription>>,
-    /// The number of deletions. Records that were read before a deletion may have been deleted by
-    /// it.
-    deletions: u64,
     is_closed: bool,
 }
 
@@ -64,6 +61,8 @@ struct BufferedMatch {
     record: Option<Arc<TailedRecord>>,
     /// The id of the record, or the start of the gap.
     from: RecordId,
+    /// The deletion epoch before the record was read.
+    epoch: u64,
 }
 
 /// The next event after a cursor.
@@ -73,8 +72,9 @@ pub(super) enum NextMatch {
     Event(TailEvent),
     /// There is no match before this record.
     Nothing(RecordId),
-    /// The buffer no longer contains this part: read it from the store.
-    Dropped,
+    /// The buffer no longer contains the next match, or that may be deleted: read the store from
+    /// this record on.
+    InStore(RecordId),
     /// The store was closed.
     Closed,
 }
@@ -86,7 +86,6 @@ impl<F: TailSource> TailDispatcher<F> {
         let shared = DispatcherState {
             next: *accepted.borrow(),
             subscriptions: Vec::new(),
-            deletions: 0,
             is_closed: false,
         };
         let dispatcher = Arc::new(TailDispatcher {
@@ -135,17 +134,6 @@ impl<F: TailSource> TailDispatcher<F> {
         subscription
     }
 
-    /// Clears the buffers after a deletion, because they may contain deleted records.
-    pub(crate) fn clear_buffers(&self) {
-        let mut shared = self.shared.lock();
-        shared.deletions += 1;
-        shared
-            .subscriptions
-            .iter()
-            .filter_map(Weak::upgrade)
-            .for_each(|subscription| subscription.buffer.lock().clear());
-    }
-
     /// Reads whenever records were accepted, with a minimum time between two rounds. Records that
     /// arrive in between are read together.
     async fn run(dispatcher: Weak<TailDispatcher<F>>, mut accepted: watch::Receiver<RecordId>) {
@@ -188,13 +176,15 @@ impl<F: TailSource> TailDispatcher<F> {
 
     /// Reads some of the accepted records. Returns whether those were all.
     pub(super) fn read_round(&self) -> Result<bool, ReadError> {
-        let (from, deletions, subscriptions) = self.task();
+        let (from, subscriptions) = self.task();
+        let epoch = self.source.deletion_epoch();
         let accepted = self.source.next_record_id();
-        let is_behind = accepted.0.saturating_sub(from.0) > TAIL_BEHIND_RECORDS_MAX;
+        let first = self.source.first_accepted_from(from).min(accepted);
+        let is_behind = accepted.0 - first.0 > TAIL_BEHIND_RECORDS_MAX;
         let until = if is_behind {
             accepted
         } else {
-            RecordId(accepted.0.min(from.0.saturating_add(TAIL_ROUND_RECORDS)))
+            RecordId(accepted.0.min(first.0.saturating_add(TAIL_ROUND_RECORDS)))
         };
         let found = if is_behind || subscriptions.is_empty() {
             MatchesByPredicate { next: until, ..MatchesByPredicate::default() }
@@ -203,11 +193,9 @@ impl<F: TailSource> TailDispatcher<F> {
                 subscriptions.iter().map(|subscriptions| &subscriptions.predicate).collect();
             self.source.accepted_between(from, until, &predicates)?
         };
-        let is_incomplete = is_behind || !found.coverage.failures.is_empty();
+        let is_unreadable = !found.coverage.failures.is_empty();
+        let gap = is_behind.then_some(first).or(is_unreadable.then_some(from));
         let mut shared = self.shared.lock();
-        if shared.deletions != deletions {
-            return Ok(false);
-        }
         shared.next = until;
         // Subscriptions that were added during this round start after it. Their tails read the
         // records of this round from the store.
@@ -219,20 +207,15 @@ impl<F: TailSource> TailDispatcher<F> {
         {
             late.buffer.lock().begin(until);
         }
-        // Still under the lock, so that a concurrent deletion also clears these matches.
-        distribute(&subscriptions, found, is_incomplete.then_some(from));
+        distribute(&subscriptions, found, gap, epoch);
         Ok(until == accepted)
     }
 
-    /// The first record to read, the number of deletions, and the subscriptions.
-    fn task(&self) -> (RecordId, u64, Vec<Arc<TailSubscription>>) {
+    /// The first record to read, and the subscriptions.
+    fn task(&self) -> (RecordId, Vec<Arc<TailSubscription>>) {
         let mut shared = self.shared.lock();
         shared.subscriptions.retain(|subscription| subscription.strong_count() > 0);
-        (
-            shared.next,
-            shared.deletions,
-            shared.subscriptions.iter().filter_map(Weak::upgrade).collect(),
-        )
+        (shared.next, shared.subscriptions.iter().filter_map(Weak::upgrade).collect())
     }
 }
 
@@ -241,6 +224,7 @@ fn distribute(
     subscriptions: &[Arc<TailSubscription>],
     found: MatchesByPredicate,
     gap: Option<RecordId>,
+    epoch: u64,
 ) {
     let bytes_max = TAILS_BYTES_MAX / subscriptions.len().max(1);
     let mut has_match = vec![gap.is_some(); subscriptions.len()];
@@ -254,6 +238,7 @@ fn distribute(
             bytes,
             record: Some(record),
             from: record_id,
+            epoch,
         };
         for at in matched {
             subscriptions[at].buffer.lock().push(entry(record.clone()), bytes_max);
@@ -269,6 +254,7 @@ fn distribute(
                     bytes: size_of::<BufferedMatch>(),
                     record: None,
                     from,
+                    epoch,
                 },
                 bytes_max,
             );
@@ -287,18 +273,22 @@ impl TailSubscription {
         self.changed.subscribe()
     }
 
-    /// The next event at or after a cursor.
-    pub(super) fn after(&self, cursor: RecordId) -> NextMatch {
+    /// The next event at or after a cursor. A record comes from the buffer only if it is not before
+    /// `started_at` and was read in this deletion epoch.
+    pub(super) fn after(&self, cursor: RecordId, started_at: RecordId, epoch: u64) -> NextMatch {
         let buffer = self.buffer.lock();
         if buffer.is_closed {
             return NextMatch::Closed;
         }
         if cursor < buffer.from {
-            return NextMatch::Dropped;
+            return NextMatch::InStore(cursor);
         }
         let first = buffer.events.partition_point(|entry| entry.cursor <= cursor);
         let Some(entry) = buffer.events.get(first) else { return NextMatch::Nothing(buffer.next) };
         NextMatch::Event(match &entry.record {
+            Some(_) if entry.epoch < epoch || entry.from < started_at => {
+                return NextMatch::InStore(entry.from);
+            }
             Some(record) => TailEvent::Record { record: record.clone(), cursor: entry.cursor },
             None => TailEvent::Gap { skipped: entry.cursor.0 - entry.from.0, cursor: entry.cursor },
         })
@@ -316,10 +306,6 @@ impl MatchBuffer {
             self.bytes -= oldest.bytes;
             self.from = oldest.cursor;
         }
-    }
-
-    fn clear(&mut self) {
-        self.begin(self.next);
     }
 
     fn begin(&mut self, from: RecordId) {

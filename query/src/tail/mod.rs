@@ -26,6 +26,10 @@ use dispatcher::{NextMatch, TailSubscription, behind};
 pub(crate) trait TailSource: Send + Sync + 'static {
     /// The id of the next accepted record.
     fn next_record_id(&self) -> RecordId;
+    /// The first id from `from` on that a record may have.
+    fn first_accepted_from(&self, from: RecordId) -> RecordId;
+    /// A number that grows with deletions. Does not block.
+    fn deletion_epoch(&self) -> u64;
     /// The newest matches that were accepted before `until`, oldest first.
     fn newest(
         &self,
@@ -68,6 +72,8 @@ struct Tail<F> {
     changes: watch::Receiver<()>,
     predicate: Arc<Predicate>,
     cursor: RecordId,
+    /// Earlier records are read from the store, which knows whether they have expired.
+    started_at: RecordId,
     backfill: usize,
     ready: VecDeque<TailEvent>,
     heartbeat: Duration,
@@ -88,9 +94,8 @@ pub(crate) fn follow<F: TailSource>(
         subscription,
         dispatcher,
         predicate: Arc::new(predicate),
-        // A cursor beyond the end belongs to another data folder. Such a tail starts at the
-        // present.
-        cursor: cursor.map_or(now, |cursor| cursor.min(now)),
+        cursor: cursor.unwrap_or(now),
+        started_at: now,
         backfill: if cursor.is_none() { backfill } else { 0 },
         ready: VecDeque::new(),
         heartbeat,
@@ -115,7 +120,8 @@ impl<F: TailSource> Tail<F> {
                 self.read_backfill(limit).await?;
                 continue;
             }
-            match self.subscription.after(self.cursor) {
+            let epoch = self.dispatcher.source().deletion_epoch();
+            match self.subscription.after(self.cursor, self.started_at, epoch) {
                 NextMatch::Event(event) => {
                     self.cursor = cursor_of(&event);
                     self.ready.push_back(event);
@@ -124,7 +130,8 @@ impl<F: TailSource> Tail<F> {
                     self.cursor = self.cursor.max(until);
                     self.wait().await;
                 }
-                NextMatch::Dropped => {
+                NextMatch::InStore(from) => {
+                    self.cursor = from;
                     self.read_on().await?;
                     if self.ready.is_empty() && self.last_event.elapsed() >= self.heartbeat {
                         self.ready.push_back(TailEvent::Heartbeat { cursor: self.cursor });
@@ -153,13 +160,15 @@ impl<F: TailSource> Tail<F> {
         let from = self.cursor;
         let read = move |source: &F, predicate: &Predicate| {
             let next = source.next_record_id();
-            if next.0.saturating_sub(from.0) > TAIL_BEHIND_RECORDS_MAX {
-                return Ok((Vec::new(), next, true));
+            let behind = next.0.saturating_sub(source.first_accepted_from(from).0);
+            if behind > TAIL_BEHIND_RECORDS_MAX {
+                return Ok((Vec::new(), next, Some(behind)));
             }
             let after = source.accepted_from(from, predicate, TAIL_BATCH_RECORDS)?;
-            Ok((after.records, after.next, !after.coverage.failures.is_empty()))
+            let skipped = (!after.coverage.failures.is_empty()).then(|| after.next.0 - from.0);
+            Ok((after.records, after.next, skipped))
         };
-        let (records, next, incomplete) = self.blocking(read).await?;
+        let (records, next, skipped) = self.blocking(read).await?;
         if next <= from {
             // The next records are still being replayed.
             tokio::time::sleep(Duration::from_millis(TAIL_ROUND_MIN_MS)).await;
@@ -168,9 +177,7 @@ impl<F: TailSource> Tail<F> {
             let cursor = behind(record.common().record_id);
             TailEvent::Record { record: Arc::new(record.into()), cursor }
         }));
-        if incomplete {
-            self.ready.push_back(TailEvent::Gap { skipped: next.0 - from.0, cursor: next });
-        }
+        self.ready.extend(skipped.map(|skipped| TailEvent::Gap { skipped, cursor: next }));
         self.cursor = next.max(from);
         Some(())
     }

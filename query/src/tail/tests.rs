@@ -11,6 +11,9 @@ struct Numbers {
     reads: Mutex<Vec<RecordId>>,
     /// The positions of the dispatcher's reads, with the number of predicates.
     rounds: Mutex<Vec<(RecordId, usize)>>,
+    deleted: Mutex<Vec<u64>>,
+    /// Ids that no record has.
+    unused: Mutex<std::ops::Range<u64>>,
 }
 
 fn record(n: u64) -> Record {
@@ -30,6 +33,15 @@ impl TailSource for Numbers {
         *self.accepted.borrow()
     }
 
+    fn first_accepted_from(&self, from: RecordId) -> RecordId {
+        let unused = self.unused.lock();
+        if unused.contains(&from.0) { RecordId(unused.end) } else { from }
+    }
+
+    fn deletion_epoch(&self) -> u64 {
+        self.deleted.lock().len() as u64
+    }
+
     fn newest(
         &self,
         _: &Predicate,
@@ -47,9 +59,13 @@ impl TailSource for Numbers {
         limit: usize,
     ) -> Result<RecordsSince, ReadError> {
         self.reads.lock().push(from);
+        let (from, deleted) = (self.first_accepted_from(from), self.deleted.lock());
         let next = self.next_record_id().0.min(from.0 + limit as u64 * 2);
         Ok(RecordsSince {
-            records: (from.0..next).filter(|n| matches(predicate, *n)).map(record).collect(),
+            records: (from.0..next)
+                .filter(|n| matches(predicate, *n) && !deleted.contains(n))
+                .map(record)
+                .collect(),
             next: RecordId(next),
             ..RecordsSince::default()
         })
@@ -64,7 +80,7 @@ impl TailSource for Numbers {
         self.rounds.lock().push((from, predicates.len()));
         let matched =
             |n| (0..predicates.len()).filter(|at| matches(predicates[*at], n)).collect::<Vec<_>>();
-        let records = (from.0..until.0)
+        let records = (self.first_accepted_from(from).0..until.0)
             .map(|n| (record(n), matched(n)))
             .filter(|(_, matched)| !matched.is_empty());
         Ok(MatchesByPredicate {
@@ -79,8 +95,13 @@ const NEVER: Duration = Duration::from_secs(3_600);
 
 fn start_dispatcher(accepted: u64) -> (watch::Sender<RecordId>, Arc<TailDispatcher<Numbers>>) {
     let (sender, receiver) = watch::channel(RecordId(accepted));
-    let source =
-        Numbers { accepted: receiver.clone(), reads: Mutex::default(), rounds: Mutex::default() };
+    let source = Numbers {
+        accepted: receiver.clone(),
+        reads: Mutex::default(),
+        rounds: Mutex::default(),
+        deleted: Mutex::default(),
+        unused: Mutex::default(),
+    };
     (sender, TailDispatcher::start(source, receiver))
 }
 
@@ -145,10 +166,11 @@ async fn a_cursor_resumes_without_gaps_or_duplicates() {
     let (_sender, stream) = tail(9, Some(5), 100, NEVER);
     let mut stream = Box::pin(stream);
     assert_eq!(take(&mut stream, 2).await, [(6, 7), (8, 9)]);
-    let (sender, stream) = tail(3, Some(1_000), 0, NEVER);
+    // Another node is ahead of this one.
+    let (sender, stream) = tail(3, Some(7), 0, NEVER);
     let mut stream = Box::pin(stream);
-    sender.send(RecordId(5)).expect("a receiver");
-    assert_eq!(take(&mut stream, 1).await, [(4, 5)]);
+    sender.send(RecordId(10)).expect("a receiver");
+    assert_eq!(take(&mut stream, 1).await, [(8, 9)]);
 }
 
 #[tokio::test]
@@ -229,16 +251,35 @@ async fn a_slow_tail_reads_dropped_matches_from_the_store() {
 #[tokio::test]
 async fn matches_found_before_a_deletion_are_not_sent_after_it() {
     let (sender, dispatcher) = start_dispatcher(0);
-    let watched = dispatcher.subscribe("even", &Predicate::All);
-    sender.send(RecordId(4)).expect("a receiver");
-    while !dispatcher.read_round().expect("a round") {}
-    assert!(matches!(watched.after(RecordId(0)), NextMatch::Event(_)));
-    dispatcher.clear_buffers();
-    assert!(
-        matches!(watched.after(RecordId(0)), NextMatch::Dropped),
-        "the store does not return deleted records"
-    );
-    assert!(matches!(watched.after(RecordId(4)), NextMatch::Nothing(RecordId(4))));
+    let mut slow = Box::pin(follow(dispatcher.clone(), request(None, 0, NEVER)));
+    sender.send(RecordId(6)).expect("a receiver");
+    assert_eq!(take(&mut slow, 1).await, [(0, 1)]);
+    dispatcher.source().deleted.lock().push(2);
+    assert_eq!(take(&mut slow, 1).await, [(4, 5)]);
+}
+
+#[tokio::test]
+async fn a_resumed_tail_reads_the_store_although_the_buffer_has_its_matches() {
+    let (sender, dispatcher) = start_dispatcher(0);
+    let mut open = Box::pin(follow(dispatcher.clone(), request(None, 0, NEVER)));
+    sender.send(RecordId(6)).expect("a receiver");
+    take(&mut open, 3).await;
+    // They have expired, which is no deletion.
+    *dispatcher.source().unused.lock() = 0..3;
+    let mut resumed = Box::pin(follow(dispatcher, request(Some(0), 0, NEVER)));
+    assert_eq!(take(&mut resumed, 1).await, [(4, 5)]);
+}
+
+#[tokio::test]
+async fn ids_that_a_repair_skipped_are_no_gap() {
+    let far = 1 << 32;
+    let (sender, dispatcher) = start_dispatcher(10);
+    *dispatcher.source().unused.lock() = 10..far;
+    let mut open = Box::pin(follow(dispatcher.clone(), request(None, 0, NEVER)));
+    sender.send(RecordId(far + 2)).expect("a receiver");
+    assert_eq!(take(&mut open, 1).await, [(far, far + 1)]);
+    let mut resumed = Box::pin(follow(dispatcher, request(Some(10), 0, NEVER)));
+    assert_eq!(take(&mut resumed, 1).await, [(far, far + 1)]);
 }
 
 #[tokio::test]

@@ -51,6 +51,9 @@ pub(crate) struct StoreState {
     pub(crate) postponed: Vec<PostponedFrame>,
     /// Deleted records that are still in memory or in shards.
     pub(crate) tombstones: TombstonesByTenant,
+    /// How often the tombstones were replaced. Equal ones count too: another node may have added
+    /// and removed a tombstone in between.
+    pub(crate) deletion_epoch: u64,
 }
 
 /// Records that are not yet in shards, in order of acceptance.
@@ -317,6 +320,7 @@ impl StoreState {
 
     /// Replaces all deletions.
     pub(crate) fn set_tombstones(&mut self, all: Vec<Tombstone>) {
+        self.deletion_epoch += 1;
         let mut tenants: HashMap<Tenant, Vec<Tombstone>> = HashMap::new();
         for tombstone in all {
             tenants.entry(tombstone.tenant.clone()).or_default().push(tombstone);

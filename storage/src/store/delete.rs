@@ -4,7 +4,7 @@
 use crate::catalog::Deletion;
 use crate::model::{IdTerm, Tenant};
 use crate::read::snapshot::Coverage;
-use crate::store::StoreInner;
+use crate::store::{Store, StoreInner};
 
 /// The result of a deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,6 +14,14 @@ pub struct DeletionResult {
     /// Where the records were counted. Records of an unreadable shard are deleted too, but not
     /// counted.
     pub coverage: Coverage,
+}
+
+impl Store {
+    /// A number that grows when this node learns of a deletion by any node. Records that were read
+    /// at a lower number may be deleted.
+    pub fn deletion_epoch(&self) -> u64 {
+        self.shared.state.read().deletion_epoch
+    }
 }
 
 impl StoreInner {
@@ -27,7 +35,7 @@ impl StoreInner {
         let prepared = self.mode.prepare_deletion(self);
         prepared.map_err(|reason| format!("nothing was deleted, because {reason}"))?;
         let snapshot = self.snapshot(tenant);
-        let (records, coverage) = snapshot.count_with(terms);
+        let (records, coverage) = snapshot.count_with(terms, snapshot.next_record_id());
         if records > 0 || !coverage.failures.is_empty() {
             let time = self.shard_writer.clock.now();
             let tombstones = self.shard_writer.catalog.add_tombstones(&Deletion {

@@ -10,11 +10,16 @@
 //!
 //! A record with more than [`HUB_IDS_MAX`] ids is a *list*. It belongs to the journey of each of
 //! its ids, but joins none of them and makes none a hub.
+//!
+//! Records are found in any order, so no decision depends on which of them is the first. Of several
+//! spellings of an id, the least is reported.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_storage::model::{CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
+use needle_storage::model::{
+    Attributes, CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId,
+};
 use needle_storage::predicate::{IdKind, IdTest};
 use needle_storage::{Coverage, ExcludedRecords, ReadError, RecordPlace};
 
@@ -47,6 +52,10 @@ pub(crate) struct CollectedRecords {
     pub(crate) failures: Vec<String>,
     /// Limits that were reached, in words.
     pub(crate) cut: Vec<String>,
+    /// The terms that were searched for.
+    pub(crate) terms: Vec<IdTerm>,
+    /// The number of records that were found with them, including those of other journeys.
+    pub(crate) records_found: u64,
 }
 
 /// Whole log records by their number.
@@ -99,6 +108,8 @@ where
         })?;
         seen.extend(found.spans[first_span..].iter().map(|(span, _)| span.record_id));
         seen.extend(found.logs[first_log..].iter().map(|(log, _)| log.record_id));
+        search.collected.terms.extend(terms);
+        search.collected.records_found = search.seen.count as u64;
         search.follow(coverage);
         if search.seen.count > CLOSE_RECORDS_MAX {
             search.collected.cut.push(format!(
@@ -130,6 +141,8 @@ struct ReachedRecords {
     id_sets: IdSets,
     /// Ids that are those of sessions.
     sessions: BTreeSet<CanonicalId>,
+    /// The resource that was last searched for sessions. Consecutive records mostly share it.
+    last_resource: Arc<Attributes>,
     sources: SourceInterner,
     log_bodies: LogBodies,
 }
@@ -142,19 +155,24 @@ impl ReachedRecords {
             logs: Vec::new(),
             id_sets: IdSets::default(),
             sessions: BTreeSet::new(),
+            last_resource: Arc::default(),
             sources: SourceInterner::default(),
             log_bodies: LogBodies::default(),
         }
     }
 
+    fn note_sessions(&mut self, attributes: &Attributes) {
+        let sessions = attributes.iter().filter(|(key, _)| SESSION_KEYS.contains(&key.as_str()));
+        self.sessions.extend(sessions.filter_map(|(_, id)| CanonicalId::of(&id.text())));
+    }
+
     fn add(&mut self, record: Record, place: Option<RecordPlace>) {
         let common = record.common();
-        let known = self.id_sets.len();
         let id_set = self.id_sets.number_of(common);
-        if self.id_sets.len() > known {
-            let attributes = common.attributes.iter().chain(common.resource.iter());
-            let sessions = attributes.filter(|(key, _)| SESSION_KEYS.contains(&key.as_str()));
-            self.sessions.extend(sessions.filter_map(|(_, id)| CanonicalId::of(&id.text())));
+        self.note_sessions(&common.attributes);
+        if !Arc::ptr_eq(&self.last_resource, &common.resource) {
+            self.last_resource = common.resource.clone();
+            self.note_sessions(&common.resource);
         }
         if span_matches(common.span_id, &self.start) {
             self.id_sets.mark_start(id_set);
@@ -201,14 +219,11 @@ impl ReachedRecords {
         let mut of_sets: Vec<Vec<&CanonicalId>> = Vec::new();
         for (raw, set) in self.id_sets.iter() {
             of_traces.extend(raw.trace_halves());
-            for id in set
-                .ids
-                .iter()
-                .filter(|id| ids.contains(id) && !weak.contains_key(id))
-                .collect::<Vec<_>>()
-            {
-                let found = Weakness::of(id).zip(raw.as_written(id));
-                weak.extend(found.map(|(how, text)| (id.clone(), (how, text, Vec::new()))));
+            for id in set.ids.iter().filter(|id| ids.contains(id)) {
+                let Some((how, text)) = Weakness::of(id).zip(raw.as_written(id)) else { continue };
+                let (_, least, _) =
+                    weak.entry(id.clone()).or_insert_with(|| (how, text.clone(), Vec::new()));
+                *least = std::mem::take(least).min(text);
             }
             of_sets.push(set.ids.iter().filter(|id| weak.contains_key(id)).collect());
         }
@@ -367,7 +382,7 @@ impl IdSearch {
                  followed",
                 others.len()
             );
-            let as_written = sets.iter().find_map(|(raw, _)| raw.as_written(id));
+            let as_written = sets.iter().filter_map(|(raw, _)| raw.as_written(id)).min();
             let hub = Hub { id: as_written.unwrap_or_default(), reason };
             // Records of one trace belong together, however many request ids they have.
             let is_trace = sets.iter().any(|(raw, _)| raw.is_trace(id));
@@ -384,7 +399,7 @@ impl IdSearch {
     }
 
     fn session_hub(&self, id: &CanonicalId) -> Hub {
-        let as_written = self.found.id_sets.iter().find_map(|(raw, _)| raw.as_written(id));
+        let as_written = self.found.id_sets.iter().filter_map(|(raw, _)| raw.as_written(id)).min();
         let reason = "a session, whose requests are journeys of their own".to_owned();
         Hub { id: as_written.unwrap_or_default(), reason }
     }
@@ -497,7 +512,7 @@ impl IdSearch {
         collected.log_bodies = log_bodies;
         // The id of a use is written nowhere. Its weak id is a hub already.
         collected.hubs.retain(|hub| !hub.id.is_empty());
-        collected.hubs.sort_by(|a, b| a.id.cmp(&b.id));
+        collected.hubs.sort_by(|a, b| (&a.id, &a.reason).cmp(&(&b.id, &b.reason)));
         collected.hubs.dedup_by(|a, b| a.id == b.id);
         self.collected
     }

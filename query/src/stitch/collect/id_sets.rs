@@ -112,11 +112,6 @@ impl IdSets {
         self.by_raw_ids[number as usize] = set;
     }
 
-    /// How many there are.
-    pub(super) fn len(&self) -> usize {
-        self.by_raw_ids.len()
-    }
-
     pub(super) fn iter(&self) -> impl Iterator<Item = (&RawIds, &IdSet)> {
         self.by_raw_ids.iter()
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use needle_storage::model::SpanId;
 
+use super::record_order::RecordRef;
 use super::records::{LogHeader, RecordSource, SpanHeader};
 
 /// What SDKs and needle write if no service is configured. SDKs add the program:
@@ -23,7 +24,12 @@ pub(crate) fn name_services_of_logs(spans: &[SpanHeader], logs: &mut [LogHeader]
     }
     let mut span_by_id: HashMap<SpanId, &SpanHeader> = HashMap::new();
     for span in spans {
-        span_by_id.extend(span.span_id.map(|span_id| (span_id, span)));
+        let Some(span_id) = span.span_id else { continue };
+        // Of spans that share an id the latest counts: the callee, where a call has one span id.
+        let known = span_by_id.entry(span_id).or_insert(span);
+        if RecordRef::Span(span).compare(RecordRef::Span(known)).is_gt() {
+            *known = span;
+        }
     }
     for log in logs.iter_mut().filter(|log| is_unnamed(log)) {
         let Some(span) = log.span_id.and_then(|span_id| span_by_id.get(&span_id)) else { continue };

@@ -43,7 +43,7 @@ fn stitched(shop: &Shop, elsewhere: Vec<OffsetObservation>) -> Journey {
     let mut collected = CollectedRecords::of(&shop.records);
     let stitched =
         stitch("x", &mut collected, options(), Arc::new(elsewhere)).expect("there are records");
-    JourneyOutline::of(stitched, collected.log_bodies).whole(shop)
+    JourneyOutline::of(stitched, collected).whole(shop)
 }
 
 fn visit(journey: &Journey) -> &Node {

@@ -46,7 +46,7 @@ pub(crate) fn stitched_as(
 ) -> Journey {
     let mut collected = CollectedRecords { failures, ..CollectedRecords::of(records) };
     let stitched = stitch("x", &mut collected, options, Arc::default()).expect("there are records");
-    JourneyOutline::of(stitched, collected.log_bodies).whole(&Shop::default())
+    JourneyOutline::of(stitched, collected).whole(&Shop::default())
 }
 
 /// Records under construction.

@@ -55,6 +55,25 @@ pub(crate) fn records() -> impl Strategy<Value = Vec<Record>> {
     })
 }
 
+/// Some of the records have the id of a session, an id in another spelling, or no service.
+fn with_odd_ids() -> impl Strategy<Value = Vec<Record>> {
+    (records(), prop::collection::vec(0..12_u8, 40)).prop_map(|(records, oddities)| {
+        let mut shop = Shop::default();
+        for (record, oddity) in records.into_iter().zip(oddities) {
+            let is_log = matches!(record, Record::Log(_));
+            shop.records.push(record);
+            match oddity {
+                0 => shop.request("5d0c1a7e5d0c1a7e").attribute("session.id", "5d0c1a7e5d0c1a7e"),
+                1 | 2 => shop.request("5d0c1a7e5d0c1a7e"),
+                3 => shop.request("5D0C1A7E5D0C1A7E"),
+                4..=7 if is_log => shop.edit(|common| common.service = "unknown_service".into()),
+                _ => &mut shop,
+            };
+        }
+        shop.records
+    })
+}
+
 fn stitched(records: &[Record], inferred: bool, corrected: bool) -> Journey {
     stitched_as(records, StitchOptions { inferred, corrected, now: at(0) }, Vec::new())
 }
@@ -164,6 +183,23 @@ proptest! {
         let (a, b) = (stitched(&records, inferred, false), stitched(&shuffled, inferred, false));
         prop_assert_eq!(drawn(&a), drawn(&b));
         prop_assert_eq!(format!("{a:?}"), format!("{b:?}"));
+    }
+
+    #[test]
+    fn the_order_of_reading_does_not_matter(
+        (records, shuffled) in with_odd_ids().prop_flat_map(|records| {
+            (Just(records.clone()), Just(records).prop_shuffle())
+        }),
+        whole_max in 0..40usize,
+    ) {
+        let id = trace(1).to_string();
+        let stitched = |records, whole_max| {
+            let shop = Shop { records };
+            let outlined = journey::outline(&shop, &id, options(), whole_max);
+            let outlined = outlined.expect("memory does not fail");
+            format!("{:?}", outlined.map(|outlined| (outlined.digest(), outlined.whole(&shop))))
+        };
+        prop_assert_eq!(stitched(records, usize::MAX), stitched(shuffled, whole_max));
     }
 
     #[test]

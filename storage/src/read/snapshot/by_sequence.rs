@@ -60,6 +60,15 @@ impl Snapshot {
         Ok(RecordsSince { records: self.fetch(&hits, &mut coverage)?, next, coverage })
     }
 
+    /// The first id from `from` on that a record may have, judging by the ranges of batches and
+    /// shards. Ids are not consecutive: other tenants use some, and a repair skips far ahead.
+    pub fn first_accepted_from(&self, from: RecordId) -> RecordId {
+        let live = self.batches.iter().map(|batch| (batch.record_first(), batch.record_last()));
+        let flushed = self.shards.iter().map(|shard| (shard.record_min, shard.record_max));
+        let firsts = live.chain(flushed).filter(|(_, last)| *last >= from).map(|(first, _)| first);
+        firsts.fold(self.accepted_until(from), Ord::min).max(from)
+    }
+
     /// Records accepted from `from` on and before `until` that match one of several predicates. A
     /// row is converted to a record only once.
     pub fn accepted_between(

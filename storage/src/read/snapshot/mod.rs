@@ -14,6 +14,7 @@ mod templates;
 mod tests;
 mod top_k;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
@@ -162,6 +163,8 @@ pub struct Snapshot {
     damaged: Vec<String>,
     /// That data, and records that are still to be replayed.
     unreadable: Vec<String>,
+    /// Whether other nodes of the cluster may know later records.
+    is_outdated: bool,
     /// Records from this id on were accepted after the start.
     opened_at: RecordId,
     /// During the replay of the log: earlier records are readable only below this id.
@@ -226,6 +229,7 @@ impl Snapshot {
             tombstones: state.tombstones_of(tenant),
             damaged: state.damaged_of(tenant),
             unreadable: state.unreadable_of(tenant),
+            is_outdated: state.outdated.is_some(),
             opened_at: state.opened_at,
             replayed: state.replay.map(|progress| progress.readable),
             _catalog_version: state.catalog_version.clone(),
@@ -459,19 +463,26 @@ impl Snapshot {
         Ok((self.fetch(&hits, &mut coverage)?, coverage))
     }
 
-    /// The number of records that have one of the ids.
-    pub(crate) fn count_with(&self, terms: &[IdTerm]) -> (u64, Coverage) {
-        let mut count: u64 = self
-            .batches
-            .iter()
-            .map(|batch| self.memory_rows_with(batch, terms).count() as u64)
-            .sum();
+    /// The number of records that have one of the ids and were accepted before `until`.
+    pub fn count_with(&self, terms: &[IdTerm], until: RecordId) -> (u64, Coverage) {
+        let is_later = |record_id| record_id >= until;
+        let mut count = 0;
+        for batch in &self.batches {
+            let view = LazyCell::new(|| batch.view());
+            let rows = self.memory_rows_with(batch, terms);
+            count += rows.filter(|row| !is_later(view.record_id(*row))).count() as u64;
+        }
         let mut coverage = Coverage { shards_searched: self.shards.len(), ..self.coverage() };
         for shard in
             self.shards_with(&keys_of(terms)).into_iter().map(|number| &self.shards[number])
         {
+            let later = if is_later(shard.record_max) {
+                ExcludedRecords::of(&is_later)
+            } else {
+                ExcludedRecords::nothing()
+            };
             let read = scan::guarded(&self.cache, shard, &mut |reader| {
-                count += self.shard_rows_with(reader, terms)?.len();
+                count += later.without(reader, self.shard_rows_with(reader, terms)?)?.len();
                 Ok(())
             });
             coverage.note(shard, read).expect("nothing cancels it");
@@ -622,6 +633,12 @@ impl Snapshot {
     /// The id that the next accepted record will get.
     pub fn next_record_id(&self) -> RecordId {
         self.next_record
+    }
+
+    /// Whether this node could not catch up with its cluster, so that other nodes may know records
+    /// from [`Snapshot::next_record_id`] on.
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated
     }
 
     /// The records of these hits, in their order. Those of an unreadable shard are missing, and the

@@ -68,13 +68,10 @@ pub(crate) async fn tail(
     let backfill =
         number("backfill", parameters.backfill, web.settings().tail_backfill_max)?.unwrap_or(0);
     let heartbeat = web.settings().tail_heartbeat();
-    let events = web.engine().tail(
-        &tenant,
-        &parameters.q.unwrap_or_default(),
-        cursor,
-        backfill,
-        heartbeat,
-    )?;
+    let events = web
+        .engine()
+        .tail(&tenant, &parameters.q.unwrap_or_default(), cursor, backfill, heartbeat)
+        .await?;
     // The guard lives as long as the stream, so that the gauge decreases when the client
     // disconnects.
     let guard = web.metrics().tail_begins();

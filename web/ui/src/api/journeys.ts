@@ -91,6 +91,8 @@ export interface JourneyHead {
   duration_ns: number;
   services: JourneyService[];
   nodes_total?: number;
+  /** Only a skeleton has it: names its state of the journey in a cursor. */
+  snapshot?: string;
   gaps?: SilentGap[];
   /** Long times without any record, in time order. The request's own time ends at the first. */
   pauses?: { start: string; duration_ns: number }[];

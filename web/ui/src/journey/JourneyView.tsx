@@ -51,7 +51,7 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
   const navigate = useNavigate();
   const stage = useStage(model);
   useZoomInAddress(stage, params.zoom ?? "", ownZoom(loaded), change);
-  const source = useNodeSource(address, model);
+  const source = useNodeSource(address, loaded);
   const logMode: LogMode = params.logs === "errors" || params.logs === "none" ? params.logs : "all";
   const keepFold = useCallback((fold: string) => change({ fold }), [change]);
   const fold = useFold(model, logMode, params.fold ?? "", keepFold);
@@ -216,11 +216,11 @@ function nodeOrLog(model: JourneyModel, row: number): number {
 }
 
 /** Where the records of a large journey come from; after a reload they are read again. */
-function useNodeSource({ id, params }: JourneyAddress, model: JourneyModel): NodeSource {
+function useNodeSource({ id, params }: JourneyAddress, { head, model }: LoadedJourney): NodeSource {
   const inferred = params.inferred !== "false";
   const corrected = params.corrected === "true";
   return useMemo(
-    () => new NodeSource({ id, inferred, corrected }),
+    () => new NodeSource({ id, inferred, corrected }, head.snapshot),
     // oxlint-disable-next-line react/exhaustive-deps
     [id, inferred, corrected, model],
   );

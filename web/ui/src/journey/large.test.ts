@@ -132,7 +132,7 @@ function serve(nodes: JourneyNode[], total = nodes.length): string[] {
     asked.push(address.replace(/inferred=\w+&corrected=\w+&?/, ""));
     const url = new URL(address, "http://needle");
     if (url.pathname.endsWith("/skeleton")) return new Response(JSON.stringify(SKELETON));
-    const first = Number((url.searchParams.get("cursor") ?? "n0").slice(1));
+    const first = Number.parseInt((url.searchParams.get("cursor") ?? "n0").slice(1), 10);
     const limit = Number(url.searchParams.get("limit"));
     const page = nodes.slice(first, first + limit);
     const answer: Journey = {
@@ -217,6 +217,12 @@ describe("a node of a large journey", () => {
     const asked = serve([node(0), node(1)]);
     expect((await new NodeSource(question).node(outline([29_000, 1]), 1)).node_id).toBe("n1");
     expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1"]);
+  });
+
+  it("comes from the snapshot of the skeleton", async () => {
+    const asked = serve([node(0), node(1)]);
+    await new NodeSource(question, "a-b-c").node(outline([29_000, 1]), 1);
+    expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1.0.a-b-c"]);
   });
 
   it("is not taken for another when the journey has changed", async () => {

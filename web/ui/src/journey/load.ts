@@ -52,7 +52,11 @@ async function* loadPages(
       finished: cursor === undefined,
     };
     if (cursor === undefined) return;
+    const { completeness } = page;
     page = await journey({ ...p, cursor, limit: PAGE_NODES }, signal);
+    // What an earlier page lacks is still missing.
+    if (completeness.state === "partial" && page.completeness.state !== "partial")
+      page = { ...page, completeness };
   }
 }
 
@@ -93,8 +97,12 @@ export class NodeSource {
 
   private readonly p: LoadParameters;
 
-  constructor(p: LoadParameters) {
+  /** What follows the place in a cursor, so that every server answers from the same tree. */
+  private readonly suffix: string;
+
+  constructor(p: LoadParameters, snapshot?: string) {
     this.p = p;
+    this.suffix = snapshot === undefined ? "" : `.0.${snapshot}`;
   }
 
   async node(model: JourneyModel, place: number): Promise<JourneyNode> {
@@ -115,7 +123,7 @@ export class NodeSource {
     const key = `${first} ${limit}`;
     const known = this.pages.get(key);
     if (known) return known;
-    const asked = journey({ ...this.p, cursor: `n${first}`, limit });
+    const asked = journey({ ...this.p, cursor: `n${first}${this.suffix}`, limit });
     asked.catch(() => this.pages.delete(key));
     this.pages.set(key, asked);
     for (const oldest of this.pages.keys()) {

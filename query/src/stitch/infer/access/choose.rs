@@ -237,7 +237,7 @@ fn attach(
     let likeliest =
         possible.iter().copied().max_by(|&a, &b| likelihoods[a].total_cmp(&likelihoods[b]));
     let chosen = if possible.contains(&chosen) { chosen } else { likeliest? };
-    let mut by_parent: HashMap<Option<usize>, f64> = HashMap::new();
+    let mut by_parent: BTreeMap<Option<usize>, f64> = BTreeMap::new();
     for &choice in &possible {
         *by_parent.entry(parent_of(choice)).or_default() += likelihoods[choice];
     }

@@ -63,7 +63,9 @@ pub(crate) async fn skeleton(
     let request = JourneyParameters { inferred, corrected, ..JourneyParameters::default() }
         .request(id.clone())?;
     match web.within(timeout, web.engine().journey_outline(&tenant, request)).await? {
-        Some(journey) => Ok(response::json(move || skeleton::Skeleton::from(journey)).await),
+        Some((journey, snapshot)) => {
+            Ok(response::json(move || skeleton::Skeleton::of(journey, snapshot)).await)
+        }
         None => Err(unknown_id(&web, &tenant, id, timeout).await),
     }
 }
@@ -79,6 +81,7 @@ pub(crate) async fn skeleton(
         (status = 200, description = "The journey", body = wire::Journey),
         (status = 400, description = "Invalid id or parameter", body = ErrorBody),
         (status = 404, description = "No record has the id", body = ErrorBody),
+        (status = 409, description = "Records of the earlier pages are gone", body = ErrorBody),
         (status = 504, description = "Timed out", body = ErrorBody)
     )
 )]

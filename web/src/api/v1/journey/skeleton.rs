@@ -16,6 +16,9 @@ use super::wire::{Inference, JourneyHead};
 pub(crate) struct Skeleton {
     #[serde(flatten)]
     head: JourneyHead,
+    /// Names this state of the journey. With the cursor `n{index}.0.{snapshot}`, a page of
+    /// `GET /api/v1/journey/{id}` begins at the node with that index.
+    snapshot: String,
     columns: Columns,
     /// Indexes of the nodes on the estimated critical path.
     critical: Vec<usize>,
@@ -105,8 +108,8 @@ pub(crate) struct FlaggedNode {
     flags: Vec<&'static str>,
 }
 
-impl From<query::Journey> for Skeleton {
-    fn from(mut journey: query::Journey) -> Skeleton {
+impl Skeleton {
+    pub(super) fn of(mut journey: query::Journey, snapshot: String) -> Skeleton {
         let nodes = std::mem::take(&mut journey.nodes);
         let start = journey.start;
         let mut columns = Columns::default();
@@ -128,7 +131,15 @@ impl From<query::Journey> for Skeleton {
                 flags.push(FlaggedNode { node: place, flags: node.flags });
             }
         }
-        Skeleton { head: JourneyHead::from(journey), columns, critical, missing, inferred, flags }
+        Skeleton {
+            head: JourneyHead::from(journey),
+            snapshot,
+            columns,
+            critical,
+            missing,
+            inferred,
+            flags,
+        }
     }
 }
 

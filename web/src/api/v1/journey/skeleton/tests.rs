@@ -13,7 +13,7 @@ fn columns_have_the_same_values_as_the_nodes() {
         query::Node { node_id: "n4".into(), missing: true, critical: false, ..root() };
     whole.nodes = vec![root(), log_only(), below, second_root];
     let pages = serde_json::to_value(wire::Journey::from(whole.clone())).unwrap();
-    let skeleton = serde_json::to_value(Skeleton::from(whole.clone())).unwrap();
+    let skeleton = serde_json::to_value(Skeleton::of(whole.clone(), "1-2-3".to_owned())).unwrap();
     let columns = &skeleton["columns"];
     for (place, node) in pages["nodes"].as_array().unwrap().iter().enumerate() {
         for name in ["node_id", "duration_ns", "self_time_ns"] {

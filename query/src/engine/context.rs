@@ -1,0 +1,171 @@
+//! Gives a query its records: those of a snapshot, or those of them that an earlier page saw.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use needle_sql::QuerySource;
+use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
+use needle_storage::predicate::Predicate;
+use needle_storage::{
+    ColumnScan, Coverage, ExcludedRecords, FoundRecords, ReadError, RecordPlace, Search, Snapshot,
+};
+
+use crate::graph::Visit;
+use crate::prefer_ids::prefer_ids;
+use crate::stitch::{OffsetObservation, RecordVisitor};
+use crate::{graph, journey, journey_search, neighbor_clocks, search, warnings};
+
+/// What one query reads from: a consistent view of the tenant's records.
+#[derive(Clone)]
+pub(super) struct QueryContext {
+    pub(super) snapshot: Arc<Snapshot>,
+    /// The readers of journeys leave out the records from this id on.
+    until: RecordId,
+    cancelled_flag: Arc<AtomicBool>,
+    tenant: Tenant,
+    offset_cache: neighbor_clocks::OffsetCache,
+}
+
+impl QueryContext {
+    pub(super) fn new(
+        snapshot: Arc<Snapshot>,
+        cancelled_flag: Arc<AtomicBool>,
+        tenant: Tenant,
+        offset_cache: neighbor_clocks::OffsetCache,
+    ) -> QueryContext {
+        let until = snapshot.next_record_id();
+        QueryContext { snapshot, until, cancelled_flag, tenant, offset_cache }
+    }
+
+    /// The same view for the readers of journeys, without the records from `until` on.
+    pub(super) fn before(&self, until: RecordId) -> QueryContext {
+        QueryContext { until, ..self.clone() }
+    }
+
+    /// The same query on an earlier snapshot.
+    pub(super) fn on(&self, snapshot: Arc<Snapshot>) -> QueryContext {
+        QueryContext { until: snapshot.next_record_id(), snapshot, ..self.clone() }
+    }
+
+    fn hides_records(&self) -> bool {
+        self.until < self.snapshot.next_record_id()
+    }
+
+    fn outlines(
+        &self,
+        terms: &[IdTerm],
+        known: &ExcludedRecords<'_>,
+        whole_max: usize,
+        cancelled: &dyn Fn() -> bool,
+        take: &mut RecordVisitor<'_>,
+    ) -> Result<Coverage, ReadError> {
+        let is_excluded = |record_id| record_id >= self.until || known.has(record_id);
+        let excluded =
+            if self.hides_records() { ExcludedRecords::of(&is_excluded) } else { *known };
+        journey::read_outlines(&self.snapshot, terms, &excluded, whole_max, cancelled, take)
+    }
+
+    pub(super) fn cancelled(&self) -> impl Fn() -> bool {
+        || self.cancelled_flag.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), ReadError> {
+        prefer_ids(predicate, &self.snapshot, &self.cancelled())
+    }
+
+    /// The warnings for a response. If the known fields cannot be read, the response is sent
+    /// without the warnings about them.
+    pub(super) fn notes(&self, predicate: &Predicate, is_empty: bool) -> Vec<String> {
+        let cancelled = self.cancelled();
+        let known = |extent| match extent {
+            warnings::Known::Noted => {
+                self.snapshot.known_fields(&cancelled).ok().map(|(counts, _)| counts)
+            }
+            warnings::Known::All => {
+                let all = self.snapshot.fields(&Predicate::All, None, None, &cancelled);
+                all.ok().map(|(counts, _)| counts)
+            }
+        };
+        warnings::of(predicate, is_empty, known)
+    }
+
+    /// The source for the SQL tables of this query.
+    pub(super) fn source(&self) -> QuerySource {
+        QuerySource::new(self.snapshot.clone(), self.cancelled_flag.clone())
+    }
+}
+
+impl journey_search::SearchReader for QueryContext {
+    fn search(&self, search: &Search) -> Result<FoundRecords, ReadError> {
+        search::before(&self.snapshot, search, self.until, &self.cancelled())
+    }
+}
+
+impl graph::GraphReader for QueryContext {
+    fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
+        if !self.hides_records() {
+            return self.snapshot.scan_columns(scan, &self.cancelled(), visit);
+        }
+        let columns = [scan.columns, &[column::RECORD_ID]].concat();
+        let scan = ColumnScan { columns: &columns, ..*scan };
+        self.snapshot.scan_columns(&scan, &self.cancelled(), &mut |view, rows| {
+            let is_earlier = |row: &u32| view.record_id(*row as usize) < self.until;
+            visit(view, &rows.iter().copied().filter(is_earlier).collect::<Vec<_>>());
+        })
+    }
+}
+
+impl journey::JourneyReader for QueryContext {
+    fn by_ids(
+        &self,
+        terms: &[IdTerm],
+        known: &ExcludedRecords<'_>,
+        whole_max: usize,
+        take: &mut RecordVisitor<'_>,
+    ) -> Result<Coverage, ReadError> {
+        self.outlines(terms, known, whole_max, &self.cancelled(), take)
+    }
+
+    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
+        self.snapshot.records_at(places)
+    }
+}
+
+impl neighbor_clocks::ClockReader for QueryContext {
+    fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
+        graph::GraphReader::scan(self, scan, visit)
+    }
+
+    fn few_by_ids(
+        &self,
+        terms: &[IdTerm],
+        known: &ExcludedRecords<'_>,
+        max: usize,
+        take: &mut RecordVisitor<'_>,
+    ) -> Result<Option<Coverage>, ReadError> {
+        let taken = Cell::new(0);
+        let enough = || taken.get() > max || self.cancelled_flag.load(Ordering::Relaxed);
+        let read = self.outlines(terms, known, 0, &enough, &mut |record, place| {
+            taken.set(taken.get() + 1);
+            if taken.get() <= max {
+                take(record, place);
+            }
+        });
+        match read {
+            Err(ReadError::Cancelled) if !self.cancelled_flag.load(Ordering::Relaxed) => Ok(None),
+            Ok(_) if taken.get() > max => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    fn cached_offsets(&self, id: &str) -> Option<Arc<Vec<OffsetObservation>>> {
+        self.offset_cache.get(&self.tenant, &self.snapshot, id).filter(|_| !self.hides_records())
+    }
+
+    fn cache_offsets(&self, id: &str, observations: &Arc<Vec<OffsetObservation>>) {
+        if !self.hides_records() {
+            self.offset_cache.insert(&self.tenant, &self.snapshot, id, observations);
+        }
+    }
+}

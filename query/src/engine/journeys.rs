@@ -1,0 +1,188 @@
+//! Answers requests for journeys and for lists of them, page by page.
+//!
+//! A cursor names the records of the first page: those below a record id. Any node stitches them to
+//! the same tree. If some of them are gone or unreadable, the tree has another digest than the
+//! cursor, and the node refuses the page.
+
+use std::sync::Arc;
+
+use needle_storage::model::{RecordId, Tenant, UnixNanos};
+use needle_storage::predicate::IdKind;
+
+use super::context::QueryContext;
+use super::{QueryEngine, now};
+use crate::cursor::{self, CursorTree, JourneySnapshot};
+use crate::error::QueryError;
+use crate::journey::{JourneyOutline, JourneyPage};
+use crate::journey_cache::{CacheKey, CachedJourney};
+use crate::limits::JOURNEY_WHOLE_MAX;
+use crate::response::{Journey, JourneyRequest, JourneysAnswer, Order, SearchRequest};
+use crate::stitch::StitchOptions;
+use crate::{ids, journey_search, neighbor_clocks, search, slowest};
+
+impl QueryEngine {
+    /// A page of the journey of an id, or `None` if no record carries the id.
+    pub async fn journey(
+        &self,
+        tenant: &Tenant,
+        request: JourneyRequest,
+    ) -> Result<Option<Journey>, QueryError> {
+        let (cache, key) = (self.journey_cache.clone(), CacheKey::of(tenant, &request));
+        self.run("journey", tenant, move |context| {
+            let page = JourneyPage::of(&request)?;
+            let cached = match page.tree {
+                CursorTree::Of(name) => cache.get(&key, Some(name), &context.snapshot),
+                _ if page.is_first() => cache.get_fresh(&key, &context.snapshot),
+                _ => cache.get(&key, None, &context.snapshot),
+            };
+            if let Some(CachedJourney { name, outline, snapshot }) = cached {
+                return Ok(Some(page.of_cached(&context.on(snapshot), &outline, name)?));
+            }
+            let stitched = match page.tree {
+                CursorTree::Of(name) => stitch_again(&context, &request, name)?,
+                _ => stitch_present(&context, &request, JOURNEY_WHOLE_MAX)?,
+            };
+            let Some((outline, name)) = stitched else { return Ok(None) };
+            if !page.leaves_some(&outline) {
+                return Ok(Some(outline.into_page(&context)?));
+            }
+            let (outline, snapshot) = (Arc::new(outline), context.snapshot.clone());
+            cache.insert(key, CachedJourney { name, outline: outline.clone(), snapshot });
+            Ok(Some(page.of_cached(&context, &outline, name)?))
+        })
+        .await
+    }
+
+    /// The whole tree of a journey without the contents of its records, and the name of its
+    /// snapshot for cursors; `None` if no record carries the id.
+    pub async fn journey_outline(
+        &self,
+        tenant: &Tenant,
+        request: JourneyRequest,
+    ) -> Result<Option<(Journey, String)>, QueryError> {
+        let (cache, key) = (self.journey_cache.clone(), CacheKey::of(tenant, &request));
+        self.run("journey", tenant, move |context| {
+            if let Some(same) = cache.get_fresh(&key, &context.snapshot) {
+                return Ok(Some((same.outline.journey.clone(), same.name.to_string())));
+            }
+            let Some((outline, name)) = stitch_present(&context, &request, 0)? else {
+                return Ok(None);
+            };
+            let journey = outline.journey.clone();
+            // A client that draws a large journey requests the records of some of its nodes next.
+            if journey.nodes_total > JOURNEY_WHOLE_MAX {
+                let (outline, snapshot) = (Arc::new(outline), context.snapshot.clone());
+                cache.insert(key, CachedJourney { name, outline, snapshot });
+            }
+            Ok(Some((journey, name.to_string())))
+        })
+        .await
+    }
+
+    /// Finds journeys with a matching record, newest match first.
+    pub async fn journeys(
+        &self,
+        tenant: &Tenant,
+        request: SearchRequest,
+    ) -> Result<JourneysAnswer, QueryError> {
+        self.list(tenant, request, |context, request| {
+            let mut wanted = search::plan(&SearchRequest { order: Order::Descending, ..request })?;
+            context.prefer_ids(&mut wanted.predicate)?;
+            Ok(journey_search::find(context, &wanted, now())?)
+        })
+        .await
+    }
+
+    /// Finds journeys with a matching record, the slowest first.
+    pub async fn slowest_journeys(
+        &self,
+        tenant: &Tenant,
+        request: SearchRequest,
+    ) -> Result<JourneysAnswer, QueryError> {
+        self.list(tenant, request, |context, mut request| {
+            let after = request.cursor.take();
+            let mut wanted = search::plan(&request)?;
+            context.prefer_ids(&mut wanted.predicate)?;
+            slowest::find(context, &wanted, after.as_deref(), now())
+        })
+        .await
+    }
+
+    /// A page of a list of journeys, from the records that its first page saw.
+    async fn list(
+        &self,
+        tenant: &Tenant,
+        request: SearchRequest,
+        find: fn(&QueryContext, SearchRequest) -> Result<JourneysAnswer, QueryError>,
+    ) -> Result<JourneysAnswer, QueryError> {
+        self.run("journeys", tenant, move |context| {
+            let (until, position) = request.cursor.as_deref().map(cursor::to_list).unzip();
+            let until = until.flatten().unwrap_or(context.snapshot.next_record_id());
+            let cursor = position.map(str::to_owned);
+            let mut answer = find(&context.before(until), SearchRequest { cursor, ..request })?;
+            answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
+            Ok(answer)
+        })
+        .await
+    }
+}
+
+/// A stitched journey with its name; `None` if no record carries the id.
+type Stitched = Option<(JourneyOutline, JourneySnapshot)>;
+
+fn stitch_present(
+    context: &QueryContext,
+    request: &JourneyRequest,
+    whole_max: usize,
+) -> Result<Stitched, QueryError> {
+    stitch(context, request, (context.snapshot.next_record_id(), now()), whole_max)
+}
+
+/// The tree of an earlier page, or an error if the records no longer give that tree.
+fn stitch_again(
+    context: &QueryContext,
+    request: &JourneyRequest,
+    name: JourneySnapshot,
+) -> Result<Stitched, QueryError> {
+    let failures = match stitch(context, request, (name.until, name.now), JOURNEY_WHOLE_MAX)? {
+        Some((outline, same)) if same == name => return Ok(Some((outline, name))),
+        Some((outline, _)) => outline.failures,
+        None => {
+            let terms = ids::test_of(IdKind::Any, &request.id).map(|test| test.terms());
+            let present = context.snapshot.next_record_id();
+            let (records, coverage) =
+                context.snapshot.count_with(&terms.unwrap_or_default(), present);
+            if records == 0 && coverage.failures.is_empty() {
+                return Ok(None);
+            }
+            coverage.failures
+        }
+    };
+    let cause = if failures.is_empty() {
+        "records were deleted, have expired or were restored, or the parameters differ".to_owned()
+    } else {
+        failures.join("; ")
+    };
+    Err(QueryError::StaleCursor(format!(
+        "the journey is no longer that of the first page ({cause}): load it again"
+    )))
+}
+
+/// The journey of the records before `until`, as it was at the time `now`.
+fn stitch(
+    context: &QueryContext,
+    request: &JourneyRequest,
+    (until, now): (RecordId, UnixNanos),
+    whole_max: usize,
+) -> Result<Stitched, QueryError> {
+    let options = StitchOptions { inferred: request.inferred, corrected: request.corrected, now };
+    let outline =
+        neighbor_clocks::outline(&context.before(until), &request.id, options, whole_max)?;
+    Ok(outline.map(|outline| {
+        let name = JourneySnapshot { until, now, digest: outline.digest() };
+        (outline, name)
+    }))
+}
+
+#[cfg(test)]
+mod tests;

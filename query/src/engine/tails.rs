@@ -1,0 +1,147 @@
+//! Starts tails, and lets them read the store.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::Stream;
+use needle_storage::model::{Record, RecordId, Tenant};
+use needle_storage::predicate::Predicate;
+use needle_storage::{MatchesByPredicate, ReadError, RecordsSince, Search, Store};
+use parking_lot::Mutex;
+
+use super::QueryEngine;
+use crate::error::{QueryError, predicate_of};
+use crate::limits::TAIL_BACKFILL_MAX;
+use crate::prefer_ids::prefer_ids;
+use crate::response::TailEvent;
+use crate::tail::{self, TailDispatcher, TailRequest};
+
+/// The dispatcher of each tenant that has open tails.
+pub(super) type TailDispatchers =
+    Arc<Mutex<HashMap<Tenant, Weak<TailDispatcher<StoreTailSource>>>>>;
+
+impl QueryEngine {
+    /// Streams new matching records, starting at `cursor` or at the present, after up to `backfill`
+    /// older matches. Sends a heartbeat event after this long without a match.
+    pub async fn tail(
+        &self,
+        tenant: &Tenant,
+        query: &str,
+        cursor: Option<RecordId>,
+        backfill: usize,
+        heartbeat: Duration,
+    ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
+        let predicate = predicate_of(query)?;
+        if backfill > TAIL_BACKFILL_MAX {
+            return Err(QueryError::Parameter(format!(
+                "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \
+                 them, and start the tail without them"
+            )));
+        }
+        let (store, own) = (self.store.clone(), tenant.clone());
+        let present = tokio::task::spawn_blocking(move || {
+            store.catch_up();
+            store.snapshot(&own)
+        });
+        let present = present.await.map_err(|error| QueryError::Storage(error.to_string()))?;
+        // A cursor beyond the end belongs to another data folder, and the tail starts at the
+        // present. But a node that could not catch up does not know the end.
+        let end = if present.is_outdated() { RecordId(u64::MAX) } else { present.next_record_id() };
+        let cursor = cursor.map(|cursor| cursor.min(end));
+        let request =
+            TailRequest { query: query.trim().to_owned(), predicate, cursor, backfill, heartbeat };
+        Ok(tail::follow(self.tail_dispatcher(tenant), request))
+    }
+
+    /// The dispatcher of a tenant's tails. It is created for the first tail and dropped with the
+    /// last.
+    fn tail_dispatcher(&self, tenant: &Tenant) -> Arc<TailDispatcher<StoreTailSource>> {
+        let mut dispatchers = self.tail_dispatchers.lock();
+        if let Some(dispatcher) = dispatchers.get(tenant).and_then(Weak::upgrade) {
+            return dispatcher;
+        }
+        dispatchers.retain(|_, dispatcher| dispatcher.strong_count() > 0);
+        let source = StoreTailSource { store: self.store.clone(), tenant: tenant.clone() };
+        let dispatcher = TailDispatcher::start(source, self.store.accepted());
+        dispatchers.insert(tenant.clone(), Arc::downgrade(&dispatcher));
+        dispatcher
+    }
+}
+
+/// The store as a source for tails.
+pub(super) struct StoreTailSource {
+    store: Arc<Store>,
+    tenant: Tenant,
+}
+
+impl tail::TailSource for StoreTailSource {
+    fn next_record_id(&self) -> RecordId {
+        self.store.snapshot(&self.tenant).next_record_id()
+    }
+
+    fn first_accepted_from(&self, from: RecordId) -> RecordId {
+        self.store.snapshot(&self.tenant).first_accepted_from(from)
+    }
+
+    fn deletion_epoch(&self) -> u64 {
+        self.store.deletion_epoch()
+    }
+
+    fn newest(
+        &self,
+        predicate: &Predicate,
+        until: RecordId,
+        limit: usize,
+    ) -> Result<Vec<Record>, ReadError> {
+        let snapshot = self.store.snapshot(&self.tenant);
+        let mut predicate = predicate.clone();
+        prefer_ids(&mut predicate, &snapshot, &|| false)?;
+        let mut newest: Vec<Record> = Vec::new();
+        let mut after = None;
+        // The search also finds records that were accepted after `until`. They are left out here,
+        // because the tail sends them later.
+        while newest.len() < limit {
+            let wanted = Search {
+                predicate: predicate.clone(),
+                start: None,
+                end: None,
+                ascending: false,
+                after,
+                limit,
+            };
+            let found = snapshot.search(&wanted, &|| false)?;
+            after = found
+                .records
+                .last()
+                .map(|record| (record.common().time, record.common().record_id));
+            newest.extend(
+                found.records.into_iter().filter(|record| record.common().record_id < until),
+            );
+            if !found.more || after.is_none() {
+                break;
+            }
+        }
+        newest.truncate(limit);
+        newest.reverse();
+        Ok(newest)
+    }
+
+    fn accepted_from(
+        &self,
+        from: RecordId,
+        predicate: &Predicate,
+        limit: usize,
+    ) -> Result<RecordsSince, ReadError> {
+        self.store.snapshot(&self.tenant).accepted_from(from, predicate, limit)
+    }
+
+    fn accepted_between(
+        &self,
+        from: RecordId,
+        until: RecordId,
+        predicates: &[&Predicate],
+    ) -> Result<MatchesByPredicate, ReadError> {
+        self.store.snapshot(&self.tenant).accepted_between(from, until, predicates)
+    }
+}
