@@ -53,6 +53,10 @@ impl Target {
                 (backup.objects.clone(), Kind::Objects { _threads: backup })
             }
             (_, Place::Folder(folder)) => {
+                if let DataLocation::Objects(address) = location {
+                    // An invalid address is not the name of a folder.
+                    ObjectsAt::open(address)?;
+                }
                 let (objects, own) = (objects_in(folder), folder.join(SYSTEM_DIR));
                 LocalDisk.list(folder).map_err(unusable("list", folder))?;
                 refuse_nested(&place, &objects, |_| None)?;

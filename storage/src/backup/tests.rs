@@ -169,6 +169,20 @@ async fn a_new_place_is_refused_inside_and_around_another() {
 }
 
 #[tokio::test]
+async fn an_invalid_address_is_not_taken_for_a_folder() {
+    let (_root, data) = filled().await;
+    let to = data.with_file_name("to");
+    let decoder: SharedDecoder = Arc::new(decode);
+    for address in
+        [format!("file://{}?region=eu", to.display()), format!("{}/s3://b", to.display())]
+    {
+        let from = DataLocation::Folder(data.clone());
+        assert!(copy_data("backup", &from, &DataLocation::Objects(address), &decoder).is_err());
+        assert!(!to.exists());
+    }
+}
+
+#[tokio::test]
 async fn a_start_and_a_repair_leave_other_files_in_the_folder_alone() {
     let (_root, data) = filled().await;
     let other = data.with_file_name("other");
