@@ -6,6 +6,7 @@ mod create;
 #[cfg(test)]
 mod tests;
 
+use std::error::Error as _;
 use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
+use object_store::client::HttpError;
 use object_store::path::Path;
 use object_store::{
     CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
@@ -86,7 +88,7 @@ impl RemoteStore {
             let mut running = Running { task: task.abort_handle(), failures, has_failed: true };
             let result = task.await.unwrap_or_else(|error| Err(failed(error.to_string())));
             running.has_failed = result.as_ref().is_err_and(is_failure);
-            result
+            result.map_err(with_cause)
         }
     }
 
@@ -102,7 +104,7 @@ impl RemoteStore {
             if results.iter().any(|result| result.as_ref().is_err_and(is_failure)) {
                 failures.inc();
             }
-            Ok(results)
+            Ok(results.into_iter().map(|result| result.map_err(with_cause)).collect::<Vec<_>>())
         });
         let results =
             async { stream::iter(running.await.unwrap_or_else(|error| vec![Err(error)])) };
@@ -127,6 +129,15 @@ impl Drop for Running {
 /// That an object exists, or does not, is an answer.
 fn is_failure(error: &Error) -> bool {
     !matches!(error, Error::NotFound { .. } | Error::AlreadyExists { .. })
+}
+
+/// Adds why a connection failed, such as an unknown certificate. The client leaves that out.
+fn with_cause(error: Error) -> Error {
+    let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    match causes.skip_while(|cause| !cause.is::<HttpError>()).skip(1).last() {
+        Some(cause) => failed(format!("{error}: {cause}")),
+        None => error,
+    }
 }
 
 /// The timer starts when this is first polled, so on a thread of the runtime.

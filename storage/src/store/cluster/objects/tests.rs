@@ -110,6 +110,18 @@ async fn a_refused_or_abandoned_write_is_counted_and_a_missing_object_is_not() {
     assert_eq!(store.requests.failures.get(), 2);
 }
 
+#[test]
+fn the_error_of_a_connection_names_its_cause() {
+    #[derive(Debug, thiserror::Error)]
+    #[error("error sending request")]
+    struct Sending(#[source] std::io::Error);
+
+    let sending = Sending(std::io::Error::other("unknown issuer"));
+    let source = HttpError::new(object_store::client::HttpErrorKind::Connect, sending).into();
+    let error = with_cause(Error::Generic { store: "S3", source }).to_string();
+    assert!(error.ends_with("error sending request: unknown issuer"), "{error}");
+}
+
 #[tokio::test]
 async fn a_stream_fails_only_when_it_stalls() {
     const STALL: Duration = Duration::from_millis(300);
