@@ -1,5 +1,6 @@
 //! Connects authentication with the routes, and reloads certificates when their files change.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use axum::Router;
@@ -17,6 +18,7 @@ use crate::server::{
 };
 use crate::settings::Settings;
 use crate::tokens::{Admission, ClusterTokens, TokenFile, TokenScope, TokenStore};
+use crate::waiting::Unavailable;
 
 /// Tokens, TLS certificates and the authentication layer.
 pub(crate) struct AuthSetup {
@@ -36,20 +38,26 @@ impl AuthSetup {
         settings.exposure(has_token).map(drop)
     }
 
-    /// Reads the tokens and the certificates, and checks the settings for remote access. In a
-    /// cluster this blocks on the network.
+    /// Reads the tokens of the store in this data folder. In a cluster this blocks on the network.
+    pub(crate) fn read_tokens(data: &Path, store: &Store) -> anyhow::Result<TokenStore> {
+        let own_file = TokenFile::of(data);
+        let cluster = store.access_marks().map(|marks| ClusterTokens { marks, own_file });
+        TokenStore::open(TokenFile::new(store.metadata()), cluster).map_err(|error| {
+            match error.is_of_catalog() {
+                true => Unavailable(error.to_string()).into(),
+                false => ConfigError(error.to_string()).into(),
+            }
+        })
+    }
+
+    /// Reads the certificates, and checks the settings for remote access.
     pub(crate) fn open(
         settings: &Settings,
         store: &Store,
+        tokens: TokenStore,
         ingest: &Ingest,
         registry: &mut Registry,
     ) -> anyhow::Result<AuthSetup> {
-        let own_file = TokenFile::of(&settings.storage.data);
-        let cluster = store.access_marks().map(|marks| ClusterTokens { marks, own_file });
-        let tokens = match TokenStore::open(TokenFile::new(store.metadata()), cluster) {
-            Err(error) if !error.is_of_catalog() => Err(ConfigError(error.to_string()))?,
-            opened => opened?,
-        };
         let metrics = AuthMetrics::register(registry);
         // A node without its tokens admits nobody, and must be there when a new one is created.
         let is_closed = tokens.has_valid() || tokens.admission() == Admission::TokensLost;

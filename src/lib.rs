@@ -18,5 +18,6 @@ mod systemd;
 mod telemetry;
 mod terminal;
 mod tokens;
+mod waiting;
 
 pub use cli::main;

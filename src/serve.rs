@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use needle_ingest::{Ingest, decoder};
 use needle_query::QueryEngine;
-use needle_storage::{PeerSettings, Store};
+use needle_storage::{OpenError, PeerSettings, Store};
 use needle_web::{SavedSearches, Web, WebMetrics};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
@@ -25,7 +26,8 @@ use crate::server::{
 };
 use crate::settings::{PeerListener, ServeFlags, Settings};
 use crate::shutdown::Signals;
-use crate::tokens::TokenScope;
+use crate::tokens::{TokenScope, TokenStore};
+use crate::waiting::{Unavailable, Waiting};
 use crate::{status, systemd, telemetry};
 
 /// Run the server: receive, store and query logs and traces
@@ -33,7 +35,7 @@ use crate::{status, systemd, telemetry};
 #[command(after_long_help = "\
 Flags override environment variables (NEEDLE_...), which override the settings file (--config).
 SIGTERM and Ctrl-C finish open requests and exit with 0; a second signal exits at once. Invalid
-settings exit with 78.
+settings exit with 78. A node of a cluster waits until its catalog and its object store answer.
 
 Examples:
   OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318 my-service
@@ -67,7 +69,14 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
     runtime()?.block_on(async {
         let mut signals = Signals::listen()?;
         let listeners = Listeners::bind(&settings).await?;
-        let mut server = Server::start(&settings, listeners).await?;
+        let mut server = tokio::select! {
+            server = Server::start(&settings, listeners) => server?,
+            signal = signals.next(), if settings.node().is_some() => {
+                // The runtime would wait for the thread that connects. Nothing was accepted yet.
+                tracing::info!("{signal}: exiting before the node was ready");
+                std::process::exit(0);
+            }
+        };
         server.announce();
         systemd::report(systemd::Progress::Ready);
         let failure = server.run_until(signals.next()).await;
@@ -182,14 +191,27 @@ impl Listeners {
         authenticated.chain(peer).collect()
     }
 
-    /// The name and address of each listener.
-    fn addresses(&self) -> anyhow::Result<Vec<(&'static str, SocketAddr)>> {
+    /// Each listener with its name.
+    fn named(&self) -> impl Iterator<Item = (&'static str, &TcpListener)> {
         let otlp = ["otlp-grpc", "otlp-http"].into_iter().zip(self.otlp.iter().flatten());
         let peer = self.peer.iter().map(|(_, listener)| ("peer", listener));
-        otlp.chain([("http", &self.http)])
-            .chain(peer)
+        otlp.chain([("http", &self.http)]).chain(peer)
+    }
+
+    /// The name and address of each listener.
+    fn addresses(&self) -> anyhow::Result<Vec<(&'static str, SocketAddr)>> {
+        self.named()
             .map(|(name, listener)| {
                 Ok((name, listener.local_addr().context("a listener has no address")?))
+            })
+            .collect()
+    }
+
+    /// A second handle of each listener. Closing it leaves the port bound.
+    fn duplicates(&self) -> io::Result<Vec<(&'static str, TcpListener)>> {
+        self.named()
+            .map(|(name, listener)| {
+                Ok((name, TcpListener::from_std(listener.as_fd().try_clone_to_owned()?.into())?))
             })
             .collect()
     }
@@ -224,24 +246,69 @@ fn bind_error(name: &str, address: SocketAddr, error: &io::Error) -> ConfigError
     })
 }
 
-/// Opens the data folder. Returns the store and the registry with its metrics.
+/// What the routes of a server need.
+struct Opened {
+    store: Arc<Store>,
+    /// It has the metrics of the store.
+    registry: Registry,
+    tokens: TokenStore,
+    /// Whether the addresses were printed while the node waited.
+    has_announced: bool,
+}
+
+/// Opens the data folder, or joins the cluster and answers the probes meanwhile.
+async fn open(settings: &Settings, listeners: &Listeners) -> anyhow::Result<Opened> {
+    let (waiting, peers) = (Waiting::new(), listeners.peers(settings)?);
+    if settings.node().is_none() {
+        return open_store(settings, peers, &waiting).await;
+    }
+    let (addresses, mut has_announced) = (listeners.addresses()?, false);
+    let duplicates = listeners.duplicates().context("cannot serve the ports during the start")?;
+    let announce = || {
+        announce(&addresses, "");
+        has_announced = true;
+    };
+    let opened = tokio::select! {
+        opened = open_store(settings, peers, &waiting) => opened?,
+        Err(error) = waiting.serve(settings, duplicates, announce) => return Err(error.into()),
+    };
+    if has_announced {
+        systemd::report(systemd::Progress::Joined);
+    }
+    Ok(Opened { has_announced, ..opened })
+}
+
 async fn open_store(
     settings: &Settings,
     peers: PeerSettings,
-) -> anyhow::Result<(Arc<Store>, Registry)> {
-    let mut registry = telemetry::registry();
+    waiting: &Waiting,
+) -> anyhow::Result<Opened> {
     let (storage, decode) = (settings.storage.clone(), decoder(&settings.ingest));
     let node = settings.node().cloned();
     // Opening replays the write-ahead log, or connects to the cluster, which blocks.
-    let opened = tokio::task::spawn_blocking(move || {
-        let store = match node {
-            Some(node) => Store::join_cluster(&storage, &node, &peers, decode, &mut registry),
+    let opening = waiting.retry(move || {
+        let (mut registry, decode) = (telemetry::registry(), decode.clone());
+        let store = match &node {
+            Some(node) => Store::join_cluster(&storage, node, &peers, decode, &mut registry),
             None => Store::open(&storage, decode, &mut registry),
         };
-        (store, registry)
+        match store {
+            Ok(store) => Ok((store, registry)),
+            Err(OpenError::Unavailable(reason)) => Err(Unavailable(reason).into()),
+            Err(error) => Err(ConfigError(error.to_string()).into()),
+        }
     });
-    let (store, registry) = opened.await.context("cannot open the data folder")?;
-    Ok((store.map_err(|error| ConfigError(error.to_string()))?, registry))
+    let (store, registry) = opening.await?;
+    let (data, opened) = (settings.storage.data.clone(), store.clone());
+    let tokens = waiting.retry(move || AuthSetup::read_tokens(&data, &opened)).await?;
+    Ok(Opened { store, registry, tokens, has_announced: false })
+}
+
+/// Prints these addresses and then `end` to stderr, with one write.
+fn announce(addresses: &[(&'static str, SocketAddr)], end: &str) {
+    let lines = addresses.iter().map(|(name, address)| format!("listening on {name} {address}\n"));
+    // A closed stderr is no error.
+    let _ = io::stderr().write_all((lines.collect::<String>() + end).as_bytes());
 }
 
 /// Creates the engine, and the routes by which other query nodes give it tasks.
@@ -271,6 +338,7 @@ pub(crate) struct Server {
     shutdown_timeout: Duration,
     /// The name and address of each listener.
     addresses: Vec<(&'static str, SocketAddr)>,
+    has_announced: bool,
 }
 
 impl Server {
@@ -278,12 +346,11 @@ impl Server {
     pub(crate) async fn start(settings: &Settings, listeners: Listeners) -> anyhow::Result<Server> {
         let addresses = listeners.addresses()?;
         let peers = listeners.peers(settings)?;
-        let (store, mut registry) = open_store(settings, peers.clone()).await?;
+        let Opened { store, mut registry, tokens, has_announced } =
+            open(settings, &listeners).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
         let (engine, tasks) = query_engine(settings, &store, &peers, &mut registry)?;
-        let auth = tokio::task::block_in_place(|| {
-            AuthSetup::open(settings, &store, &ingest, &mut registry)
-        })?;
+        let auth = AuthSetup::open(settings, &store, tokens, &ingest, &mut registry)?;
         let (web_metrics, metrics) =
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
         let roles = settings.roles();
@@ -335,6 +402,7 @@ impl Server {
             drain_timeout,
             shutdown_timeout,
             addresses,
+            has_announced,
         })
     }
 
@@ -346,14 +414,7 @@ impl Server {
 
     /// Prints the addresses to stderr. Scripts wait for these lines.
     pub(crate) fn announce(&self) {
-        let mut lines: String = self
-            .addresses
-            .iter()
-            .map(|(name, address)| format!("listening on {name} {address}\n"))
-            .collect();
-        lines.push_str("ready\n");
-        // A closed stderr is no error.
-        let _ = io::stderr().write_all(lines.as_bytes());
+        announce(if self.has_announced { &[] } else { &self.addresses }, "ready\n");
     }
 
     /// Serves until `end` completes or a listener fails.

@@ -4,7 +4,11 @@
 
 /// The state that is reported.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Progress {
+pub(crate) enum Progress<'a> {
+    /// A node waits for its cluster, for this reason. It gets another minute to start.
+    Waiting(&'a str),
+    /// The node waits no longer, so the reason is outdated.
+    Joined,
     /// All listeners accept connections.
     Ready,
     /// The server is shutting down.
@@ -16,7 +20,10 @@ pub(crate) fn report(progress: Progress) {
     #[cfg(target_os = "linux")]
     if let Some(socket) = std::env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty()) {
         let sent = send(&socket, progress);
-        if let Err(error) = sent {
+        // A waiting node reports every second, which would fill the log.
+        if let Err(error) = sent
+            && !matches!(progress, Progress::Waiting(_))
+        {
             tracing::warn!("cannot notify systemd that the server is {progress:?}: {error}");
         }
     }
@@ -35,9 +42,16 @@ fn send(socket: &std::ffi::OsStr, progress: Progress) -> std::io::Result<()> {
         Some(name) => SocketAddr::from_abstract_name(name)?,
         None => SocketAddr::from_pathname(socket)?,
     };
-    let message: &[u8] = match progress {
-        Progress::Ready => b"READY=1",
-        Progress::Stopping => b"STOPPING=1",
+    let socket = UnixDatagram::unbound()?;
+    let message = match progress {
+        Progress::Waiting(reason) => {
+            // The next message follows soon, so a full queue must not hold up the start.
+            socket.set_nonblocking(true)?;
+            format!("EXTEND_TIMEOUT_USEC=60000000\nSTATUS={}", reason.replace('\n', " "))
+        }
+        Progress::Ready => "READY=1".to_owned(),
+        Progress::Joined => "STATUS=".to_owned(),
+        Progress::Stopping => "STOPPING=1".to_owned(),
     };
-    UnixDatagram::unbound()?.send_to_addr(message, &address).map(drop)
+    socket.send_to_addr(message.as_bytes(), &address).map(drop)
 }

@@ -29,6 +29,7 @@ mod refused;
 mod reloader;
 mod session_routes;
 mod sessions;
+pub(crate) mod starting;
 mod tls;
 mod validated_stream;
 

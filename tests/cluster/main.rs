@@ -29,6 +29,7 @@ mod recovery;
 mod relay;
 mod servers;
 mod sessions;
+mod start;
 mod tokens_required;
 
 use needle_test_support::{harness, random, tools};

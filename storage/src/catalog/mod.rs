@@ -123,6 +123,8 @@ pub(crate) enum CatalogError {
         address: String,
         /// Why.
         reason: String,
+        /// Whether the same call can work later.
+        is_temporary: bool,
     },
     /// A newer version of needle wrote the file.
     #[error(

@@ -149,7 +149,7 @@ impl Store {
         registry.register_collector(Box::new(accounting.clone()));
         let metrics = Metrics::register(registry);
         let node = Node::join(cluster, peers, &cache, decode, registry);
-        let node = Arc::new(node.map_err(OpenError::Cluster)?);
+        let node = Arc::new(node?);
         let clock = Arc::new(SystemClock::default());
         let opened = cluster::open(&node, settings, lock, &disk, clock, &metrics)?;
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));

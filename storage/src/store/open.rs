@@ -90,6 +90,19 @@ pub enum OpenError {
     /// This process cannot be a node of the cluster.
     #[error("{0}")]
     Cluster(String),
+    /// The catalog or the object store of a cluster is away. The same settings can work later.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl OpenError {
+    /// Why this process cannot join a cluster after an error of its catalog.
+    pub(crate) fn of_joining(error: CatalogError) -> OpenError {
+        match error.into() {
+            OpenError::Catalog(reason) => OpenError::Cluster(reason),
+            error => error,
+        }
+    }
 }
 
 /// What the operator can do about an error of the operating system.
@@ -122,7 +135,12 @@ impl From<CopyError> for OpenError {
 
 impl From<CatalogError> for OpenError {
     fn from(error: CatalogError) -> Self {
-        OpenError::Catalog(error.to_string())
+        match error {
+            CatalogError::Postgres { is_temporary: true, .. } => {
+                OpenError::Unavailable(error.to_string())
+            }
+            _ => OpenError::Catalog(error.to_string()),
+        }
     }
 }
 

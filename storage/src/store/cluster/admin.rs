@@ -60,7 +60,7 @@ impl ClusterAdmin {
         let ObjectsAt { objects, network } = ObjectsAt::open(&settings.store)?;
         let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default());
         let settings = ClusterSettings { roles: NodeRoles::NONE, ..settings.clone() };
-        let catalog = Arc::new(catalog.map_err(OpenError::Cluster)?);
+        let catalog = Arc::new(catalog.map_err(|error| OpenError::Cluster(error.to_string()))?);
         let journal = Box::new(Journal::new(objects.clone(), catalog.clone()));
         Ok(ClusterAdmin { catalog, objects, journal, settings })
     }

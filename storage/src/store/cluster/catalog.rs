@@ -23,6 +23,7 @@ use crate::layout::ID_INDEX_DIR;
 use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
 use crate::retention::Retention;
 use crate::shard::{ColumnType, FlushIdSet, FooterRegion, ShardMeta};
+use crate::store::open::OpenError;
 use crate::wal::SeqNo;
 
 /// Raises the version and returns it: the first change of a transaction that queries can see.
@@ -53,11 +54,12 @@ impl PostgresCatalog {
         settings: &ClusterSettings,
         network: Arc<Network>,
         metrics: ClusterMetrics,
-    ) -> Result<PostgresCatalog, String> {
-        let address = CatalogAddress::parse(&settings.catalog)?;
+    ) -> Result<PostgresCatalog, OpenError> {
+        let address = CatalogAddress::parse(&settings.catalog).map_err(OpenError::Cluster)?;
         let database = Database::new(address, settings.catalog_connections_max, network, metrics);
         let catalog = PostgresCatalog { database, session: AtomicI64::new(0) };
-        schema::migrate(&catalog.database).map_err(|error| catalog.failed(error).to_string())?;
+        schema::migrate(&catalog.database)
+            .map_err(|error| OpenError::of_joining(catalog.failed(error)))?;
         Ok(catalog)
     }
 
@@ -73,6 +75,7 @@ impl PostgresCatalog {
         CatalogError::Postgres {
             address: self.database.address().to_owned(),
             reason: error.to_string(),
+            is_temporary: error.is_temporary(),
         }
     }
 

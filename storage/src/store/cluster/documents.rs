@@ -19,7 +19,8 @@ use crate::metadata::{
 /// Connects a command to the documents of a cluster. It needs no access to the object store.
 pub fn cluster_metadata(settings: &ClusterSettings) -> Result<Arc<dyn MetadataStore>, String> {
     let network = Arc::new(Network::start().map_err(|error| error.to_string())?);
-    Ok(Arc::new(PostgresCatalog::open(settings, network, ClusterMetrics::default())?))
+    let catalog = PostgresCatalog::open(settings, network, ClusterMetrics::default());
+    Ok(Arc::new(catalog.map_err(|error| error.to_string())?))
 }
 
 impl PostgresCatalog {

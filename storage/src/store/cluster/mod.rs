@@ -40,6 +40,7 @@ mod network;
 mod new_store;
 mod objects;
 mod open;
+mod outage;
 mod parameter;
 mod peers;
 mod pool;
@@ -61,6 +62,7 @@ use prometheus_client::registry::Registry;
 
 use crate::disk::LocalDisk;
 use crate::ownership::{Place, UnfinishedCopy};
+use crate::store::open::OpenError;
 
 use crate::wal::SharedDecoder;
 pub use access::{AccessMarks, AccessRecord};
@@ -88,6 +90,7 @@ pub use settings::{ClusterSettings, NodeRoles, RoleError};
 
 /// How long a starting node waits for the object store.
 const START_TIMEOUT: Duration = Duration::from_secs(8);
+const SILENT_STORE: &str = "the object store cannot be used: it does not answer";
 
 /// This process as a part of the cluster.
 pub(crate) struct Node {
@@ -123,10 +126,12 @@ impl Node {
         folder: &std::path::Path,
         decoder: SharedDecoder,
         registry: &mut Registry,
-    ) -> Result<Node, String> {
-        let network = Arc::new(Network::start().map_err(|error| error.to_string())?);
+    ) -> Result<Node, OpenError> {
+        let network =
+            Arc::new(Network::start().map_err(|error| OpenError::Cluster(error.to_string()))?);
         let metrics = ClusterMetrics::register(registry);
-        let remote = objects::open(&settings.store, &network, metrics.objects.clone())?;
+        let remote = objects::open(&settings.store, &network, metrics.objects.clone());
+        let remote = remote.map_err(OpenError::Cluster)?;
         let cache = CacheCounts::default();
         let catalog = PostgresCatalog::open(settings, network.clone(), metrics.clone())?;
         let catalog = Arc::new(catalog);
@@ -142,7 +147,7 @@ impl Node {
             settings.cache_bytes_max,
             cache.clone(),
         );
-        let cached = Arc::new(cached.map_err(unusable)?);
+        let cached = Arc::new(cached.map_err(unusable).map_err(OpenError::Cluster)?);
         if !settings.roles.reads() {
             // Pieces of an earlier role would stay, because this node does not follow the catalog.
             cached.follow(&Changes { is_whole: true, ..Changes::default() });
@@ -150,7 +155,7 @@ impl Node {
 
         let advertised = peers.advertised.clone();
         let session = catalog.open_session(settings, advertised.as_deref());
-        let session = session.map_err(|error| error.to_string())?;
+        let session = session.map_err(OpenError::of_joining)?;
         Ok(Node {
             settings: settings.clone(),
             catalog,
@@ -162,7 +167,7 @@ impl Node {
             log_listed_at: Mutex::default(),
             session: Session::new(session, advertised),
             follower: Follower::default(),
-            peers: Peers::new(peers)?,
+            peers: Peers::new(peers).map_err(OpenError::Cluster)?,
             network,
             cache,
             metrics,
@@ -194,17 +199,17 @@ fn check_lineage(
     objects: &dyn ObjectStore,
     address: &str,
     network: &Network,
-) -> Result<String, String> {
-    let unusable = |error: &dyn fmt::Display| format!("the object store cannot be used: {error}");
+) -> Result<String, OpenError> {
+    let (unusable, refused) = (outage::of_store, |reason: &str| OpenError::Cluster(reason.into()));
     let reading = async { tokio::try_join!(Marker::list(objects), UnfinishedCopy::read(objects)) };
     let listed = match network.wait(async { tokio::time::timeout(START_TIMEOUT, reading).await }) {
-        Ok(Ok((_, Some(copy)))) => return Err(copy.refusal(&Place::of_address(address))),
+        Ok(Ok((_, Some(copy)))) => return Err(refused(&copy.refusal(&Place::of_address(address)))),
         Ok(Ok((markers, None))) => Ok(markers),
         Ok(Err(error)) => Err(unusable(&error)),
-        Err(_) => Err(unusable(&"it does not answer")),
+        Err(_) => Err(OpenError::Unavailable(SILENT_STORE.to_owned())),
     };
     // After the listing, so that no marker is newer.
-    let (own, _) = catalog.marker().map_err(|error| error.to_string())?;
+    let (own, is_lost) = catalog.marker().map_err(OpenError::of_joining)?;
     match listed.map(|mut markers| markers.pop()) {
         Err(reason) if own.version == 0 => return Err(reason),
         // A node may start during an outage.
@@ -213,7 +218,8 @@ fn check_lineage(
             return Ok(own.lineage);
         }
         Ok(None) if own.version == 0 => {
-            new_store::require_unused(objects, address, network).map_err(|e| unusable(&e))??;
+            let unused = new_store::require_unused(objects, address, network);
+            unused.map_err(|error| unusable(&error))?.map_err(OpenError::Cluster)?;
             // Nodes that start at the same time write the same marker.
             if let Err(error) = network.wait(own.write(objects))
                 && !network.wait(Marker::list(objects)).is_ok_and(|found| found.contains(&own))
@@ -221,10 +227,11 @@ fn check_lineage(
                 return Err(unusable(&error));
             }
         }
-        Ok(None) => return Err(WRONG_STORE.to_owned()),
-        Ok(Some(marker)) if marker.lineage != own.lineage => return Err(WRONG_CATALOG.to_owned()),
-        Ok(Some(marker)) if marker.version > own.version => {
-            catalog.stop_writes().map_err(|error| error.to_string())?;
+        Ok(None) => return Err(refused(WRONG_STORE)),
+        Ok(Some(marker)) if marker.lineage != own.lineage => return Err(refused(WRONG_CATALOG)),
+        // Not a second time: a waiting node could undo a repair that has just ended.
+        Ok(Some(marker)) if marker.version > own.version && !is_lost => {
+            catalog.stop_writes().map_err(OpenError::of_joining)?;
         }
         Ok(Some(_)) => {}
     }
