@@ -107,8 +107,8 @@ impl OneMachine {
         OneMachine { wal: Mutex::new(wal), last_sequence: Mutex::new(last_sequence) }
     }
 
-    /// Numbers frames and records. The numbers are written to the log, so that replay assigns the same
-    /// ones.
+    /// Numbers frames and records. The numbers are written to the log, so that replay assigns the
+    /// same ones.
     fn number(&self, shared: &StoreInner, group: &mut [PendingWrite]) {
         let mut sequence: SeqNo = *self.last_sequence.lock();
         let mut record: RecordId = shared.state.read().next_record;

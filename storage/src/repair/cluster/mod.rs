@@ -13,6 +13,8 @@ use crate::check::{UnlistedShard, read_log_object, read_whole, unlisted_shards};
 use crate::id_index::{RunRegistry, VerifiedRuns};
 use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
+use crate::shard::ShardMeta;
+use crate::side_by_side;
 use crate::store::cluster::{
     Changes, ClusterAdmin, ClusterSettings, JournalError, log_object, unlisted,
 };
@@ -53,8 +55,9 @@ impl ClusterRepair<'_> {
     fn remove_damaged(&mut self, state: &Changes) -> Result<(), OpenError> {
         let ClusterAdmin { catalog, objects, .. } = self.cluster;
         let changes = !self.report.dry_run;
-        for shard in &state.shards {
-            let damage = match examine(objects, &shard.path)? {
+        let examining = |shard: &ShardMeta| examine(objects, &shard.path);
+        for (shard, examined) in side_by_side::read(&state.shards, |shard| shard.bytes, examining) {
+            let damage = match examined? {
                 Ok(found) if found.meta.footer != shard.footer => {
                     Some("its footer is not the one in the catalog".to_owned())
                 }

@@ -31,7 +31,8 @@ pub(super) const NEXT_VERSION: &str = "update head set version = version + 1 ret
 
 /// Why nothing is written while `head.lost` is set.
 pub(crate) const LOST: &str = "it lacks transactions that were committed, perhaps after a failover \
-                               or a restore: run `needle repair` with --store and --catalog";
+    or a restore, or a copy is filling it: unless `needle migrate` or `needle restore` is running, \
+    run `needle repair` with --store and --catalog";
 
 const INSERT_SHARD: &str = "insert into shards values
     ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)";

@@ -28,7 +28,8 @@ pub(crate) struct LogObject {
     pub(crate) repeated: Vec<u64>,
 }
 
-/// The state of the catalog, as the difference to an earlier version. The journal stores it as JSON.
+/// The state of the catalog, as the difference to an earlier version. The journal stores it as
+/// JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Changes {
     pub(crate) version: u64,

@@ -21,9 +21,10 @@ use super::unlisted::{self, UnlistedObject};
 use super::{Node, flush_note, log_object};
 use crate::catalog::{Catalog as _, CatalogError};
 use crate::compaction::FlushError;
+use crate::id_index::run_file;
 use crate::layout::ID_INDEX_DIR;
 use crate::metrics::Step;
-use crate::ownership::shard_name;
+use crate::ownership::{is_in_nested_place, shard_name};
 use crate::store::StoreInner;
 use crate::store::maintenance::MaintenanceRound;
 
@@ -81,9 +82,14 @@ impl Node {
         let rows =
             self.catalog.transaction(async |c| c.query(replaced, &[&horizon, &AT_ONCE]).await)?;
         let mut paths: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
-        let own =
-            paths.iter().filter(|path| !is_of_nested_place(path)).map(|path| Path::from(*path));
-        let (left, deleted) = delete_some(&self.objects, own.collect());
+        let mut own = Vec::new();
+        for path in &paths {
+            // A repair of catalog format 1 may have listed the shard of a backup in a subfolder.
+            if shard_name(path).is_some() || !block_on(is_in_nested_place(&self.objects, path))? {
+                own.push(Path::from(*path));
+            }
+        }
+        let (left, deleted) = delete_some(&self.objects, own);
         paths.retain(|path| !left.contains(&Path::from(*path)));
         if !paths.is_empty() {
             self.catalog.forget_replaced(&paths)?;
@@ -162,7 +168,7 @@ impl Node {
 
     /// The objects of the runs among these drafts.
     fn run_objects(&self, drafts: &[String]) -> Result<Vec<Path>, FlushError> {
-        let runs: HashSet<u64> = drafts.iter().filter_map(|draft| run_of(draft)).collect();
+        let runs: HashSet<u64> = drafts.iter().filter_map(|draft| run_of_draft(draft)).collect();
         if runs.is_empty() {
             return Ok(Vec::new());
         }
@@ -186,15 +192,13 @@ impl Node {
     }
 }
 
-/// The run that an object or a draft of the id index belongs to.
+/// The run of the id index that an object belongs to.
 pub(crate) fn run_of(path: &str) -> Option<u64> {
-    let file =
-        path.strip_prefix(ID_INDEX_DIR)?.strip_prefix('/').filter(|file| !file.contains('/'))?;
-    file.split(['.', '-']).next().filter(|digits| digits.len() >= 10)?.parse().ok()
+    run_file(&Path::from(ID_INDEX_DIR), path).map(|(run, _)| run)
 }
 
-/// Whether this is the shard of a backup or a cluster in a subfolder. A repair of catalog format 1
-/// may have listed it.
-fn is_of_nested_place(path: &str) -> bool {
-    path.match_indices('/').any(|(at, _)| shard_name(&path[at + 1..]).is_some())
+/// The run that a draft stands for. It names one of its objects, or what all their names begin
+/// with.
+fn run_of_draft(draft: &str) -> Option<u64> {
+    run_of(draft).or_else(|| draft.strip_prefix(ID_INDEX_DIR)?.strip_prefix('/')?.parse().ok())
 }
