@@ -53,6 +53,7 @@ pub(crate) mod unlisted;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -105,6 +106,8 @@ pub(crate) struct Node {
     journal: Journal,
     /// When this node last looked for log objects that the catalog does not list.
     log_listed_at: Mutex<Option<Instant>>,
+    /// Rounds of maintenance that have failed while a caller waits for a merge.
+    failed_rounds: AtomicU32,
     follower: Follower,
     peers: Peers,
     network: Arc<Network>,
@@ -165,6 +168,7 @@ impl Node {
             writes_paid_until: Mutex::new(Instant::now()),
             journal,
             log_listed_at: Mutex::default(),
+            failed_rounds: AtomicU32::new(0),
             session: Session::new(session, advertised),
             follower: Follower::default(),
             peers: Peers::new(peers).map_err(OpenError::Cluster)?,

@@ -1,6 +1,8 @@
 //! Gives the store the behaviour of a node.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 use std::time::Instant;
 
 use super::objects::FAIL_FAST_FOR;
@@ -14,6 +16,9 @@ use crate::store::mode::{Mode, Thread, thread};
 
 /// The name of the lease for maintenance. The catalog refuses `maintenance`, that of format 1.
 const LEASE: &str = "maintenance with journal";
+/// How often a round is repeated before the caller of a merge is told of its failure.
+const MERGE_RETRIES: u32 = 2;
+const MERGE_RETRY_AFTER: Duration = Duration::from_millis(500);
 
 impl Mode for Node {
     fn threads(self: Arc<Self>, _store: &StoreInner) -> Vec<Thread> {
@@ -85,10 +90,15 @@ impl Mode for Node {
     }
 
     fn end_maintenance(&self, round: &mut MaintenanceRound<'_>) {
-        if let Some(version) = round.requested_at.filter(|_| !round.has_written) {
-            let failure = round.failure.clone();
-            round.step(Step::Merge, || self.merge_done(version, failure.as_deref()));
+        let Some(version) = round.requested_at.filter(|_| !round.has_more) else { return };
+        let failure = round.failure.clone();
+        if failure.is_some() && self.failed_rounds.fetch_add(1, Ordering::Relaxed) < MERGE_RETRIES {
+            round.store.closed_within(MERGE_RETRY_AFTER);
+            round.has_more = true;
+            return;
         }
+        self.failed_rounds.store(0, Ordering::Relaxed);
+        round.step(Step::Merge, || self.merge_done(version, failure.as_deref()));
     }
 
     /// The catalog may lack acknowledged records without knowing it. Listed later, they would count

@@ -245,7 +245,7 @@ impl StoreInner {
             if round.failure.is_none() {
                 self.disk_reserve.lock().hold();
             }
-            if !round.has_written {
+            if !round.has_more {
                 let effort = round.effort;
                 round.write(Step::Merge, || self.tick_merge(effort));
                 round.step(Step::Garbage, || self.tick_gc());
@@ -254,8 +254,8 @@ impl StoreInner {
             self.mode.end_maintenance(&mut round);
         }
         match round.failure {
-            Some(failure) if !round.has_written => Err(failure),
-            _ => Ok(round.has_written),
+            Some(failure) if !round.has_more => Err(failure),
+            _ => Ok(round.has_more),
         }
     }
 

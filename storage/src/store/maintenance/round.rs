@@ -13,15 +13,15 @@ pub(crate) struct MaintenanceRound<'a> {
     pub(crate) effort: MergeMode,
     /// In a cluster: the version at which a caller asked to merge all shards.
     pub(crate) requested_at: Option<u64>,
-    /// Whether a step has changed something, so that another round may find more to do.
-    pub(crate) has_written: bool,
+    /// Whether the next round should follow at once, because it may find more to do.
+    pub(crate) has_more: bool,
     /// The first failure.
     pub(crate) failure: Option<String>,
 }
 
 impl<'a> MaintenanceRound<'a> {
     pub(super) fn new(store: &'a StoreInner, effort: MergeMode) -> MaintenanceRound<'a> {
-        MaintenanceRound { store, effort, requested_at: None, has_written: false, failure: None }
+        MaintenanceRound { store, effort, requested_at: None, has_more: false, failure: None }
     }
 
     /// Runs a step. None if it failed.
@@ -46,6 +46,6 @@ impl<'a> MaintenanceRound<'a> {
 
     /// Runs a step that returns whether it changed something.
     pub(super) fn write<E: Display>(&mut self, step: Step, work: impl FnOnce() -> Result<bool, E>) {
-        self.has_written |= self.step(step, work) == Some(true);
+        self.has_more |= self.step(step, work) == Some(true);
     }
 }
