@@ -143,10 +143,11 @@ impl Credentials {
             return Ok(Some(token));
         }
         let Some(_wanted) = self.sessions.want(cookie) else { return Ok(None) };
-        if !self.session_reloader.reload().await {
-            return Err(Refusal::Unavailable);
+        let is_reloaded = self.session_reloader.reload().await;
+        match self.sessions.token_of(cookie, Timestamp::now()) {
+            None if !is_reloaded => Err(Refusal::Unavailable),
+            token => Ok(token),
         }
-        Ok(self.sessions.token_of(cookie, Timestamp::now()))
     }
 
     /// The state of the server explains a refusal better than the request does.

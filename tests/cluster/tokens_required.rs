@@ -122,6 +122,12 @@ fn migrate_marks_the_cluster_and_copies_all_kinds_but_sessions() {
         std::fs::write(path, "content").unwrap();
     }
     let data = folder.path().to_str().unwrap();
+    let [tokens, mounted] = ["_needle/tokens.toml", "mounted"].map(|path| folder.path().join(path));
+    let content = std::fs::read(&tokens).unwrap();
+    std::fs::remove_file(&tokens).unwrap();
+    std::os::unix::fs::symlink(&mounted, &tokens).unwrap();
+    assert_eq!(cluster.run(&["migrate", "--data", data]).status.code(), Some(78), "not mounted");
+    std::fs::write(mounted, content).unwrap();
     cluster.succeeds(&["migrate", "--data", data]);
     assert!(is_marked(&cluster));
     let kinds = cluster.postgres.sql("select kind from needle.files order by 1");

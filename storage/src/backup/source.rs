@@ -16,7 +16,7 @@ use crate::check::{read_log_object, read_whole};
 use crate::disk::LocalDisk;
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::DurableLocalStore;
-use crate::metadata::{DocumentKey, copy};
+use crate::metadata::{DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy};
 use crate::store::cluster::log_object::{self, Decoders};
 use crate::store::cluster::{Changes, ClusterAdmin, access};
 use crate::store::open::OpenError;
@@ -81,6 +81,12 @@ pub(super) fn of_folder(
     decoder: &SharedDecoder,
 ) -> Result<Contents, OpenError> {
     let own = folder.join(SYSTEM_DIR);
+    // As an object, a link to a missing token file is absent. The copy would then need no token.
+    if let Err(MetadataError::File { action, path, error }) =
+        FolderMetadata::of(folder).get_many(&[DocumentKey::TOKENS])
+    {
+        return Err(OpenError::Unusable { action, path, error });
+    }
     // The log first: a frame that leaves it meanwhile is in a shard of the catalog.
     let mut frames = frames_in(&own.join(WAL_DIR))?;
     let copy = CatalogCopy::of(&LocalDisk, &own.join(CATALOG_FILE))?
