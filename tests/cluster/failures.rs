@@ -73,9 +73,17 @@ fn without_the_object_store_senders_keep_their_records() {
     assert!(!ingest.try_send(&batch(0, 2)));
     // What a node has read before is still there.
     audit(&query, &BTreeSet::from([(0, 0), (0, 1)]));
-    // A new one reads it from the node that wrote it, and says what is missing without that node.
-    audit(&cluster.node("query"), &BTreeSet::from([(0, 0), (0, 1)]));
+    // A new node cannot tell whether the cluster requires tokens, unless the catalog has some.
+    let new = cluster.node("query");
+    new.get("/api/v1/count", &[]).expect(503);
+    let token = crate::tokens_required::insert_token(&cluster);
+    let count = |node| crate::tokens_required::count_with(node, &token).expect(200);
+    // It reads the records from the node that wrote them, and says what is missing without that.
+    let answer = count(&new);
+    assert_eq!(answer["count"], 2 * batch(0, 0).len(), "{answer}");
+    assert_eq!(answer["completeness"]["state"], "complete", "{answer}");
     ingest.process.kill();
-    let answer = cluster.node("query").get("/api/v1/search", &[("q", "*")]).expect(200);
+    let last = cluster.node("query");
+    let answer = count(&last);
     assert_eq!(answer["completeness"]["state"], "partial", "{answer}");
 }

@@ -13,6 +13,15 @@ pub(crate) fn create_token(cluster: &Cluster) -> String {
     cluster.succeeds(&["token", "create", "--scope", "admin"]).trim().to_owned()
 }
 
+/// Puts a first token into the catalog without access to the object store.
+pub(crate) fn insert_token(cluster: &Cluster) -> String {
+    let data = cluster.path("tokens");
+    let token = run(&mut needle(&["token", "create", "--scope", "read", "--data", &data]));
+    let file = std::fs::read_to_string(format!("{data}/_needle/tokens.toml")).unwrap();
+    cluster.postgres.sql(&format!("insert into needle.files values ('tokens.toml', $${file}$$)"));
+    stdout_of(&token).trim().to_owned()
+}
+
 pub(crate) fn count_with(node: &Node, token: &str) -> Answer {
     let bearer = format!("Bearer {token}");
     request_with("GET", &format!("{}{COUNT}", node.url()), &[("authorization", &bearer)])
