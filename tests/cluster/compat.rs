@@ -4,6 +4,7 @@ use needle_test_support::compat::{Recording, copy};
 
 use crate::harness::{json_lines, poll, post, repository, stdout_of};
 use crate::nodes::Cluster;
+use crate::recovery::reports;
 
 #[test]
 fn a_cluster_of_2e06faa_gives_the_answers_of_its_program_and_takes_new_records() {
@@ -52,6 +53,19 @@ fn after_the_migration_a_running_node_of_2e06faa_commits_and_may_not_delete() {
         end $$; show test.refusal",
     );
     assert!(refused.contains("install the newer version"), "{refused}");
+}
+
+#[test]
+fn the_objects_of_2e06faa_without_their_catalog_are_repaired_and_need_a_token() {
+    let cluster = Cluster::on_files();
+    copy("2e06faa/store", cluster.path("store").as_ref());
+    assert!(reports(&cluster, &["repair"]).contains("required tokens"));
+    let token = cluster.succeeds(&["token", "create", "--scope", "read"]);
+    let node = cluster.node("query");
+    node.get("/api/v1/count", &[("q", "*")]).expect(401);
+    let found = stdout_of(&node.cli(&["grep", "id:order-0007", "--json", "--token", token.trim()]));
+    assert_eq!(json_lines(&found).len(), 4, "{found}");
+    cluster.succeeds(&["check"]);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::ownership::shard_name;
 use crate::repair::plan::without_copies;
 use crate::repair::{COPIES_FOLDER, DAMAGED_FOLDER, examine_listed};
 use crate::store::cluster::flush_note::{self, FlushNote};
-use crate::store::cluster::{JournalError, JournalState, NewContents, log_object, run_of};
+use crate::store::cluster::{JournalError, JournalState, NewContents, access, log_object, run_of};
 use crate::store::open::OpenError;
 use crate::wal::Frame;
 
@@ -66,10 +66,25 @@ impl ClusterRepair<'_> {
             "{lost} of the lost transactions: repeat them; a request that was sent twice in the \
              last minutes may be stored twice"
         ));
+        self.require_tokens_if_unknown()?;
         if !self.report.dry_run {
             self.cluster.install(&new)?;
         }
         Ok(!has_journal)
+    }
+
+    fn require_tokens_if_unknown(&mut self) -> Result<(), OpenError> {
+        if self.cluster.may_have_lost_tokens()? {
+            self.report.steps.push(
+                "required tokens, because the lost catalog may have had some: run `needle token \
+                 create`, or `needle token reset --yes` to go on without"
+                    .to_owned(),
+            );
+            if !self.report.dry_run {
+                block_on(access::require_tokens(&self.cluster.objects))?;
+            }
+        }
+        Ok(())
     }
 
     fn plan_from_journal(

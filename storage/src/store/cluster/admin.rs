@@ -198,6 +198,13 @@ impl ClusterAdmin {
         Ok(Some(known))
     }
 
+    /// Whether the catalog is empty, and only nodes of format 1 have used the object store. These
+    /// do not record there that clients need a token.
+    pub(crate) fn may_have_lost_tokens(&self) -> Result<bool, OpenError> {
+        let is_old = block_on(Marker::list(&self.objects))?.iter().any(|marker| marker.version > 0);
+        Ok(is_old && self.catalog.is_new()? && matches!(self.journal.last_commit(), Ok(None)))
+    }
+
     /// The shards in the object store that are in no table of the catalog.
     pub(crate) fn unlisted_shards(&self) -> Result<Vec<String>, OpenError> {
         let listing = self.objects.list(None).map_ok(|object| String::from(object.location));
