@@ -9,15 +9,15 @@ use futures::executor::block_on;
 use object_store::ObjectStore;
 
 use super::cache::CacheCounts;
-use super::catalog::{LOST, NEXT_VERSION, PostgresCatalog, unsigned};
-use super::changes::Changes;
-use super::history::CommitId;
 use super::install::{COUNT_UNFLUSHED, NewContents};
 use super::journal::{Journal, JournalError, JournalState};
 use super::lineage::{Marker, WRONG_CATALOG, WRONG_STORE};
 use super::metrics::{ClusterMetrics, ObjectRequests};
 use super::network::Network;
 use super::objects;
+use super::postgres::catalog::{LOST, NEXT_VERSION, PostgresCatalog, unsigned};
+use super::postgres::changes::Changes;
+use super::postgres::history::CommitId;
 use super::session::SIGNS_PER_LEASE;
 use super::settings::{ClusterSettings, NodeRoles};
 use crate::catalog::CatalogError;
@@ -198,11 +198,13 @@ impl ClusterAdmin {
         Ok(Some(known))
     }
 
-    /// Whether the catalog is empty, and only nodes of format 1 have used the object store. These
+    /// Whether the catalog is a new one, and only nodes of format 1 have used the object store. These
     /// do not record there that clients need a token.
     pub(crate) fn may_have_lost_tokens(&self) -> Result<bool, OpenError> {
-        let is_old = block_on(Marker::list(&self.objects))?.iter().any(|marker| marker.version > 0);
-        Ok(is_old && self.catalog.is_new()? && matches!(self.journal.last_commit(), Ok(None)))
+        let (own, _) = self.catalog.marker()?;
+        let markers = block_on(Marker::list(&self.objects))?;
+        let is_other = markers.iter().any(|marker| marker.lineage != own.lineage);
+        Ok(is_other && matches!(self.journal.last_commit(), Ok(None)))
     }
 
     /// The shards in the object store that are in no table of the catalog.

@@ -15,10 +15,11 @@ use futures::TryStreamExt as _;
 use futures::executor::block_on;
 use object_store::path::Path;
 
-use super::catalog::unsigned;
-use super::deletion::{delete_all, delete_some};
-use super::unlisted::{self, UnlistedObject};
-use super::{Node, flush_note, log_object};
+use super::log::log_object;
+use super::log::unlisted::{self, UnlistedObject};
+use super::objects::deletion::{delete_all, delete_some};
+use super::postgres::catalog::unsigned;
+use super::{Node, flush_note};
 use crate::catalog::{Catalog as _, CatalogError};
 use crate::compaction::FlushError;
 use crate::id_index::run_file;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::catalog::{PostgresCatalog, insert_run, insert_shard};
-use super::changes::LogObject;
-use super::commit::{self, LoggedRequest};
-use super::database::{CallError, Connection};
-use super::history::CommitId;
+use super::log::commit::{self, LoggedRequest};
+use super::postgres::catalog::{PostgresCatalog, insert_run, insert_shard};
+use super::postgres::changes::LogObject;
+use super::postgres::database::{CallError, Connection};
+use super::postgres::history::CommitId;
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
 use crate::model::RecordId;

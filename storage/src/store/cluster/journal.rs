@@ -23,11 +23,11 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::catalog::{LOST, PostgresCatalog, unsigned};
-use super::changes::{self, Changes};
-use super::database::CALL_TIMEOUT;
-use super::deletion::delete_all;
-use super::history::CommitId;
+use super::objects::deletion::delete_all;
+use super::postgres::catalog::{LOST, PostgresCatalog, unsigned};
+use super::postgres::changes::{self, Changes};
+use super::postgres::database::CALL_TIMEOUT;
+use super::postgres::history::CommitId;
 use crate::catalog::CatalogError;
 use crate::layout::SYSTEM_DIR;
 

@@ -9,7 +9,7 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload, Result};
 
-use super::catalog::{PostgresCatalog, unsigned};
+use super::postgres::catalog::{PostgresCatalog, unsigned};
 use crate::catalog::CatalogError;
 use crate::layout::{LINEAGE_DIR, SYSTEM_DIR};
 

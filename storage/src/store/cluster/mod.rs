@@ -2,38 +2,28 @@
 //! PostgreSQL, so nodes hold only copies, and any of them can be replaced at any time.
 //!
 //! - An *ingest node* writes the requests of its senders as *log objects* and lists them in the
-//!   catalog. Then it acknowledges them (`commit.rs`).
-//! - An *index node* claims log objects and flushes their records to shards (`claim.rs`,
-//!   `flush.rs`). One of them also merges shards and deletes what is no longer needed
+//!   catalog. Then it acknowledges them (`log/commit.rs`).
+//! - An *index node* claims log objects and flushes their records to shards (`log/claim.rs`,
+//!   `log/flush.rs`). One of them also merges shards and deletes what is no longer needed
 //!   (`garbage.rs`, and the maintenance of `store/`).
 //! - A *query node* follows the catalog: it knows all shards, and holds the records that are in
-//!   none yet (`follow.rs`).
+//!   none yet (`log/follow.rs`).
 //!
-//! Two rules carry the design. Every change that queries can see raises one *version*, in the order
-//! of commits (`schema.rs`). And each object is written by one process, under a name that is never
-//! used again, so a process that wakes up late overwrites nothing (`objects.rs`).
+//! Three rules carry the design. Every change that queries can see raises one *version*, in the
+//! order of commits (`postgres/schema.rs`). Each object is written by one process, under a name
+//! that is never used again, so a process that wakes up late overwrites nothing (`objects/`). And
+//! the object store alone is enough to rebuild the catalog (`journal.rs`).
 
 pub(crate) mod access;
-mod address;
 mod admin;
 mod cache;
-mod catalog;
-mod changes;
-mod claim;
-mod commit;
 pub mod contract;
-mod database;
-mod deletion;
-mod documents;
-mod flush;
 pub(crate) mod flush_note;
-mod follow;
 mod garbage;
-mod history;
 mod install;
 mod journal;
 mod lineage;
-pub(crate) mod log_object;
+mod log;
 mod metrics;
 mod mode;
 mod network;
@@ -41,15 +31,10 @@ mod new_store;
 mod objects;
 mod open;
 mod outage;
-mod parameter;
-mod peers;
-mod pool;
+mod postgres;
 mod requests;
-mod schema;
 mod session;
 mod settings;
-mod store_address;
-pub(crate) mod unlisted;
 
 use std::fmt;
 use std::sync::Arc;
@@ -64,27 +49,27 @@ use prometheus_client::registry::Registry;
 use crate::disk::LocalDisk;
 use crate::ownership::{Place, UnfinishedCopy};
 use crate::store::open::OpenError;
-
 use crate::wal::SharedDecoder;
 pub use access::{AccessMarks, AccessRecord};
-pub use address::catalog_without_password;
 pub(crate) use admin::{ClusterAdmin, ObjectsAt};
 use cache::{CacheCounts, CachedStore};
-pub(crate) use catalog::PostgresCatalog;
-pub(crate) use changes::{Changes, LogObject};
-pub use documents::cluster_metadata;
-use follow::Follower;
 pub(crate) use garbage::run_of;
 pub(crate) use install::NewContents;
 use journal::Journal;
 pub(crate) use journal::{JournalError, JournalState};
 use lineage::{Marker, WRONG_CATALOG, WRONG_STORE};
-use log_object::Decoders;
+use log::follow::Follower;
+use log::log_object::Decoders;
+pub use log::peers::PeerSettings;
+use log::peers::Peers;
+pub(crate) use log::{log_object, unlisted};
 use metrics::ClusterMetrics;
 use network::Network;
 pub(crate) use open::{lock_cache, open};
-pub use peers::PeerSettings;
-use peers::Peers;
+pub use postgres::address::catalog_without_password;
+pub(crate) use postgres::catalog::PostgresCatalog;
+pub(crate) use postgres::changes::{Changes, LogObject};
+pub use postgres::documents::cluster_metadata;
 use session::Session;
 pub use session::{ClusterReport, NodeReport};
 pub use settings::{ClusterSettings, NodeRoles, RoleError};

@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::time::Instant;
 
+use super::Node;
+use super::log::unlisted;
 use super::objects::FAIL_FAST_FOR;
-use super::{Node, unlisted};
 use crate::compaction::MergeMode;
 use crate::metrics::Step;
 use crate::store::StoreInner;

@@ -6,11 +6,11 @@ use futures::executor::block_on;
 use object_store::{ObjectMeta, ObjectStore};
 
 use super::admin::{ClusterAdmin, ObjectsAt};
-use super::history::stop_writes_if;
 use super::lineage::Marker;
 use super::metrics::ObjectRequests;
 use super::network::Network;
 use super::objects;
+use super::postgres::history::stop_writes_if;
 use crate::layout::{CATALOG_FILE, LINEAGE_DIR};
 use crate::ownership::{Place, shard_name, system_name};
 use crate::store::open::OpenError;

@@ -6,8 +6,8 @@ use std::io::{self, ErrorKind};
 
 use tokio_postgres::error::SqlState;
 
-use super::catalog::LOST;
-use super::database::CallError;
+use super::postgres::catalog::LOST;
+use super::postgres::database::CallError;
 use crate::store::open::OpenError;
 
 impl CallError {

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::Node;
-use super::catalog::LOST;
-use super::database::CallError;
+use super::postgres::catalog::LOST;
+use super::postgres::database::CallError;
 use crate::catalog::CatalogError;
 use crate::store::StoreInner;
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::Node;
-use super::catalog::{LOST, PostgresCatalog, unsigned};
-use super::database::CallError;
+use super::postgres::catalog::{LOST, PostgresCatalog, unsigned};
+use super::postgres::database::CallError;
 use crate::catalog::CatalogError;
 use crate::metrics::Step;
 use crate::store::StoreInner;

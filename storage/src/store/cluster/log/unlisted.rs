@@ -14,11 +14,12 @@ use futures::executor::block_on;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
-use super::catalog::{PostgresCatalog, unsigned};
 use super::commit::{self, LoggedRequest};
-use super::{Node, log_object};
+use super::log_object;
 use crate::catalog::CatalogError;
 use crate::compaction::FlushError;
+use crate::store::cluster::Node;
+use crate::store::cluster::postgres::catalog::{PostgresCatalog, unsigned};
 use crate::wal::Frame;
 
 /// How long a caller waits for an ingest node to list the log object that it has just written.
@@ -55,7 +56,7 @@ impl UnlistedObject {
 type Requests = Result<(u64, Vec<Frame>), String>;
 
 /// The unlisted log objects, in the order in which each session wrote them.
-pub(super) fn find(
+pub(crate) fn find(
     objects: &dyn ObjectStore,
     catalog: &PostgresCatalog,
 ) -> Result<Vec<UnlistedObject>, FlushError> {
@@ -99,7 +100,7 @@ pub(crate) fn in_doubt(
 
 impl Node {
     /// Lists objects that are in doubt.
-    pub(super) fn adopt(&self, in_doubt: &[UnlistedObject]) -> Result<(), String> {
+    pub(crate) fn adopt(&self, in_doubt: &[UnlistedObject]) -> Result<(), String> {
         let mut result = Ok(());
         for of_session in in_doubt.chunk_by(|one, next| one.session == next.session) {
             // In order, and none after a failure, because listing one settles all before it.
@@ -164,7 +165,7 @@ impl PostgresCatalog {
     /// Forgets requests that arrived before the deduplication window, and sessions that have ended.
     /// A node that went silent may have left an object in doubt, so the window ends with the last
     /// sign of life of each ingest node whose objects are not examined yet.
-    pub(super) fn forget_requests(
+    pub(crate) fn forget_requests(
         &self,
         window: Duration,
         lease: Duration,

@@ -17,10 +17,10 @@ use bytes::{Buf as _, Bytes};
 use object_store::path::Path;
 use parking_lot::Mutex;
 
-use super::changes::LogObject;
 use crate::layout::SYSTEM_DIR;
 use crate::memtable::MemBatch;
 use crate::model::RecordId;
+use crate::store::cluster::postgres::changes::LogObject;
 use crate::wal::{Frame, FrameReadResult, SeqNo, SharedDecoder};
 
 const MAGIC: &[u8; 8] = b"NDLOBJ01";
@@ -31,7 +31,7 @@ pub(crate) fn path(session: u64, number: u64) -> Path {
 }
 
 /// The folder of all log objects.
-pub(super) fn root() -> Path {
+pub(crate) fn root() -> Path {
     Path::from_iter([SYSTEM_DIR, "log"])
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn parse_path(location: &Path) -> Option<(u64, u64)> {
 }
 
 /// The bytes of an object.
-pub(super) fn encode<'a>(description: &str, frames: impl Iterator<Item = &'a Frame>) -> Vec<u8> {
+pub(crate) fn encode<'a>(description: &str, frames: impl Iterator<Item = &'a Frame>) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.extend((description.len() as u32).to_le_bytes());
     bytes.extend(crc32fast::hash(description.as_bytes()).to_le_bytes());
@@ -106,7 +106,7 @@ pub(crate) fn parse_listed(
 /// The decoders of all ingest nodes, whose versions and settings may differ from this node's.
 pub(crate) struct Decoders {
     own: SharedDecoder,
-    pub(super) own_description: String,
+    pub(crate) own_description: String,
     others: Mutex<HashMap<String, SharedDecoder>>,
 }
 
@@ -130,7 +130,7 @@ impl Decoders {
     }
 
     /// The records of an object, as the node that wrote it found them.
-    pub(super) fn decode(&self, bytes: Bytes, object: &LogObject) -> Result<Vec<MemBatch>, String> {
+    pub(crate) fn decode(&self, bytes: Bytes, object: &LogObject) -> Result<Vec<MemBatch>, String> {
         let (description, frames) = parse_listed(bytes, object)?;
         let decoder = self.described(description)?;
         let decode = |frame: &Frame| MemBatch::of_frame(frame, frame.record_first, &decoder);
@@ -139,7 +139,7 @@ impl Decoders {
 }
 
 /// Joins the batches of one tenant and signal, so that queries read few of them.
-pub(super) fn join(batches: Vec<MemBatch>) -> Vec<Arc<MemBatch>> {
+pub(crate) fn join(batches: Vec<MemBatch>) -> Vec<Arc<MemBatch>> {
     let mut groups: Vec<Vec<Arc<MemBatch>>> = Vec::new();
     for batch in batches {
         let of_batch = |group: &&mut Vec<Arc<MemBatch>>| {

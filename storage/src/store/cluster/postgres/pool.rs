@@ -10,7 +10,7 @@ use super::address::{CatalogAddress, ConnectError, Connected};
 /// A connection that was not used for this long is closed.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-pub(super) struct Pool(managed::Pool<CatalogAddress>);
+pub(crate) struct Pool(managed::Pool<CatalogAddress>);
 
 impl managed::Manager for CatalogAddress {
     type Type = Connected;
@@ -26,18 +26,18 @@ impl managed::Manager for CatalogAddress {
 }
 
 impl Pool {
-    pub(super) fn new(address: CatalogAddress, connections_max: usize) -> Pool {
+    pub(crate) fn new(address: CatalogAddress, connections_max: usize) -> Pool {
         // The last used first, so that the others become idle.
         let pool = managed::Pool::builder(address).queue_mode(QueueMode::Lifo);
         Pool(pool.max_size(connections_max).build().expect("only time-outs need a runtime"))
     }
 
-    pub(super) fn address(&self) -> &CatalogAddress {
+    pub(crate) fn address(&self) -> &CatalogAddress {
         self.0.manager()
     }
 
     /// Takes a connection. Waits while all are in use.
-    pub(super) async fn take(&self) -> Result<Pooled, ConnectError> {
+    pub(crate) async fn take(&self) -> Result<Pooled, ConnectError> {
         self.0.retain(|_, metrics| metrics.last_used() < IDLE_MAX);
         match self.0.get().await {
             Ok(object) => Ok(Pooled(Some(object))),
@@ -47,29 +47,29 @@ impl Pool {
     }
 
     /// Closes the connections that are not in use.
-    pub(super) fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.0.retain(|_, _| false);
     }
 }
 
 /// A connection of the pool. Unless it is given back, it is closed, which ends its transaction.
-pub(super) struct Pooled(Option<Object<CatalogAddress>>);
+pub(crate) struct Pooled(Option<Object<CatalogAddress>>);
 
 impl Pooled {
     fn object(&self) -> &Object<CatalogAddress> {
         self.0.as_ref().expect("only its end takes the object")
     }
 
-    pub(super) fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.object().client
     }
 
     /// Whether it was in the pool, where it may have broken unnoticed.
-    pub(super) fn is_reused(&self) -> bool {
+    pub(crate) fn is_reused(&self) -> bool {
         Object::metrics(self.object()).recycle_count > 0
     }
 
-    pub(super) fn give_back(mut self) {
+    pub(crate) fn give_back(mut self) {
         self.0.take();
     }
 }

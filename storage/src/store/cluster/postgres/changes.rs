@@ -62,7 +62,7 @@ impl Changes {
     }
 
     /// Applies the changes that followed this state.
-    pub(super) fn apply(&mut self, later: Changes) {
+    pub(crate) fn apply(&mut self, later: Changes) {
         if later.is_whole {
             *self = later;
             return;
@@ -106,7 +106,7 @@ impl PostgresCatalog {
     }
 }
 
-pub(super) async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallError> {
+pub(crate) async fn read(connection: &mut Connection, since: u64) -> Result<Changes, CallError> {
     let head = connection.one(HEAD, &[]).await?;
     let (version, forgotten) = (unsigned(&head, 0), unsigned(&head, 3));
     let is_whole = since == 0 || since < forgotten || since > version;

@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use super::catalog::{PostgresCatalog, is_open, unsigned};
 use crate::catalog::CatalogError;
+use crate::store::cluster::postgres::catalog::{PostgresCatalog, is_open, unsigned};
 
 /// Log objects that this node flushes.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct Claim {
 
 impl PostgresCatalog {
     /// The versions of the log objects that nodes are flushing.
-    pub(super) fn claimed(&self) -> Result<Vec<u64>, CatalogError> {
+    pub(crate) fn claimed(&self) -> Result<Vec<u64>, CatalogError> {
         self.transaction(async |connection| {
             let claimed =
                 "select version from log_objects where flushed is null and claimed_until >= now()";
@@ -65,7 +65,7 @@ impl PostgresCatalog {
     }
 
     /// Extends a claim after a step of the flush. A timer would also extend that of a hung flush.
-    pub(super) fn renew_claim(&self, claim: &Claim, period: Duration) -> Result<(), CatalogError> {
+    pub(crate) fn renew_claim(&self, claim: &Claim, period: Duration) -> Result<(), CatalogError> {
         let (claim, seconds) = (claim.number as i64, period.as_secs_f64());
         self.transaction(async |connection| {
             let renewing = "update log_objects set claimed_until = now() + $2 * interval '1 second'

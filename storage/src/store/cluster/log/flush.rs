@@ -7,15 +7,15 @@ use std::time::Duration;
 use futures::executor::block_on;
 use object_store::ObjectStoreExt as _;
 
-use super::Node;
 use super::claim::Claim;
-use super::flush_note::{self, FlushNote};
 use super::follow::Unflushed;
 use crate::catalog::{Catalog as _, Checkpoint, FlushCommit};
 use crate::compaction::{FlushError, FlushOutput, ShardNumbers as _};
 use crate::memtable::ImmutableMemtable;
 use crate::metrics::Step;
 use crate::store::StoreInner;
+use crate::store::cluster::Node;
+use crate::store::cluster::flush_note::{self, FlushNote};
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::SeqNo;
 

@@ -12,8 +12,8 @@ use lru::LruCache;
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Identity};
 
-use super::catalog::{PostgresCatalog, unsigned};
 use crate::catalog::CatalogError;
+use crate::store::cluster::postgres::catalog::{PostgresCatalog, unsigned};
 
 /// How long a node may take. A reader that waits longer would be faster with the object store.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -37,7 +37,7 @@ pub struct PeerSettings {
 
 /// The other nodes, and what this node keeps for them.
 #[derive(Debug)]
-pub(super) struct Peers {
+pub(crate) struct Peers {
     client: Client,
     token: Option<String>,
     /// The addresses of sessions that were asked for; none for those without one.
@@ -52,7 +52,7 @@ struct Written {
 }
 
 impl Peers {
-    pub(super) fn new(settings: &PeerSettings) -> Result<Peers, String> {
+    pub(crate) fn new(settings: &PeerSettings) -> Result<Peers, String> {
         let mut client = Client::builder().timeout(ANSWER_TIMEOUT).no_proxy();
         if let Some([certificate, key, ca]) = &settings.tls {
             let read = |path: &PathBuf| {
@@ -80,7 +80,7 @@ impl Peers {
     }
 
     /// Keeps a log object that this node has written.
-    pub(super) fn keep(&self, session: u64, number: u64, object: Bytes) {
+    pub(crate) fn keep(&self, session: u64, number: u64, object: Bytes) {
         let mut written = self.written.lock();
         written.bytes += object.len();
         if let Some((_, replaced)) = written.objects.push((session, number), object) {
@@ -94,12 +94,12 @@ impl Peers {
     }
 
     /// A log object that this node has written lately.
-    pub(super) fn written(&self, session: u64, number: u64) -> Option<Bytes> {
+    pub(crate) fn written(&self, session: u64, number: u64) -> Option<Bytes> {
         self.written.lock().objects.get(&(session, number)).cloned()
     }
 
     /// Learns the addresses of sessions that are not known yet.
-    pub(super) fn learn(
+    pub(crate) fn learn(
         &self,
         catalog: &PostgresCatalog,
         sessions: impl Iterator<Item = u64>,
@@ -124,7 +124,7 @@ impl Peers {
     }
 
     /// Asks the writer of a log object for it; none if it has no address or does not answer.
-    pub(super) async fn ask(&self, session: u64, number: u64) -> Option<Bytes> {
+    pub(crate) async fn ask(&self, session: u64, number: u64) -> Option<Bytes> {
         let address = self.addresses.lock().get(&session).cloned().flatten()?;
         let mut request = self.client.get(format!("{address}/log/{session}/{number}"));
         if let Some(token) = &self.token {

@@ -24,7 +24,7 @@ use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, Socket};
 
-pub(super) use error::ConnectError;
+pub(crate) use error::ConnectError;
 use hosts::{Host, Place};
 use order::Order;
 use parameters::{Parameters, warn_once};
@@ -35,9 +35,9 @@ use tls::{Mode, TlsSettings};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where the catalog is, and how to connect to it.
-pub(super) struct CatalogAddress {
+pub(crate) struct CatalogAddress {
     /// Without the password, for messages.
-    pub(super) shown: String,
+    pub(crate) shown: String,
     hosts: Vec<Host>,
     order: Order<usize>,
     /// What is the same for all hosts.
@@ -49,8 +49,8 @@ pub(super) struct CatalogAddress {
 }
 
 /// An open connection. Dropping it closes the socket, also if the server does not answer.
-pub(super) struct Connected {
-    pub(super) client: Client,
+pub(crate) struct Connected {
+    pub(crate) client: Client,
     task: tokio::task::AbortHandle,
 }
 
@@ -62,7 +62,7 @@ impl Drop for Connected {
 
 impl CatalogAddress {
     /// Reads a URI or a string of `keyword=value` pairs.
-    pub(super) fn parse(address: &str) -> Result<CatalogAddress, String> {
+    pub(crate) fn parse(address: &str) -> Result<CatalogAddress, String> {
         let variable = |name: &str| match name {
             "HOME" => std::env::home_dir().map(Into::into),
             _ => std::env::var_os(name),
@@ -96,7 +96,7 @@ impl CatalogAddress {
     }
 
     /// Connects to a host that accepts writes. The caller may cancel this at any time.
-    pub(super) async fn connect(&self) -> Result<Connected, ConnectError> {
+    pub(crate) async fn connect(&self) -> Result<Connected, ConnectError> {
         let connect = |index: usize| async move {
             let host = &self.hosts[index];
             let connected = self.connect_host(host).await;

@@ -11,13 +11,13 @@ use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::address::{CatalogAddress, ConnectError};
 use super::history::{self, CommitId, SeenCommits};
-use super::metrics::ClusterMetrics;
-use super::network::Network;
 use super::parameter::Parameter;
 use super::pool::{Pool, Pooled};
+use crate::store::cluster::metrics::ClusterMetrics;
+use crate::store::cluster::network::Network;
 
 /// How long one call may take, from the wait for a connection to the last answer.
-pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Both name their isolation, because a database or a role may have another default.
@@ -33,7 +33,7 @@ const SETTINGS: &str = "set local search_path to needle;
 
 /// Why a call had no result.
 #[derive(Debug)]
-pub(super) enum CallError {
+pub(crate) enum CallError {
     /// The server refused a statement, or the connection broke.
     Postgres(tokio_postgres::Error),
     Connect(ConnectError),
@@ -52,7 +52,7 @@ impl From<tokio_postgres::Error> for CallError {
 
 impl CallError {
     /// Whether the server answered with this code.
-    pub(super) fn is(&self, code: &SqlState) -> bool {
+    pub(crate) fn is(&self, code: &SqlState) -> bool {
         matches!(self, CallError::Postgres(error) if error.code() == Some(code))
     }
 }
@@ -83,14 +83,14 @@ impl fmt::Display for CallError {
 
 /// The state of the catalog at the begin or the end of a transaction.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Head {
-    pub(super) commit: CommitId,
+pub(crate) struct Head {
+    pub(crate) commit: CommitId,
     /// Whether the catalog is known to lack commits.
-    pub(super) is_lost: bool,
+    pub(crate) is_lost: bool,
 }
 
 /// The database of the catalog.
-pub(super) struct Database {
+pub(crate) struct Database {
     pool: Pool,
     network: Arc<Network>,
     seen: SeenCommits,
@@ -104,13 +104,13 @@ impl fmt::Debug for Database {
 }
 
 /// A connection in a transaction.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     pooled: Pooled,
     metrics: ClusterMetrics,
 }
 
 impl Connection {
-    pub(super) async fn query(
+    pub(crate) async fn query(
         &mut self,
         sql: &'static str,
         parameters: &[&dyn Parameter],
@@ -121,7 +121,7 @@ impl Connection {
     }
 
     /// The only row of a result.
-    pub(super) async fn one(
+    pub(crate) async fn one(
         &mut self,
         sql: &'static str,
         parameters: &[&dyn Parameter],
@@ -131,13 +131,13 @@ impl Connection {
     }
 
     /// Runs statements without parameters.
-    pub(super) async fn run(&mut self, sql: &str) -> Result<(), CallError> {
+    pub(crate) async fn run(&mut self, sql: &str) -> Result<(), CallError> {
         self.metrics.statements.inc();
         Ok(self.pooled.client().batch_execute(sql).await?)
     }
 
     /// The state of the catalog, as this transaction sees it.
-    pub(super) async fn head(&mut self) -> Result<Head, CallError> {
+    pub(crate) async fn head(&mut self) -> Result<Head, CallError> {
         Ok(self.head_between("", &[], "").await?.0)
     }
 
@@ -175,7 +175,7 @@ fn no_head() -> CallError {
 }
 
 impl Database {
-    pub(super) fn new(
+    pub(crate) fn new(
         address: CatalogAddress,
         connections_max: usize,
         network: Arc<Network>,
@@ -185,12 +185,12 @@ impl Database {
         Database { pool, network, seen: SeenCommits::default(), metrics }
     }
 
-    pub(super) fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.pool.address().shown
     }
 
     /// The state of the catalog, with one statement.
-    pub(super) fn head(&self, timeout: Duration) -> Result<Head, CallError> {
+    pub(crate) fn head(&self, timeout: Duration) -> Result<Head, CallError> {
         self.wait(timeout, async {
             let seen = self.seen.list();
             let (connection, head) = self.begin("", &seen).await?;
@@ -200,14 +200,14 @@ impl Database {
     }
 
     /// Runs statements in one transaction and waits for them.
-    pub(super) fn transaction<T>(
+    pub(crate) fn transaction<T>(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
         self.transaction_within(CALL_TIMEOUT, work)
     }
 
-    pub(super) fn transaction_within<T>(
+    pub(crate) fn transaction_within<T>(
         &self,
         timeout: Duration,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
@@ -216,7 +216,7 @@ impl Database {
     }
 
     /// Runs statements that all read the same state.
-    pub(super) fn snapshot<T>(
+    pub(crate) fn snapshot<T>(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
@@ -224,7 +224,7 @@ impl Database {
     }
 
     /// Runs a transaction that does not rely on the tables of this version.
-    pub(super) fn without_tables(
+    pub(crate) fn without_tables(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<(), CallError>,
     ) -> Result<(), CallError> {

@@ -12,12 +12,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 
-use super::catalog::{LOST, PostgresCatalog, unsigned};
-use super::database::{CallError, Connection};
-use super::{Node, log_object};
+use super::log_object;
 use crate::catalog::CatalogError;
 use crate::model::RecordId;
 use crate::store::StoreInner;
+use crate::store::cluster::Node;
+use crate::store::cluster::objects::write_wait;
+use crate::store::cluster::postgres::catalog::{LOST, PostgresCatalog, unsigned};
+use crate::store::cluster::postgres::database::{CallError, Connection};
 use crate::store::group_commit::{PendingWrite, refuse};
 use crate::store::write_request::AppendError;
 use crate::wal::{Frame, RequestDigest, SeqNo};
@@ -35,16 +37,16 @@ const BURST_WRITES: u32 = 240;
 const GATHERED_BYTES_MAX: usize = 8 << 20;
 
 /// One request of a log object.
-pub(super) struct LoggedRequest {
-    pub(super) digest: Option<RequestDigest>,
-    pub(super) records: u64,
+pub(crate) struct LoggedRequest {
+    pub(crate) digest: Option<RequestDigest>,
+    pub(crate) records: u64,
     /// Memory that its records take on a node.
-    pub(super) memory: u64,
+    pub(crate) memory: u64,
 }
 
 impl LoggedRequest {
     /// A request of an object that another process wrote. Its memory is an estimate.
-    pub(super) fn of_frame(frame: &Frame) -> LoggedRequest {
+    pub(crate) fn of_frame(frame: &Frame) -> LoggedRequest {
         let (records, memory) = (frame.record_count.into(), frame.payload_bytes() as u64);
         LoggedRequest { digest: frame.digest, records, memory }
     }
@@ -52,20 +54,20 @@ impl LoggedRequest {
 
 /// A log object that is in the catalog.
 #[derive(Debug)]
-pub(super) struct Committed {
+pub(crate) struct Committed {
     /// Its session and its number.
-    pub(super) name: (u64, u64),
-    pub(super) version: u64,
-    pub(super) record_first: RecordId,
+    pub(crate) name: (u64, u64),
+    pub(crate) version: u64,
+    pub(crate) record_first: RecordId,
     /// Requests that were stored before, by their place.
-    pub(super) repeated: Vec<u64>,
+    pub(crate) repeated: Vec<u64>,
     /// Memory of all records that are not in shards.
-    pub(super) unflushed_bytes: u64,
+    pub(crate) unflushed_bytes: u64,
 }
 
 impl Node {
     /// Lets requests gather after a write, because object stores charge for each write.
-    pub(super) fn wait_for_next_write(&self, store: &StoreInner) {
+    pub(crate) fn wait_for_next_write(&self, store: &StoreInner) {
         let interval = Duration::from_millis(self.settings.commit_interval_ms);
         let (now, burst) = (Instant::now(), interval * BURST_WRITES);
         let mut paid_until = self.writes_paid_until.lock();
@@ -75,7 +77,7 @@ impl Node {
     }
 
     /// Stores a group of requests and answers their senders.
-    pub(super) fn commit_group(&self, store: &StoreInner, group: Vec<PendingWrite>) {
+    pub(crate) fn commit_group(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         match self.write(&group) {
             Ok(committed) => {
                 *store.last_append_failure.lock() = None;
@@ -124,8 +126,7 @@ impl Node {
         let size = bytes.len() as u64;
         let written = self.network.wait(async {
             let writing = self.objects.put(&path, bytes.clone().into());
-            tokio::time::timeout(super::objects::write_wait(WRITE_WAIT_MAX, bytes.len()), writing)
-                .await
+            tokio::time::timeout(write_wait(WRITE_WAIT_MAX, bytes.len()), writing).await
         });
         match written {
             Ok(written) => written.map_err(|error| error.to_string())?,
@@ -179,7 +180,7 @@ impl Node {
 impl PostgresCatalog {
     /// Lists a log object, numbers its records, and finds the requests in it that were stored
     /// before, by any node. None if the session is closed.
-    pub(super) fn commit_log_object(
+    pub(crate) fn commit_log_object(
         &self,
         session: u64,
         number: u64,
@@ -215,7 +216,7 @@ impl PostgresCatalog {
 
     /// Notes that the senders of an object got an error, unless it is listed. Returns whether the
     /// session is open.
-    pub(super) fn refuse_log_object(
+    pub(crate) fn refuse_log_object(
         &self,
         session: u64,
         number: u64,
@@ -248,7 +249,7 @@ async fn writer(connection: &mut Connection, session: i64) -> Result<Writer, Cal
 }
 
 /// Settles the objects of a session up to this number. Returns false if they are settled already.
-pub(super) async fn settle(
+pub(crate) async fn settle(
     connection: &mut Connection,
     session: i64,
     number: i64,
@@ -260,7 +261,7 @@ pub(super) async fn settle(
 }
 
 /// The object is given by its session, its number and its length.
-pub(super) async fn list(
+pub(crate) async fn list(
     connection: &mut Connection,
     [session, number, bytes]: [i64; 3],
     requests: &[LoggedRequest],

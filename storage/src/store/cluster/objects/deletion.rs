@@ -8,12 +8,12 @@ use object_store::path::Path;
 use object_store::{Error, ObjectStore, Result};
 
 /// Deletes those of the objects that are there.
-pub(super) fn delete_all(objects: &dyn ObjectStore, paths: Vec<Path>) -> Result<()> {
+pub(crate) fn delete_all(objects: &dyn ObjectStore, paths: Vec<Path>) -> Result<()> {
     delete_some(objects, paths).1
 }
 
 /// Returns the objects that may still be there, and the first error.
-pub(super) fn delete_some(
+pub(crate) fn delete_some(
     objects: &dyn ObjectStore,
     paths: Vec<Path>,
 ) -> (HashSet<Path>, Result<()>) {

@@ -3,6 +3,8 @@
 //! other bytes is an error, so a process that was suspended for a long time overwrites nothing.
 
 mod create;
+pub(super) mod deletion;
+mod store_address;
 #[cfg(test)]
 mod tests;
 
@@ -27,7 +29,6 @@ use tokio::task::AbortHandle;
 
 use super::metrics::ObjectRequests;
 use super::network::Network;
-use super::store_address;
 use create::{Creation, transfer_time};
 
 /// How long the first byte of a read, or the listing of one small folder, may take.

@@ -29,7 +29,7 @@ use object_store::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
-use super::changes::Changes;
+use super::postgres::changes::Changes;
 use crate::disk::{Disk, Entry, read_all};
 use crate::id_index::run_of;
 

@@ -13,16 +13,17 @@ use futures::stream::{self, StreamExt as _};
 use object_store::ObjectStoreExt as _;
 use parking_lot::Mutex;
 
-use super::changes::{Changes, LogObject};
 use super::commit::Committed;
-use super::database::CALL_TIMEOUT;
-use super::{Node, log_object};
+use super::log_object;
 use crate::catalog::CatalogError;
 use crate::memtable::{DataGap, MemBatch, StoreState};
 use crate::metrics::Step;
 use crate::model::{RecordId, UnixNanos};
 use crate::shard::ShardMeta;
 use crate::store::StoreInner;
+use crate::store::cluster::Node;
+use crate::store::cluster::postgres::changes::{Changes, LogObject};
+use crate::store::cluster::postgres::database::CALL_TIMEOUT;
 
 /// Log objects that are read at once.
 const READS_AT_ONCE: usize = 16;
@@ -38,7 +39,7 @@ const FOLLOW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A node's copy of the catalog.
 #[derive(Debug, Default)]
-pub(super) struct Follower {
+pub(crate) struct Follower {
     /// How many rounds have begun. A round reads all changes since the last.
     rounds: AtomicU64,
     copy: Mutex<CatalogCopy>,
@@ -55,7 +56,7 @@ pub(super) struct Follower {
     /// Whether the next round reads the whole catalog.
     is_forgotten: AtomicBool,
     /// The version at which a caller asked to merge all shards, if that is not done.
-    pub(super) merge_wanted: Mutex<Option<u64>>,
+    pub(crate) merge_wanted: Mutex<Option<u64>>,
 }
 
 #[derive(Debug, Default)]
@@ -106,20 +107,20 @@ struct UnflushedObject {
 
 /// The log objects that can be flushed.
 #[derive(Debug, Default)]
-pub(super) struct Unflushed {
-    pub(super) batches: BTreeMap<u64, Vec<Arc<MemBatch>>>,
+pub(crate) struct Unflushed {
+    pub(crate) batches: BTreeMap<u64, Vec<Arc<MemBatch>>>,
     /// The session and the number of each, by version.
-    pub(super) names: HashMap<u64, (u64, u64)>,
-    pub(super) bytes: usize,
+    pub(crate) names: HashMap<u64, (u64, u64)>,
+    pub(crate) bytes: usize,
     /// When this node first saw the oldest of them, by the monotonic clock.
-    pub(super) oldest: Option<Duration>,
+    pub(crate) oldest: Option<Duration>,
     /// Whether a caller of `flush` waits for one of them.
-    pub(super) is_wanted: bool,
+    pub(crate) is_wanted: bool,
 }
 
 impl Follower {
     /// Keeps the records of a log object that this node has written, for the next round.
-    pub(super) fn offer(&self, committed: &Committed, batches: Vec<MemBatch>) {
+    pub(crate) fn offer(&self, committed: &Committed, batches: Vec<MemBatch>) {
         let (version, first) = (committed.version, committed.record_first);
         let mut own = self.own.lock();
         if self.version.load(Ordering::Acquire) < version {
@@ -128,19 +129,19 @@ impl Follower {
     }
 
     /// Forgets the copy, so that the next round reads the whole catalog.
-    pub(super) fn forget(&self) {
+    pub(crate) fn forget(&self) {
         self.is_forgotten.store(true, Ordering::Release);
     }
 
     /// The oldest version that a snapshot of this node may still read.
-    pub(super) fn reads_from(&self) -> u64 {
+    pub(crate) fn reads_from(&self) -> u64 {
         let mut versions = self.read_versions.lock();
         versions.retain(|version| version.strong_count() > 0);
         versions.iter().filter_map(Weak::upgrade).map(|version| *version).min().unwrap_or(0)
     }
 
     /// The log objects that are in no shard, except those of the `claimed` versions.
-    pub(super) fn unflushed(&self, claimed: &[u64]) -> Unflushed {
+    pub(crate) fn unflushed(&self, claimed: &[u64]) -> Unflushed {
         let claimed: HashSet<&u64> = claimed.iter().collect();
         let copy = self.copy.lock();
         let mut unflushed = Unflushed::default();
@@ -159,7 +160,7 @@ impl Follower {
 impl Node {
     /// Looks for changes until the store closes. After a failure of the catalog, only this thread
     /// tries again.
-    pub(super) fn run_follow_loop(&self, store: &StoreInner) {
+    pub(crate) fn run_follow_loop(&self, store: &StoreInner) {
         while !store.is_closing() {
             store.closed_within(FOLLOW_INTERVAL);
             if self.follower.is_outdated.load(Ordering::Acquire) {
@@ -173,7 +174,7 @@ impl Node {
     /// Brings the node's copy up to date with everything that was committed before this call.
     /// Callers that arrive during a round share the next. After a failure it returns at once, and
     /// responses say since when records may be missing.
-    pub(super) fn follow_now(&self, store: &StoreInner) {
+    pub(crate) fn follow_now(&self, store: &StoreInner) {
         let begun = self.follower.rounds.load(Ordering::Acquire);
         while !self.follower.is_outdated.load(Ordering::Acquire) {
             let Some(mut copy) = self.follower.copy.try_lock_for(FOLLOW_INTERVAL) else { continue };
@@ -249,7 +250,7 @@ impl Node {
     }
 
     /// Reads what a round could not read, until the store closes. No query waits for it.
-    pub(super) fn run_reread_loop(&self, store: &StoreInner) {
+    pub(crate) fn run_reread_loop(&self, store: &StoreInner) {
         while !store.is_closing() {
             store.closed_within(RETRY_AFTER);
             if self.follower.is_store_slow.load(Ordering::Acquire) && self.store_answers() {

@@ -18,15 +18,15 @@ pub(crate) struct CommitId {
 /// The commits that this process saw, without those that a later one is known to follow. There are
 /// several only if transactions ran at the same time, perhaps on two servers.
 #[derive(Debug, Default)]
-pub(super) struct SeenCommits(Mutex<Vec<CommitId>>);
+pub(crate) struct SeenCommits(Mutex<Vec<CommitId>>);
 
 impl SeenCommits {
-    pub(super) fn list(&self) -> Vec<CommitId> {
+    pub(crate) fn list(&self) -> Vec<CommitId> {
         self.0.lock().clone()
     }
 
     /// Remembers a commit in place of those that were found in its history.
-    pub(super) fn advance(&self, found: &[CommitId], commit: CommitId) {
+    pub(crate) fn advance(&self, found: &[CommitId], commit: CommitId) {
         let mut seen = self.0.lock();
         seen.retain(|known| *known != commit && !found.contains(known));
         seen.push(commit);
@@ -35,7 +35,7 @@ impl SeenCommits {
 
 /// A condition on `needle.head`: the catalog lacks one of these commits. Those before
 /// `history_from` do not count, because a repair has dealt with them, or they are very old.
-pub(super) fn lacks(commits: &[CommitId]) -> String {
+pub(crate) fn lacks(commits: &[CommitId]) -> String {
     let missing = commits.iter().map(|commit| {
         format!(" or history_from <= {} and {}", commit.version, is_missing(*commit))
     });
@@ -43,12 +43,12 @@ pub(super) fn lacks(commits: &[CommitId]) -> String {
 }
 
 /// A condition: the catalog lacks this commit, however old it is.
-pub(super) fn is_missing(CommitId { version, stamp }: CommitId) -> String {
+pub(crate) fn is_missing(CommitId { version, stamp }: CommitId) -> String {
     format!("not exists (select from needle.history where version = {version} and stamp = {stamp})")
 }
 
 /// The statement that stops all writes if a condition on `needle.head` holds.
-pub(super) fn stop_writes_if(condition: &str) -> String {
+pub(crate) fn stop_writes_if(condition: &str) -> String {
     format!(
         "with lost as (
             update needle.head set lost = true where not lost and {condition} returning 1)

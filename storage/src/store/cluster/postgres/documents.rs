@@ -8,13 +8,13 @@ use std::sync::Arc;
 use tokio_postgres::Row;
 
 use super::catalog::PostgresCatalog;
-use super::metrics::ClusterMetrics;
-use super::network::Network;
-use super::settings::ClusterSettings;
 use crate::catalog::CatalogError;
 use crate::metadata::{
     Document, DocumentKey, DocumentKind, DocumentVersion, MetadataError, MetadataStore,
 };
+use crate::store::cluster::metrics::ClusterMetrics;
+use crate::store::cluster::network::Network;
+use crate::store::cluster::settings::ClusterSettings;
 
 /// Connects a command to the documents of a cluster. It needs no access to the object store.
 pub fn cluster_metadata(settings: &ClusterSettings) -> Result<Arc<dyn MetadataStore>, String> {

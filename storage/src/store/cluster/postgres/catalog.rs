@@ -10,10 +10,7 @@ use tokio_postgres::Row;
 use super::address::CatalogAddress;
 use super::database::{CallError, Connection, Database, Head};
 use super::history::CommitId;
-use super::metrics::ClusterMetrics;
-use super::network::Network;
-use super::settings::ClusterSettings;
-use super::{flush_note, history, schema};
+use super::{history, schema};
 use crate::catalog::{
     Catalog, CatalogError, Deletion, FlushCommit, Tombstone, column_of, column_text,
 };
@@ -23,11 +20,15 @@ use crate::layout::ID_INDEX_DIR;
 use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
 use crate::retention::Retention;
 use crate::shard::{ColumnType, FlushIdSet, FooterRegion, ShardMeta};
+use crate::store::cluster::flush_note;
+use crate::store::cluster::metrics::ClusterMetrics;
+use crate::store::cluster::network::Network;
+use crate::store::cluster::settings::ClusterSettings;
 use crate::store::open::OpenError;
 use crate::wal::SeqNo;
 
 /// Raises the version and returns it: the first change of a transaction that queries can see.
-pub(super) const NEXT_VERSION: &str = "update head set version = version + 1 returning version";
+pub(crate) const NEXT_VERSION: &str = "update head set version = version + 1 returning version";
 
 /// Why nothing is written while `head.lost` is set.
 pub(crate) const LOST: &str = "it lacks transactions that were committed, perhaps after a failover \
@@ -37,14 +38,14 @@ pub(crate) const LOST: &str = "it lacks transactions that were committed, perhap
 const INSERT_SHARD: &str = "insert into shards values
     ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)";
 /// The shards that were added after a version and are still there.
-pub(super) const SELECT_SHARDS: &str = "select path, id, tenant, signal, time_min, time_max,
+pub(crate) const SELECT_SHARDS: &str = "select path, id, tenant, signal, time_min, time_max,
     record_min, record_max, rows, bytes, format, footer_offset, footer_crc32, flush_ids
     from shards where added > $1 and removed is null order by time_max";
 
 /// The catalog, as one session of a node uses it.
 #[derive(Debug)]
 pub(crate) struct PostgresCatalog {
-    pub(super) database: Database,
+    pub(crate) database: Database,
     /// The number of this node's session.
     session: AtomicI64,
 }
@@ -64,15 +65,15 @@ impl PostgresCatalog {
         Ok(catalog)
     }
 
-    pub(super) fn session(&self) -> i64 {
+    pub(crate) fn session(&self) -> i64 {
         self.session.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_session(&self, session: i64) {
+    pub(crate) fn set_session(&self, session: i64) {
         self.session.store(session, Ordering::Relaxed);
     }
 
-    pub(super) fn failed(&self, error: CallError) -> CatalogError {
+    pub(crate) fn failed(&self, error: CallError) -> CatalogError {
         CatalogError::Postgres {
             address: self.database.address().to_owned(),
             reason: error.to_string(),
@@ -80,12 +81,12 @@ impl PostgresCatalog {
         }
     }
 
-    pub(super) fn head(&self, timeout: Duration) -> Result<Head, CatalogError> {
+    pub(crate) fn head(&self, timeout: Duration) -> Result<Head, CatalogError> {
         self.database.head(timeout).map_err(|error| self.failed(error))
     }
 
     /// Runs statements that all read the same state.
-    pub(super) fn snapshot<T>(
+    pub(crate) fn snapshot<T>(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CatalogError> {
@@ -103,7 +104,7 @@ impl PostgresCatalog {
     }
 
     /// Stops all writes unless a commit is in the history. Returns whether writes are stopped.
-    pub(super) fn stop_writes_without(&self, commit: CommitId) -> Result<bool, CatalogError> {
+    pub(crate) fn stop_writes_without(&self, commit: CommitId) -> Result<bool, CatalogError> {
         self.transaction(async |connection| {
             connection.run(&history::stop_writes_if(&history::is_missing(commit))).await?;
             Ok(connection.head().await?.is_lost)
@@ -115,7 +116,7 @@ impl PostgresCatalog {
         self.transaction(async |connection| connection.run(&history::stop_writes_if("true")).await)
     }
 
-    pub(super) fn transaction<T>(
+    pub(crate) fn transaction<T>(
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CatalogError> {
@@ -124,7 +125,7 @@ impl PostgresCatalog {
 
     /// Runs a transaction that lists new objects. It fails if one of them may have been deleted
     /// because its session was closed. After a failure the objects are garbage.
-    pub(super) fn publishing(
+    pub(crate) fn publishing(
         &self,
         drafts: &[String],
         work: impl AsyncFnOnce(&mut Connection) -> Result<(), CallError>,
@@ -174,7 +175,7 @@ impl PostgresCatalog {
     }
 
     /// Whether the cluster has never held a record.
-    pub(super) fn is_new(&self) -> Result<bool, CatalogError> {
+    pub(crate) fn is_new(&self) -> Result<bool, CatalogError> {
         self.transaction(async |connection| {
             Ok(connection.one("select next_record = 1 from head", &[]).await?.get(0))
         })
@@ -190,7 +191,7 @@ impl PostgresCatalog {
     /// Takes or renews the exclusive right to a kind of work. It only saves work that two nodes
     /// would do: what they publish is checked by itself. So a holder loses it as soon as it has
     /// missed a few signs of life.
-    pub(super) fn lease(&self, name: &str, period: Duration) -> Result<bool, CatalogError> {
+    pub(crate) fn lease(&self, name: &str, period: Duration) -> Result<bool, CatalogError> {
         let session = self.session();
         let seconds = period.as_secs_f64();
         self.transaction(async |connection| {
@@ -399,7 +400,7 @@ fn run_prefix(run: u64) -> String {
 }
 
 /// Whether a session is open. If so, it stays open until the transaction ends.
-pub(super) async fn is_open(connection: &mut Connection, session: i64) -> Result<bool, CallError> {
+pub(crate) async fn is_open(connection: &mut Connection, session: i64) -> Result<bool, CallError> {
     let open = "select from nodes where session = $1 and closed is null for share";
     Ok(!connection.query(open, &[&session]).await?.is_empty())
 }
@@ -427,7 +428,7 @@ async fn end_claim(connection: &mut Connection, claim: i64) -> Result<i64, CallE
     Ok(version)
 }
 
-pub(super) async fn insert_shard(
+pub(crate) async fn insert_shard(
     connection: &mut Connection,
     shard: &ShardMeta,
     version: i64,
@@ -457,7 +458,7 @@ pub(super) async fn insert_shard(
         .map(drop)
 }
 
-pub(super) async fn insert_run(
+pub(crate) async fn insert_run(
     connection: &mut Connection,
     run: &RunSize,
     version: i64,
@@ -474,7 +475,7 @@ async fn note_tombstones(connection: &mut Connection) -> Result<(), CallError> {
     connection.query(noting, &[]).await.map(drop)
 }
 
-pub(super) async fn tombstones(connection: &mut Connection) -> Result<Vec<Tombstone>, CallError> {
+pub(crate) async fn tombstones(connection: &mut Connection) -> Result<Vec<Tombstone>, CallError> {
     let listing = "select number, tenant, term, before_record from tombstones order by number";
     connection.query(listing, &[]).await?.iter().map(tombstone).collect()
 }
@@ -494,7 +495,7 @@ fn tenant(row: &Row, column: usize) -> Result<Tenant, CallError> {
 }
 
 /// A shard from the columns of [`SELECT_SHARDS`].
-pub(super) fn shard(row: &Row) -> Result<ShardMeta, CallError> {
+pub(crate) fn shard(row: &Row) -> Result<ShardMeta, CallError> {
     let signal: &str = row.get(3);
     let damaged = |what: String| CallError::Refused(format!("a shard has {what}"));
     // A column saturates in the year 2262; later times sort after everything else.
@@ -525,6 +526,6 @@ pub(super) fn shard(row: &Row) -> Result<ShardMeta, CallError> {
     })
 }
 
-pub(super) fn unsigned(row: &Row, column: usize) -> u64 {
+pub(crate) fn unsigned(row: &Row, column: usize) -> u64 {
     row.get::<_, i64>(column) as u64
 }

@@ -24,7 +24,7 @@ const FORMS: &str = "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/
                      file:///FOLDER";
 
 /// Opens a client without sending a request.
-pub(super) fn client(address: &str) -> Result<Arc<dyn ObjectStore>, String> {
+pub(crate) fn client(address: &str) -> Result<Arc<dyn ObjectStore>, String> {
     StoreAddress::parse(address)?.client(&Variables::of_process())
 }
 

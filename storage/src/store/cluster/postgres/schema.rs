@@ -26,7 +26,7 @@ const TRIES_MAX: u32 = 5;
 
 /// Applies the missing migrations, in one transaction. Fails if a newer version of needle has
 /// changed the tables.
-pub(super) fn migrate(database: &Database) -> Result<(), CallError> {
+pub(crate) fn migrate(database: &Database) -> Result<(), CallError> {
     let mut tries = 1;
     loop {
         match database.without_tables(apply_missing) {

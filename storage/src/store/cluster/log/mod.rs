@@ -1,0 +1,10 @@
+//! Takes records from their senders to shards: ingest nodes commit log objects, nodes that read
+//! follow them, and index nodes claim and flush them.
+
+mod claim;
+pub(super) mod commit;
+mod flush;
+pub(super) mod follow;
+pub(crate) mod log_object;
+pub(super) mod peers;
+pub(crate) mod unlisted;

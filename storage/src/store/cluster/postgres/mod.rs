@@ -1,0 +1,12 @@
+//! Keeps the catalog in PostgreSQL: the connection, the tables, and the statements that all roles
+//! share.
+
+pub(super) mod address;
+pub(super) mod catalog;
+pub(super) mod changes;
+pub(super) mod database;
+pub(super) mod documents;
+pub(super) mod history;
+mod parameter;
+mod pool;
+mod schema;
