@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::ledger::{Ledger, Try};
 use crate::random::Random;
 
-/// The roles of the nodes. A node that only ingests learns of other commits only by its own.
+/// The roles of the nodes.
 pub(super) const ROLES: [&str; 5] = ["ingest", "ingest", "index", "query", "ingest,index,query"];
 /// After this time a client gives up a request, as it has to at a frozen node.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -81,12 +81,15 @@ impl Clients {
         ask("POST", &url, b"").and_then(succeeded).map(drop)
     }
 
-    /// Audits answers until the end.
+    /// Audits answers until the end. It also deletes, so that deletions meet every fault.
     pub(super) fn read(&self, mut random: Random) {
         let nodes = nodes_with("query");
         while !self.stop.load(Ordering::Relaxed) {
             // During a fault a node may say that it does not know.
             let _ = self.audit(*random.pick(&nodes));
+            if random.happens(0.15) && !self.is_paused.load(Ordering::Relaxed) {
+                let _ = self.delete(*random.pick(&nodes), &mut random);
+            }
             std::thread::park_timeout(Duration::from_millis(random.between(200, 2_000)));
         }
     }

@@ -26,6 +26,8 @@ pub(super) struct Deployment<'a> {
     pub(super) store: StoreProxy,
     pub(super) cluster: Cluster,
     pub(super) begun: Instant,
+    /// When the last recovery ran `repair`.
+    pub(super) repaired: Option<Instant>,
     seed: u64,
     steps: String,
     logs: TempDir,
@@ -73,6 +75,7 @@ impl<'a> Deployment<'a> {
             store: StoreProxy::to(cluster.s3().port, Random::of(random.number(), 0), begun),
             cluster,
             begun,
+            repaired: None,
             seed,
             steps: String::new(),
             logs: tempfile::Builder::new().prefix("needle-campaign-").tempdir().unwrap(),

@@ -17,6 +17,11 @@ pub(super) fn fail_over(on: &mut Deployment<'_>, random: &mut Random) {
     if lacks_little {
         on.clients.is_paused.store(true, Ordering::Relaxed);
     }
+    // Otherwise its signs of life show it the lost commits, and it never adds to the new history.
+    if lacks_little || random.happens(0.5) {
+        on.note(&format!("node {} is cut off from the primary", order[0]));
+        on.nodes[order[0]].relay.point_to(None);
+    }
     let lags_from = Instant::now();
     standby.catch_up_with(&on.cluster.postgres);
     replication.point_to(None);
@@ -41,7 +46,7 @@ pub(super) fn fail_over(on: &mut Deployment<'_>, random: &mut Random) {
         on.note(&format!("node {node} can reach the new primary: {started:?}"));
         if ROLES[node].contains("ingest") {
             // These commits take the versions that the lost ones had.
-            for _ in 0..random.between(1, 4) {
+            for _ in 0..random.between(1, 6) {
                 send(on, node, random);
             }
         }
@@ -58,7 +63,7 @@ pub(super) fn replace_primary(on: &mut Deployment<'_>, successor: Postgres) {
 }
 
 /// The order in which the nodes reach the new primary. The first is often one that only ingests,
-/// because it is the least likely to have seen the lost commits.
+/// because it does not read the store, where the lost commits have left traces.
 fn order_of_return(random: &mut Random) -> Vec<usize> {
     let mut order = Vec::from_iter(0..ROLES.len());
     order.sort_by_cached_key(|_| random.number());

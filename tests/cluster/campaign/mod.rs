@@ -29,7 +29,7 @@ const ROUND_STEPS_MAX: u64 = 5;
 const SENDERS: u64 = 3;
 /// The rounds of `make test`. The first one runs however slow the machine is.
 const SHORT_RUN: [&[Step]; 2] = [
-    &[Step::Delete, Step::Backup, Step::Failover],
+    &[Step::Backup, Step::Delete, Step::Failover],
     &[Step::StoreErrors, Step::Kill, Step::Flush, Step::Freeze, Step::Kill],
 ];
 

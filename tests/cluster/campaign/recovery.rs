@@ -16,6 +16,7 @@ const ASKS_AFTER_REPAIR: Duration = Duration::from_secs(10);
 /// With `is_unattended`, nobody runs `check` until the nodes have found the lost commits.
 pub(super) fn recover(on: &mut Deployment<'_>, backups: &mut Backups, is_unattended: bool) {
     on.note("the faults end");
+    on.repaired = None;
     on.store.end_faults();
     (0..ROLES.len()).for_each(|node| on.set_frozen(node, false));
     for running in std::mem::take(&mut on.commands) {
@@ -53,19 +54,18 @@ pub(super) fn merge_and_restart(on: &mut Deployment<'_>) {
     assert_eq!(on.run(&["check"]), Some(0), "the cluster is not sound at the end");
 }
 
-/// Waits for a condition, and runs `repair` once if the nodes ask for it.
+/// Waits for a condition, and runs `repair` if the nodes ask for it. One repair must be enough.
 fn attend(on: &mut Deployment<'_>, condition: impl Fn(&mut Deployment<'_>) -> Result<(), String>) {
-    let (until, mut repaired) = (Instant::now() + DEADLINE, None::<Instant>);
+    let until = Instant::now() + DEADLINE;
     while let Err(reason) = condition(on) {
         assert!(Instant::now() < until, "the cluster does not recover: {reason}");
         if reason.contains("needle repair") {
             assert!(on.clients.ledger().has_loss(), "no commit is lost, but: {reason}");
-            if let Some(repaired) = repaired {
+            if let Some(repaired) = on.repaired {
                 assert!(repaired.elapsed() < ASKS_AFTER_REPAIR, "after a repair: {reason}");
             } else {
                 on.note(&format!("a node asks for a repair: {reason}"));
                 repair(on);
-                repaired = Some(Instant::now());
             }
         }
         on.pause(300);
@@ -86,6 +86,7 @@ fn repair(on: &mut Deployment<'_>) {
     // With 2 it reports a possible loss. The oracle decides whether there is one.
     let code = on.run(&["repair"]);
     assert!(matches!(code, Some(0 | 2)), "repair ends with {code:?}");
+    on.repaired = Some(Instant::now());
 }
 
 /// Whether all nodes run, acknowledge records and answer completely.
