@@ -198,8 +198,8 @@ impl ClusterAdmin {
         Ok(Some(known))
     }
 
-    /// Whether the catalog is a new one, and only nodes of format 1 have used the object store. These
-    /// do not record there that clients need a token.
+    /// Whether the catalog is a new one, and only nodes of format 1 have used the object store.
+    /// These do not record there that clients need a token.
     pub(crate) fn may_have_lost_tokens(&self) -> Result<bool, OpenError> {
         let (own, _) = self.catalog.marker()?;
         let markers = block_on(Marker::list(&self.objects))?;

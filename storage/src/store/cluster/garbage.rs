@@ -59,7 +59,9 @@ impl Node {
         let finding = || unlisted::find(&self.objects, &self.catalog);
         let Some(unlisted) = round.step(Step::UnlistedLog, finding) else { return };
         let mut abandoned = unlisted.clone();
-        abandoned.retain(|object| !object.is_garbage && !object.has_open_session);
+        abandoned.retain(|object| {
+            !object.is_garbage && object.silent_for.is_none_or(|time| self.is_long_silence(time))
+        });
         if round.step(Step::UnlistedLog, || self.adopt(&abandoned)).is_some() {
             let (window, lease) =
                 (Duration::from_millis(store.settings.dedup_window_ms), self.settings.lease());

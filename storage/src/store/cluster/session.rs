@@ -98,6 +98,13 @@ impl Node {
         }
     }
 
+    /// Whether another node has missed two signs of life while this one reached the catalog.
+    pub(super) fn is_long_silence(&self, silent_for: Duration) -> bool {
+        let connected_for = self.session.alive_since.lock().map(|since| since.elapsed());
+        silent_for.min(connected_for.unwrap_or_default())
+            > self.settings.lease() * 2 / SIGNS_PER_LEASE
+    }
+
     /// Starts a new session after another node has closed this one.
     pub(super) fn start_again(&self, closed: u64) -> Result<(), CatalogError> {
         let mut current = self.session.current.lock();

@@ -33,8 +33,8 @@ pub(crate) struct UnlistedObject {
     pub(crate) number: u64,
     /// Whether its senders got an error, or its records are in shards.
     pub(crate) is_garbage: bool,
-    /// Whether its node may be about to list it.
-    pub(crate) has_open_session: bool,
+    /// The time since its node's last sign of life; none if the session is closed.
+    pub(crate) silent_for: Option<Duration>,
 }
 
 impl UnlistedObject {
@@ -65,7 +65,8 @@ pub(crate) fn find(
     let (sessions, numbers): (Vec<i64>, Vec<i64>) =
         names.map(|(session, number)| (session as i64, number as i64)).unzip();
     let unlisted = "select session, number, number <= coalesce(settled, 0),
-            exists (select from nodes where session = stored.session and closed is null)
+            (select extract(epoch from now() - renewed)::float8 from nodes
+                where session = stored.session and closed is null)
         from unnest($1, $2) as stored (session, number) left join log_writers using (session)
         where not exists (select from log_objects
             where session = stored.session and number = stored.number)
@@ -76,7 +77,7 @@ pub(crate) fn find(
         session: unsigned(row, 0),
         number: unsigned(row, 1),
         is_garbage: row.get(2),
-        has_open_session: row.get(3),
+        silent_for: row.get::<_, Option<f64>>(3).map(|s| Duration::from_secs_f64(s.max(0.0))),
     });
     Ok(objects.collect())
 }
@@ -89,7 +90,7 @@ pub(crate) fn in_doubt(
     let deadline = Instant::now() + LISTING_WAIT_MAX;
     let mut in_doubt = find(objects, catalog)?;
     in_doubt.retain(|object| !object.is_garbage);
-    while in_doubt.iter().any(|object| object.has_open_session) && Instant::now() < deadline {
+    while in_doubt.iter().any(|object| object.silent_for.is_some()) && Instant::now() < deadline {
         std::thread::sleep(LISTING_POLL_INTERVAL);
         let earlier: HashSet<Path> = in_doubt.iter().map(UnlistedObject::path).collect();
         in_doubt = find(objects, catalog)?;
