@@ -2,7 +2,7 @@
 
 use needle_test_support::compat::{Recording, copy};
 
-use crate::harness::{json_lines, poll, post, repository, stdout_of};
+use crate::harness::{json_lines, poll, post, repository, request_with, stdout_of};
 use crate::nodes::Cluster;
 use crate::recovery::reports;
 
@@ -66,6 +66,29 @@ fn the_objects_of_2e06faa_without_their_catalog_are_repaired_and_need_a_token() 
     let found = stdout_of(&node.cli(&["grep", "id:order-0007", "--json", "--token", token.trim()]));
     assert_eq!(json_lines(&found).len(), 4, "{found}");
     cluster.succeeds(&["check"]);
+}
+
+#[test]
+fn a_cluster_of_catalog_format_3_opens_and_its_journal_restores_a_lost_catalog() {
+    let cluster = Cluster::on_files();
+    copy("cluster3/store", cluster.path("store").as_ref());
+    let dump = repository().join("tests/compat/cluster3/catalog.sql");
+    cluster.postgres.sql(&std::fs::read_to_string(dump).unwrap());
+    let recording = Recording::read("cluster3/cluster.jsonl");
+    cluster.succeeds(&["check"]);
+    recording.assert_same_at(&cluster.node("query").url(), "as it was");
+
+    cluster.postgres.sql("drop schema needle cascade");
+    assert!(!reports(&cluster, &["repair"]).contains("ignored the journal"));
+    let token = cluster.succeeds(&["token", "create", "--scope", "read"]);
+    let headers = [("authorization", &*format!("Bearer {}", token.trim()))];
+    let node = cluster.node("query");
+    let count = request_with("GET", &format!("{}/api/v1/count?q=*", node.url()), &headers);
+    assert_eq!(
+        count.expect(200)["count"],
+        8424,
+        "as in the recording, without the deleted records"
+    );
 }
 
 #[test]

@@ -31,6 +31,9 @@ const SETTINGS: &str = "set local search_path to needle;
     select set_config('synchronous_commit', 'on', true)
     where current_setting('synchronous_commit') = 'off'";
 
+const NO_TABLES: &str = "its tables are gone, or are those of an older version: check the address, \
+    or run `needle repair` with --store and --catalog";
+
 /// Why a call had no result.
 #[derive(Debug)]
 pub(crate) enum CallError {
@@ -277,6 +280,9 @@ impl Database {
                 }
                 // The server may have restarted or changed its role since the last use.
                 Err(_) if connection.pooled.is_reused() => self.pool.clear(),
+                Err(error) if error.is(&SqlState::UNDEFINED_TABLE) => {
+                    return Err(CallError::Refused(NO_TABLES.to_owned()));
+                }
                 Err(error) => return Err(error),
             }
         }
