@@ -24,6 +24,8 @@ use crate::waiting::Unavailable;
 pub(crate) struct AuthSetup {
     pub(crate) tls: Option<Arc<ServerTls>>,
     pub(crate) layer: AuthLayer,
+    /// Why the server is not ready to admit anybody, if it is not.
+    pub(crate) refusal: Arc<dyn Fn() -> Option<String> + Send + Sync>,
 }
 
 impl AuthSetup {
@@ -80,6 +82,7 @@ impl AuthSetup {
             None => Arc::new(MemoryMetadata::default()),
         };
         let credentials = Credentials::watch(tokens, sessions, &metrics)?;
+        let refusal = Arc::new(credentials.unknown_admission());
         let layer = AuthLayer::new(
             credentials,
             exposure,
@@ -87,7 +90,7 @@ impl AuthSetup {
             metrics,
             ingest.clone(),
         );
-        Ok(AuthSetup { tls, layer })
+        Ok(AuthSetup { tls, layer, refusal })
     }
 
     /// Adds authentication and CORS to routes over HTTP that receive records.

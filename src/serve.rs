@@ -362,6 +362,7 @@ impl Server {
         let refused = RefusedSenders::new(otlp);
         let web = Web::new(engine, settings.web.clone(), Arc::new(registry), further)
             .with_queries(roles.query)
+            .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
             .with_saved_searches(SavedSearches::new(store.metadata()))
             .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));

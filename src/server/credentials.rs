@@ -150,6 +150,13 @@ impl Credentials {
         }
     }
 
+    /// Says why the server admits nobody, while it cannot tell whether tokens are required.
+    pub(crate) fn unknown_admission(&self) -> impl Fn() -> Option<String> + Send + Sync + use<> {
+        let tokens = self.tokens.clone();
+        let reason = "the node cannot read from the object store whether clients need a token";
+        move || (tokens.admission() == Admission::Unknown).then(|| reason.to_owned())
+    }
+
     /// The state of the server explains a refusal better than the request does.
     fn refusal(&self, of_request: Refusal) -> Refusal {
         match self.tokens.admission() {

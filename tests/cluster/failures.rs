@@ -76,6 +76,7 @@ fn without_the_object_store_senders_keep_their_records() {
     // A new node cannot tell whether the cluster requires tokens, unless the catalog has some.
     let new = cluster.node("query");
     new.get("/api/v1/count", &[]).expect(503);
+    new.get("/readyz", &[]).expect(503);
     let token = crate::tokens_required::insert_token(&cluster);
     let count = |node| crate::tokens_required::count_with(node, &token).expect(200);
     // It reads the records from the node that wrote them, and says what is missing without that.

@@ -1,5 +1,6 @@
 //! The catalog loses commits, and no acknowledged record or deletion is lost with them.
 
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::harness::{poll, stdout_of};
@@ -72,6 +73,64 @@ fn an_index_node_lists_a_lost_commit_of_a_node_that_is_gone() {
     let recovered = || node.metric("needle_cluster_recovered_records_total");
     poll("the listing", || (recovered() == 50).then_some(()));
     assert_has_lines(&node.url(), 100);
+}
+
+#[test]
+fn a_backup_has_the_records_of_a_lost_commit() {
+    let cluster = with_forgotten_commit("");
+    let copied = cluster.succeeds(&["backup", &cluster.path("backup")]);
+    assert!(copied.contains("100 records"), "{copied}");
+}
+
+#[test]
+fn nodes_of_an_old_primary_delete_nothing_after_a_repair_and_their_shards_are_copies() {
+    let mut cluster = Cluster::on_files();
+    cluster.configure("[cluster]\nlease_ms = 3000");
+    let old = cluster.node("all");
+    old.send(&lines(0..30));
+    let standby = Postgres::standby_of(cluster.postgres.port);
+    standby.promote();
+    old.send(&lines(30..60));
+    old.flush(false);
+    poll("the garbage collection", || cluster.objects("_needle/log/").is_empty().then_some(()));
+    old.send(&lines(60..90));
+    old.process.signal(Signal::STOP);
+    let old_primary = std::mem::replace(&mut cluster.postgres, standby);
+    let before = old_primary.dump();
+    reports(&cluster, &["repair"]);
+    old.process.signal(Signal::CONT);
+    poll("the stop", || (old.metric("needle_cluster_catalog_lost") == 1).then_some(()));
+    drop(old);
+
+    // The old side as it would go on if it had not read the journal yet.
+    old_primary.sql(&before);
+    let journal = [cluster.path("store/_needle/journal"), cluster.path("journal")];
+    std::fs::rename(&journal[0], &journal[1]).unwrap();
+    std::fs::write(&journal[0], "").unwrap();
+    let old = Node::start(cluster.serve("all").env("NEEDLE_CATALOG", old_primary.url()));
+    old.flush(false);
+    old.send(&lines(90..120));
+    old.flush(false);
+    drop(old);
+    std::fs::remove_file(&journal[0]).unwrap();
+    std::fs::rename(&journal[1], &journal[0]).unwrap();
+    assert_eq!(cluster.succeeds(&["repair"]).matches("other objects have its records").count(), 2);
+    assert_has_lines(&cluster.node("query").url(), 120);
+}
+
+#[test]
+fn a_missing_shard_that_is_put_back_after_a_repair_is_listed_again() {
+    let cluster = Cluster::on_files();
+    let node = cluster.node("all");
+    node.send(&lines(0..30));
+    node.flush(false);
+    drop(node);
+    let (shard, away) = (cluster.objects(".parquet").remove(0), cluster.path("away"));
+    std::fs::rename(&shard, &away).unwrap();
+    assert!(reports(&cluster, &["repair"]).contains("it is missing"));
+    std::fs::rename(away, shard).unwrap();
+    assert!(cluster.succeeds(&["repair"]).contains("the catalog lacked 30 records"));
+    assert_has_lines(&cluster.node("query").url(), 30);
 }
 
 #[test]

@@ -23,6 +23,10 @@ fn a_query_does_not_wait_for_a_catalog_that_is_known_to_be_silent() {
     let before = failures(&node, "catch_up");
     assert!((0..10).all(|_| !node.is_complete()));
     assert!((before..before + 5).contains(&failures(&node, "catch_up")) && before > 0);
+    let failed_calls = || node.metric("needle_cluster_catalog_failures_total");
+    let before = failed_calls();
+    assert!((0..30).all(|_| node.get("/api/v1/saved-searches", &[]).status >= 500));
+    assert!(failed_calls() < before + 30, "each request has waited for the catalog");
     *proxy.fault.lock() = Fault::None;
     poll("complete answers", || node.is_complete().then_some(()));
 }
@@ -67,12 +71,22 @@ fn shards_are_merged_while_an_object_cannot_be_deleted() {
     cluster.postgres.sql("delete from needle.nodes where session = 1");
     poll("a counted failure", || (failures(&index, "garbage") > 0).then_some(()));
     node.send(&lines(30..60));
-    let merged = node.cli(&["flush", "--merge"]);
-    assert!(!merged.status.success(), "{merged:?}");
+    node.flush(true);
     assert_eq!(index.metric("needle_storage_merges_total"), 1);
     poll("the deletion of shards", || (cluster.objects(".parquet").len() == 1).then_some(()));
-    std::fs::remove_dir_all(object).unwrap();
-    node.flush(true);
+}
+
+#[test]
+fn a_flush_that_no_index_node_can_do_fails_with_their_reason() {
+    let cluster = Cluster::on_files();
+    let node = cluster.node("all");
+    let tenant_folder = cluster.path("store/default");
+    std::fs::write(&tenant_folder, "in the way").unwrap();
+    node.send(&lines(0..30));
+    let flushed = node.cli(&["flush"]);
+    assert!(String::from_utf8_lossy(&flushed.stderr).contains("store failed"), "{flushed:?}");
+    std::fs::remove_file(tenant_folder).unwrap();
+    node.flush(false);
 }
 
 #[test]

@@ -24,6 +24,8 @@ pub struct Web {
     saved: SavedSearches,
     status: StatusSource,
     pub(super) has_queries: bool,
+    /// Why the program refuses all requests, if it does.
+    pub(super) refusal: Arc<dyn Fn() -> Option<String> + Send + Sync>,
 }
 
 pub(super) struct ApiState {
@@ -55,6 +57,7 @@ impl Web {
             saved: SavedSearches::default(),
             status,
             has_queries: true,
+            refusal: Arc::new(|| None),
         }
     }
 
@@ -63,6 +66,12 @@ impl Web {
     #[must_use]
     pub fn with_queries(self, has_queries: bool) -> Web {
         Web { has_queries, ..self }
+    }
+
+    /// The server is not ready while `refusal` returns a reason.
+    #[must_use]
+    pub fn with_refusal(self, refusal: Arc<dyn Fn() -> Option<String> + Send + Sync>) -> Web {
+        Web { refusal, ..self }
     }
 
     /// Uses `metrics`, which [`WebMetrics::register`] added to the registry before it was shared.

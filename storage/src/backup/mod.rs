@@ -20,7 +20,7 @@ use crate::model::RecordId;
 use crate::ownership::{Place, UnfinishedCopy};
 use crate::retention::Retention;
 use crate::shard::ShardMeta;
-use crate::store::cluster::{ClusterAdmin, ClusterSettings, ObjectsAt};
+use crate::store::cluster::{ClusterAdmin, ClusterSettings, ObjectsAt, unlisted};
 use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
 use crate::wal::{AcceptedRequest, Frame, SharedDecoder};
 use destination::Destination;
@@ -101,6 +101,9 @@ pub fn copy_data(
             let cluster = ClusterAdmin::connect(settings)?;
             if let Some(reason) = cluster.catalog_loss()? {
                 return Err(OpenError::Catalog(format!("the catalog cannot be used: {reason}")));
+            }
+            for object in unlisted::in_doubt(&cluster.objects, &cluster.catalog)? {
+                object.adopt(&cluster.objects, &cluster.catalog).map_err(OpenError::Log)?;
             }
             // Before the state, so that each of these requests is in it.
             let seen = cluster.recent_requests()?;

@@ -53,7 +53,11 @@ pub(crate) fn unlisted_shards(
         };
         // Ids that the catalog has not given out are those of lost commits. Their log objects are
         // still there.
-        if shard.record_max >= state.next_record || known.has_any(&records) {
+        let is_skipped = |[first, end]: &[u64; 2]| (*first..*end).contains(&shard.record_max.0);
+        if shard.record_max >= state.next_record
+            || state.skipped_records.iter().any(is_skipped)
+            || known.has_any(&records)
+        {
             found.push((shard.path, UnlistedShard::Copy));
         } else {
             known.add(&shard.path, &records);

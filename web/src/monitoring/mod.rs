@@ -59,6 +59,7 @@ async fn healthz() -> Json<Health> {
 )]
 async fn readyz(State(web): State<Web>) -> Response {
     let mut reasons = web.engine().not_ready();
+    reasons.extend((web.refusal)());
     if web.closing().is_cancelled() {
         reasons.push("the server is shutting down".to_owned());
     }

@@ -13,10 +13,11 @@ use crate::check::{UnlistedShard, read_log_object, read_whole, unlisted_shards};
 use crate::id_index::{RunRegistry, VerifiedRuns};
 use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
+use crate::ownership::shard_name;
 use crate::shard::ShardMeta;
 use crate::side_by_side;
 use crate::store::cluster::{
-    Changes, ClusterAdmin, ClusterSettings, JournalError, log_object, unlisted,
+    Changes, ClusterAdmin, ClusterSettings, JournalError, delete_all, log_object, unlisted,
 };
 use crate::store::open::OpenError;
 
@@ -72,6 +73,11 @@ impl ClusterRepair<'_> {
             self.quarantine(&shard.path, DAMAGED_FOLDER, &damage)?;
             if changes {
                 Catalog::replace(catalog.as_ref(), None, &[shard])?;
+                // Now, because an index node would later delete a file that was restored meanwhile.
+                if shard_name(&shard.path).is_some() {
+                    delete_all(objects, vec![Path::from(shard.path.as_str())])?;
+                    catalog.forget_replaced(&[&shard.path])?;
+                }
             }
         }
         for object in &state.log_objects {
@@ -147,9 +153,16 @@ impl ClusterRepair<'_> {
         Ok(())
     }
 
-    /// Copies an object aside. The index nodes delete the original once it is not listed.
+    /// Copies an object aside. The original is deleted once it is not listed.
     fn quarantine(&mut self, path: &str, folder: &str, why: &str) -> Result<(), OpenError> {
-        self.report.steps.push(format!("moved {path} to {SYSTEM_DIR}/{folder}: {why}"));
+        let is_missing = matches!(
+            block_on(self.cluster.objects.head(&Path::from(path))),
+            Err(object_store::Error::NotFound { .. })
+        );
+        self.report.steps.push(match is_missing {
+            true => format!("removed {path} from the catalog: it is missing"),
+            false => format!("moved {path} to {SYSTEM_DIR}/{folder}: {why}"),
+        });
         if folder == DAMAGED_FOLDER {
             self.report.losses.push(format!("queries do not find the records of {path}"));
         }

@@ -40,6 +40,11 @@ impl ClusterRepair<'_> {
         if !self.report.dry_run {
             self.cluster.catalog.stop_writes()?;
         }
+        let history_from = Some(self.cluster.history_from()?);
+        let fence = match (!self.report.dry_run).then(|| self.cluster.journal.fence()) {
+            None | Some(Err(JournalError::Damaged { .. })) => None,
+            Some(fence) => fence?,
+        };
         let known = match self.cluster.last_whole_state() {
             Err(JournalError::Damaged { path, found }) => {
                 self.report.steps.push(format!("ignored the journal because of {path}: {found}"));
@@ -55,6 +60,7 @@ impl ClusterRepair<'_> {
             None => (self.plan_from_shards(&listed)?, "deletions, tokens and saved searches"),
         };
         complete(&mut new, &listed);
+        (new.history_from, new.fence) = (history_from, fence);
         self.report.shards = new.shards.len();
         self.report.rows = new.shards.iter().map(|shard| shard.rows).sum();
         self.report.steps.push(format!(
@@ -115,6 +121,7 @@ impl ClusterRepair<'_> {
             settled,
             new_tombstones: state.tombstones.unwrap_or_default(),
             next_record: state.next_record,
+            skipped_records: state.skipped_records,
             ..new
         })
     }
@@ -122,7 +129,11 @@ impl ClusterRepair<'_> {
     fn plan_from_shards(&mut self, listed: &[ObjectMeta]) -> Result<NewContents, OpenError> {
         let (old, mut obsolete) = (self.cluster.catalog.read_changes(0)?, self.cluster.obsolete()?);
         self.read_flush_notes(listed, &mut obsolete)?;
-        let mut new = NewContents { next_record: old.next_record, ..NewContents::default() };
+        let mut new = NewContents {
+            next_record: old.next_record,
+            skipped_records: old.skipped_records,
+            ..NewContents::default()
+        };
         let mut unflushed: HashMap<_, _> = old
             .log_objects
             .into_iter()
@@ -229,8 +240,10 @@ fn complete(new: &mut NewContents, listed: &[ObjectMeta]) {
     new.last_number = paths().filter_map(number_in).max().unwrap_or(0) + u64::from(SKIPPED_NUMBERS);
     let flush_id = new.shards.iter().filter_map(|shard| shard.flush_ids.last()).max();
     new.last_flush_id = flush_id.unwrap_or(0) + SKIPPED_NUMBERS;
-    let record = new.shards.iter().map(|shard| shard.record_max).fold(new.next_record, Ord::max);
-    new.next_record = RecordId(record.0 + SKIPPED_RECORDS);
+    let ends = new.shards.iter().map(|shard| shard.record_max.0 + 1);
+    let unused = ends.fold(new.next_record.0, Ord::max);
+    new.next_record = RecordId(unused + SKIPPED_RECORDS);
+    new.skipped_records.push([unused, new.next_record.0]);
 }
 
 /// The number that the catalog gave to an object: that of a claim, a merge or a run.

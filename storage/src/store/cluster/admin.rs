@@ -172,6 +172,11 @@ impl ClusterAdmin {
             None => self.catalog.marker()?.0.lineage,
         };
         block_on(Marker { lineage: lineage.clone(), version: 0 }.write(&self.objects))?;
+        if contents.fence.is_some() {
+            self.catalog.install(&lineage, contents.fence, contents)?;
+            // This fails if another repair has begun since.
+            return Ok(self.journal.write().map(drop)?);
+        }
         self.catalog.install(&lineage, self.journalled_commit()?, contents)?;
         Ok(self.journal.write_whole()?)
     }
@@ -189,13 +194,22 @@ impl ClusterAdmin {
     pub(crate) fn last_whole_state(&self) -> Result<Option<JournalState>, JournalError> {
         let Some(mut known) = self.journal.read()? else { return Ok(None) };
         let markers = block_on(Marker::list(&self.objects))?;
-        if markers.iter().any(|marker| marker.version > known.state.version) {
+        if markers.iter().any(|marker| marker.version > known.last_commits[0].version) {
             return Ok(None);
         }
-        if self.catalog.has_commit(known.state.commit())? {
-            (known.state, known.settled) = self.journal.changes(0)?;
+        for commit in known.last_commits.clone() {
+            if self.catalog.has_commit(commit)? {
+                (known.state, known.settled) = self.journal.changes(0)?;
+                break;
+            }
         }
         Ok(Some(known))
+    }
+
+    /// The version with which the last repair or copy has filled the catalog, or a later one.
+    pub(crate) fn history_from(&self) -> Result<u64, CatalogError> {
+        let reading = "select history_from from head";
+        self.catalog.transaction(async |c| Ok(unsigned(&c.one(reading, &[]).await?, 0)))
     }
 
     /// Whether the catalog is a new one, and only nodes of format 1 have used the object store.

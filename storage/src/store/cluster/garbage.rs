@@ -21,7 +21,7 @@ use super::objects::deletion::{delete_all, delete_some};
 use super::postgres::catalog::unsigned;
 use super::{Node, flush_note};
 use crate::catalog::{Catalog as _, CatalogError};
-use crate::compaction::FlushError;
+use crate::compaction::{FlushError, MergeMode};
 use crate::id_index::run_file;
 use crate::layout::ID_INDEX_DIR;
 use crate::metrics::Step;
@@ -29,16 +29,31 @@ use crate::ownership::{is_in_nested_place, shard_name};
 use crate::store::StoreInner;
 use crate::store::maintenance::MaintenanceRound;
 
-/// Objects that are deleted in one step.
-const AT_ONCE: i64 = 1_000;
+const LEASE: &str = "garbage";
+const INTERVAL: Duration = Duration::from_secs(5);
+/// Objects of one kind that are deleted in one step.
+const AT_ONCE: i64 = 5_000;
 /// How many leases after its end a session is cleaned up.
 const LEASES_UNTIL_CLEANED: u32 = 10;
 /// How often in a lease the log objects are listed.
 const LISTINGS_PER_LEASE: u32 = 4;
 
 impl Node {
+    /// Deletes garbage until the store closes. With a thread of its own, a deletion that hangs
+    /// delays no merge.
+    pub(super) fn run_garbage_loop(&self, store: &StoreInner) {
+        while !store.is_closing() {
+            let mut round = MaintenanceRound::new(store, MergeMode::Background);
+            let taking = || self.catalog.lease(LEASE, self.settings.lease());
+            if round.step(Step::Lease, taking) == Some(true) {
+                self.collect_garbage(&mut round);
+            }
+            store.closed_within(INTERVAL.min(self.settings.lease() / 2));
+        }
+    }
+
     /// Brings the journal up to date, and then deletes garbage.
-    pub(super) fn collect_garbage(&self, round: &mut MaintenanceRound<'_>) {
+    fn collect_garbage(&self, round: &mut MaintenanceRound<'_>) {
         let store = round.store;
         let Some((version, trimmed)) = round.step(Step::Journal, || self.journal.write_and_trim())
         else {
@@ -189,7 +204,7 @@ impl Node {
                     (select min(renewed) from nodes where closed is null) - interval '1 hour'
                     order by version limit 1)) as first),
             gone as (delete from history where version < (select first from kept))
-            update head set history_from = first from kept where first > history_from";
+            update head set history_from = first from kept where first > history_from and not lost";
         let journalled = journalled as i64;
         self.catalog.transaction(async |c| c.query(forgetting, &[&journalled]).await.map(drop))
     }

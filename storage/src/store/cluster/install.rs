@@ -42,6 +42,11 @@ pub(crate) struct NewContents {
     pub(crate) next_record: RecordId,
     pub(crate) last_number: u64,
     pub(crate) last_flush_id: u32,
+    pub(crate) skipped_records: Vec<[u64; 2]>,
+    /// For a repair: `head.history_from` before it read the catalog. Another repair changes it.
+    pub(crate) history_from: Option<u64>,
+    /// For a repair: the entry with which it has fenced the journal.
+    pub(crate) fence: Option<CommitId>,
 }
 
 impl PostgresCatalog {
@@ -78,14 +83,21 @@ async fn begin_history(
 ) -> Result<i64, CallError> {
     // The time in microseconds is above every version that a node has seen and the catalog lost.
     // The other terms hold if the clock of the database has gone back.
-    let beginning = "update head set lineage = $1, lost = false,
+    let beginning = "update head set lineage = $1, lost = false, skipped_records = $5,
             next_record = greatest(next_record, $2),
             version = greatest(version + 1, $3 + 1000000, (extract(epoch from now()) * 1e6)::bigint)
-        where lost or next_record = 1 returning version";
+        where (lost or next_record = 1) and history_from = coalesce($4, history_from)
+        returning version";
     let next_record = contents.next_record.0 as i64;
     let last_version = journalled.map_or(0, |commit| commit.version as i64);
-    let head = connection.query(beginning, &[&lineage, &next_record, &last_version]).await?;
-    let in_use = || CallError::Refused("the cluster has accepted records meanwhile".to_owned());
+    let history_from = contents.history_from.map(|version| version as i64);
+    let skipped: Vec<i64> =
+        contents.skipped_records.iter().flatten().map(|id| *id as i64).collect();
+    let head = connection
+        .query(beginning, &[&lineage, &next_record, &last_version, &history_from, &skipped])
+        .await?;
+    let in_use =
+        || CallError::Refused("a node or another command has filled it meanwhile".to_owned());
     let version: i64 = head.first().ok_or_else(in_use)?.get(0);
     let emptying = "set local statement_timeout = 0;
         update head set forgotten = version, history_from = version;

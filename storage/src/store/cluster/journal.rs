@@ -10,11 +10,15 @@
 //!   the node stops all writes.
 //! - An entry is created only if its number is free. So the journal has one history, also if two
 //!   servers act as the primary.
+//!
+//! A repair first adds a *fence*: an entry without changes, whose commit is in no history yet. It
+//! stops the nodes of every other catalog from deleting, for example those of an old primary.
 
 use std::collections::{BTreeMap, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::Write as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use futures::TryStreamExt as _;
 use futures::executor::block_on;
@@ -51,6 +55,8 @@ pub(crate) enum JournalError {
     Newer(Path),
     #[error("the catalog cannot be used: {LOST}")]
     Lost,
+    #[error("other nodes keep adding to the journal of the catalog: retry")]
+    Overtaken,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -58,6 +64,7 @@ struct Entry {
     format: u32,
     /// The entry with the whole state that this one builds on; its own number if it is that.
     base: u64,
+    is_fence: bool,
     changes: Changes,
     /// The table `log_writers`.
     settled: BTreeMap<u64, u64>,
@@ -81,6 +88,9 @@ pub(crate) struct JournalState {
     /// Shards that were replaced lately, and log objects that were listed lately.
     pub(crate) replaced: HashSet<String>,
     pub(crate) logged: HashSet<(u64, u64)>,
+    /// The commit of the last entry that is no fence, and those of the fences after it. A catalog
+    /// that has one of them is not behind the journal.
+    pub(crate) last_commits: Vec<CommitId>,
 }
 
 impl JournalState {
@@ -97,17 +107,12 @@ pub(crate) struct Journal {
     catalog: Arc<PostgresCatalog>,
     /// Spares a read while no other node writes.
     last_seen: Mutex<Option<Newest>>,
-    is_verified: AtomicBool,
+    verified_at: Mutex<Option<Instant>>,
 }
 
 impl Journal {
     pub(super) fn new(objects: Arc<dyn ObjectStore>, catalog: Arc<PostgresCatalog>) -> Journal {
-        Journal {
-            objects,
-            catalog,
-            last_seen: Mutex::default(),
-            is_verified: AtomicBool::new(false),
-        }
+        Journal { objects, catalog, last_seen: Mutex::default(), verified_at: Mutex::default() }
     }
 
     /// Brings the journal up to date. Returns the version that it has reached.
@@ -128,19 +133,19 @@ impl Journal {
     }
 
     /// Stops all writes if the catalog lacks the newest entry. Writes the first entry if there is
-    /// none. After a success it does nothing: each transaction then verifies the history.
-    pub(super) fn verify_once(&self) -> Result<(), JournalError> {
-        if self.is_verified.load(Ordering::Relaxed) {
+    /// none. It does nothing within `interval` after a success.
+    pub(super) fn verify(&self, interval: Duration) -> Result<(), JournalError> {
+        if self.verified_at.lock().is_some_and(|time| time.elapsed() < interval) {
             return Ok(());
         }
         retry(|| {
             let listed = self.list()?;
             match self.newest(&listed)? {
-                Some(newest) => self.require_in_history(newest.commit),
+                Some(newest) => self.require_in_history(newest),
                 None => self.append(&listed, false).map(drop),
             }
         })?;
-        self.is_verified.store(true, Ordering::Relaxed);
+        *self.verified_at.lock() = Some(Instant::now());
         Ok(())
     }
 
@@ -148,6 +153,26 @@ impl Journal {
     /// caller has made sure that the catalog is not behind the journal.
     pub(crate) fn write_whole(&self) -> Result<(), JournalError> {
         retry(|| self.append(&self.list()?, true).map(drop))
+    }
+
+    /// Adds a fence. Returns its commit; none if there is no journal.
+    pub(crate) fn fence(&self) -> Result<Option<CommitId>, JournalError> {
+        retry(|| {
+            let Some(&last) = self.list()?.keys().last() else { return Ok(None) };
+            let Entry { base, changes, settled, .. } = self.entry(last)?;
+            let changes = Changes {
+                version: changes.version + 1,
+                // Those of the catalog are not negative.
+                stamp: !(RandomState::new().hash_one(last) >> 12) as i64,
+                next_record: changes.next_record,
+                skipped_records: changes.skipped_records,
+                ..Changes::default()
+            };
+            let commit = changes.commit();
+            let bytes = encode(&Entry { format: FORMAT, base, is_fence: true, changes, settled });
+            block_on(self.objects.put(&path(last + 1), bytes.into()))?;
+            Ok(Some(commit))
+        })
     }
 
     /// The commit of the newest entry; none if there is no journal.
@@ -165,7 +190,9 @@ impl Journal {
                 if !listed.contains_key(&number) {
                     return Err(damaged(number, "it is missing"));
                 }
-                let Entry { changes, settled, .. } = self.entry(number)?;
+                let Entry { is_fence, changes, settled, .. } = self.entry(number)?;
+                journal.last_commits.retain(|_| is_fence);
+                journal.last_commits.push(changes.commit());
                 let logged = changes.log_objects.iter();
                 journal.logged.extend(logged.map(|object| (object.session, object.number)));
                 journal.replaced.extend(changes.removed_shards.iter().cloned());
@@ -180,7 +207,7 @@ impl Journal {
         let number = listed.keys().last().map_or(1, |last| last + 1);
         let newest = if is_forced { None } else { self.newest(listed)? };
         if let Some(newest) = newest {
-            self.require_in_history(newest.commit)?;
+            self.require_in_history(newest)?;
         }
         let chain = newest.filter(|newest| newest.number - newest.base < CHANGES_MAX);
         let since = newest.map_or(0, |newest| newest.commit.version);
@@ -198,7 +225,7 @@ impl Journal {
         }
         let commit = changes.commit();
         let base = chain.filter(|_| !changes.is_whole).map_or(number, |newest| newest.base);
-        let bytes = encode(&Entry { format: FORMAT, base, changes, settled });
+        let bytes = encode(&Entry { format: FORMAT, base, is_fence: false, changes, settled });
         let written = Newest { number, bytes: bytes.len() as u64, base, commit };
         block_on(self.objects.put(&path(number), bytes.into()))?;
         *self.last_seen.lock() = Some(written);
@@ -217,8 +244,16 @@ impl Journal {
         })
     }
 
-    fn require_in_history(&self, commit: CommitId) -> Result<(), JournalError> {
-        if self.catalog.stop_writes_without(commit)? { Err(JournalError::Lost) } else { Ok(()) }
+    fn require_in_history(&self, newest: Newest) -> Result<(), JournalError> {
+        if self.catalog.has_commit(newest.commit)? {
+            return Ok(());
+        }
+        // A repair may have replaced the history since this entry was the newest.
+        if self.list()?.keys().last() != Some(&newest.number) {
+            return Err(JournalError::Overtaken);
+        }
+        let is_stopped = self.catalog.stop_writes_without(newest.commit)?;
+        if is_stopped { Err(JournalError::Lost) } else { Ok(()) }
     }
 
     /// The length of each entry, by its number.
@@ -263,7 +298,10 @@ fn retry<T>(mut work: impl FnMut() -> Result<T, JournalError>) -> Result<T, Jour
     use object_store::Error::{AlreadyExists, NotFound};
     for _ in 1..TRIES_MAX {
         match work() {
-            Err(JournalError::Store(AlreadyExists { .. } | NotFound { .. })) => {}
+            Err(
+                JournalError::Store(AlreadyExists { .. } | NotFound { .. })
+                | JournalError::Overtaken,
+            ) => {}
             result => return result,
         }
     }

@@ -65,6 +65,7 @@ use log::peers::Peers;
 pub(crate) use log::{log_object, unlisted};
 use metrics::ClusterMetrics;
 use network::Network;
+pub(crate) use objects::deletion::delete_all;
 pub(crate) use open::{lock_cache, open};
 pub use postgres::address::catalog_without_password;
 pub(crate) use postgres::catalog::PostgresCatalog;
@@ -225,7 +226,7 @@ fn check_lineage(
         Ok(Some(_)) => {}
     }
     // If the catalog lacks the journal's last commit, it opens no session from now on.
-    if let Err(error) = journal.verify_once() {
+    if let Err(error) = journal.verify(Duration::ZERO) {
         tracing::warn!("{error}");
     }
     Ok(own.lineage)

@@ -38,6 +38,7 @@ impl Mode for Node {
         }
         if roles.index {
             threads.push(own("needle-flush", Node::run_flush_loop));
+            threads.push(own("needle-garbage", Node::run_garbage_loop));
             threads.push(thread("needle-maintain", StoreInner::run_maintenance_loop));
         }
         threads
@@ -86,7 +87,6 @@ impl Mode for Node {
         if round.requested_at.is_some() {
             round.effort = MergeMode::Full;
         }
-        self.collect_garbage(round);
         true
     }
 

@@ -10,7 +10,7 @@ use crate::store::StoreInner;
 
 /// How often a caller looks whether the index nodes are done.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long a caller waits while there is no index node: one may be restarting.
+/// How long a caller waits while no index node works: one may be restarting, or retrying.
 const NO_INDEX_NODE_WAIT: Duration = Duration::from_secs(10);
 
 impl Node {
@@ -42,6 +42,14 @@ impl Node {
         self.catalog.transaction(async |c| c.query(done, &[&version, &failure]).await.map(drop))
     }
 
+    /// Tells callers why the last flush of this node has failed, or that it has not.
+    pub(super) fn report_flush_failure(&self, failure: Option<&str>) -> Result<(), CatalogError> {
+        let noting = "update nodes set flush_failure = $2 where session = $1";
+        let (session, failure) =
+            (self.catalog.session(), failure.map(|text| text.replace('\0', "")));
+        self.catalog.transaction(async |c| c.query(noting, &[&session, &failure]).await.map(drop))
+    }
+
     /// `outcome` has a row when the work has ended, with its failure or with null.
     fn request(
         &self,
@@ -49,8 +57,10 @@ impl Node {
         asking: &'static str,
         outcome: &'static str,
     ) -> Result<(), String> {
-        let others = "select lost, exists (select from nodes
-            where closed is null and alive_until > now() and roles like '%index%') from head";
+        let others =
+            "select (select lost from head), coalesce(bool_or(flush_failure is null), false),
+                min(flush_failure)
+            from nodes where closed is null and alive_until > now() and roles like '%index%'";
         let version =
             self.catalog.transaction(async |connection| connection.one(asking, &[]).await);
         let version: i64 = version.map_err(|error| error.to_string())?.get(0);
@@ -63,15 +73,20 @@ impl Node {
                 if others.get(0) {
                     return Err(CallError::Refused(LOST.to_owned()));
                 }
-                Ok((outcome.first().map(|row| row.get::<_, Option<String>>(0)), others.get(1)))
+                Ok((
+                    outcome.first().map(|row| row.get::<_, Option<String>>(0)),
+                    others.get(1),
+                    others.get::<_, Option<String>>(2),
+                ))
             });
             match state.map_err(|error| error.to_string())? {
-                (Some(failure), _) => return failure.map_or(Ok(()), Err),
-                (None, true) => index_node_seen = Instant::now(),
-                (None, false) if index_node_seen.elapsed() > NO_INDEX_NODE_WAIT => {
-                    return Err("no node writes shards: start one with --role index".to_owned());
+                (Some(failure), ..) => return failure.map_or(Ok(()), Err),
+                (None, true, _) => index_node_seen = Instant::now(),
+                (None, false, failure) if index_node_seen.elapsed() > NO_INDEX_NODE_WAIT => {
+                    let absent = "no node writes shards: start one with --role index";
+                    return Err(failure.unwrap_or_else(|| absent.to_owned()));
                 }
-                (None, false) => {}
+                (None, false, _) => {}
             }
             store.closed_within(POLL_INTERVAL);
         }

@@ -257,7 +257,7 @@ impl PostgresCatalog {
 
     /// The nodes, and what is not flushed yet.
     pub(crate) fn report(&self) -> Result<ClusterReport, CatalogError> {
-        self.transaction(async |connection| {
+        self.for_client(async |connection| {
             let nodes = "select session, name, roles, program,
                     extract(epoch from now() - renewed)::float8,
                     (select coalesce(sum(log_objects), 0)::bigint from claims

@@ -20,7 +20,7 @@ pub(crate) struct MaintenanceRound<'a> {
 }
 
 impl<'a> MaintenanceRound<'a> {
-    pub(super) fn new(store: &'a StoreInner, effort: MergeMode) -> MaintenanceRound<'a> {
+    pub(crate) fn new(store: &'a StoreInner, effort: MergeMode) -> MaintenanceRound<'a> {
         MaintenanceRound { store, effort, requested_at: None, has_more: false, failure: None }
     }
 

@@ -26,6 +26,7 @@ impl Node {
     /// Flushes until the store closes. A panic ends only the current attempt.
     pub(crate) fn run_flush_loop(&self, store: &StoreInner) {
         lower_thread_priority();
+        let mut reported = None;
         while !store.is_closing() {
             store.flush_wakeup.wait_for(FLUSH_CHECK_INTERVAL);
             let flushed = catch_unwind(AssertUnwindSafe(|| {
@@ -38,6 +39,14 @@ impl Node {
                 Ok(Err(error)) => Some(error.to_string()),
                 Err(_) => Some("background work failed and was restarted".to_owned()),
             };
+            // A new session has a new row.
+            let state = (self.catalog.session(), reason.clone());
+            if (reason.is_some() || reported.is_some())
+                && reported.as_ref() != Some(&state)
+                && self.report_flush_failure(reason.as_deref()).is_ok()
+            {
+                reported = reason.is_some().then_some(state);
+            }
             if let Some(reason) = &reason {
                 store.metrics.count_failure(Step::Flush);
                 tracing::warn!(%reason, "a flush failed and will be retried; its records stay in \

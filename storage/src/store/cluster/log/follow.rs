@@ -256,7 +256,8 @@ impl Node {
             if self.follower.is_store_slow.load(Ordering::Acquire) && self.store_answers() {
                 self.follower.is_store_slow.store(false, Ordering::Release);
             }
-            if let Err(error) = self.journal.verify_once() {
+            // The journal also shows that another catalog has taken over from this one.
+            if let Err(error) = self.journal.verify(self.settings.lease() / 2) {
                 tracing::debug!(%error, "the catalog is not compared with the journal yet");
                 store.metrics.count_failure(Step::Journal);
             }

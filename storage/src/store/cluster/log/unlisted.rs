@@ -51,6 +51,23 @@ impl UnlistedObject {
         let length = bytes.len() as u64;
         Ok(Some(log_object::parse(bytes).map(|(_, frames)| (length, frames))))
     }
+
+    /// Reads and lists it. Returns how many of its records were not stored yet.
+    pub(crate) fn adopt(
+        &self,
+        objects: &dyn ObjectStore,
+        catalog: &PostgresCatalog,
+    ) -> Result<u64, String> {
+        match self.read(objects).map_err(|error| error.to_string())? {
+            Some(Ok((bytes, frames))) => {
+                catalog.adopt(self, bytes, &frames).map_err(|e| e.to_string())
+            }
+            Some(Err(damage)) => {
+                Err(format!("{} is damaged ({damage}): run `needle repair`", self.path()))
+            }
+            None => Ok(0),
+        }
+    }
 }
 
 type Requests = Result<(u64, Vec<Frame>), String>;
@@ -111,12 +128,7 @@ impl Node {
     }
 
     fn adopt_one(&self, object: &UnlistedObject) -> Result<(), String> {
-        let path = object.path();
-        let read = object.read(&self.objects).map_err(|error| error.to_string())?;
-        let Some(requests) = read else { return Ok(()) };
-        let (bytes, frames) = requests
-            .map_err(|damage| format!("{path} is damaged ({damage}): run `needle repair`"))?;
-        let records = self.catalog.adopt(object, bytes, &frames).map_err(|e| e.to_string())?;
+        let (path, records) = (object.path(), object.adopt(&self.objects, &self.catalog)?);
         if records > 0 {
             tracing::warn!(%path, records, "listed a log object that the catalog lacked");
             self.metrics.recovered_records.inc_by(records);

@@ -8,9 +8,10 @@ mod store_address;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::error::Error as _;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -20,15 +21,18 @@ use object_store::client::HttpError;
 use object_store::path::Path;
 use object_store::{
     CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
-    ObjectMeta, ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMultipartOptions, PutOptions, PutPayload,
+    PutResult, Result,
 };
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use regex::Regex;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
 use super::metrics::ObjectRequests;
 use super::network::Network;
+use crate::layout::SYSTEM_DIR;
 use create::{Creation, transfer_time};
 
 /// How long the first byte of a read, or the listing of one small folder, may take.
@@ -40,8 +44,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A read without an answer after this time is sent a second time, and the first answer counts
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/userguide/optimizing-performance-design-patterns.html>).
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
-/// After a read has failed in spite of retries, others fail at once for this long. A query over
-/// many shards then says what is missing, and does not wait for each of them.
+/// After a read has failed in spite of retries, others fail at once for at least this long. A query
+/// over many shards then says what is missing, and does not wait for each of them.
 pub(super) const FAIL_FAST_FOR: Duration = Duration::from_secs(1);
 
 /// Opens `s3://BUCKET/PREFIX`, `gs://`, `az://` or `file://`.
@@ -54,7 +58,7 @@ pub(crate) fn open(
         store: store_address::client(address)?,
         network: network.handle().clone(),
         requests,
-        failure: Mutex::default(),
+        failure: Arc::default(),
     }))
 }
 
@@ -69,8 +73,8 @@ struct RemoteStore {
     store: Arc<dyn ObjectStore>,
     network: Handle,
     requests: ObjectRequests,
-    /// The last failure of a read that was not about its object.
-    failure: Mutex<Option<(Instant, String)>>,
+    /// Why a read has failed after a long time, until the store answers again.
+    failure: Arc<Mutex<Option<String>>>,
 }
 
 impl RemoteStore {
@@ -91,6 +95,24 @@ impl RemoteStore {
             running.has_failed = result.as_ref().is_err_and(is_failure);
             result.map_err(with_cause)
         }
+    }
+
+    /// Makes reads fail at once, until the store has answered a request in the background.
+    fn fail_fast(&self, reason: String) {
+        if self.failure.lock().replace(reason).is_some() {
+            return;
+        }
+        let (store, failure) = (self.store.clone(), self.failure.clone());
+        self.network.spawn(async move {
+            let absent = Path::from_iter([SYSTEM_DIR, "probe"]);
+            loop {
+                tokio::time::sleep(FAIL_FAST_FOR).await;
+                let answer = within(HEDGE_AFTER * 2, store.head(&absent)).await;
+                if !matches!(answer, Err(Error::Generic { .. })) {
+                    return *failure.lock() = None;
+                }
+            }
+        });
     }
 
     /// Runs a request with many results, for as long as they keep coming.
@@ -135,10 +157,28 @@ fn is_failure(error: &Error) -> bool {
 /// Adds why a connection failed, such as an unknown certificate. The client leaves that out.
 fn with_cause(error: Error) -> Error {
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    match causes.skip_while(|cause| !cause.is::<HttpError>()).skip(1).last() {
+    without_signature(match causes.skip_while(|cause| !cause.is::<HttpError>()).skip(1).last() {
         Some(cause) => failed(format!("{error}: {cause}")),
         None => error,
+    })
+}
+
+/// The client names the URL of a request, and that has the secret of a shared access signature
+/// (<https://learn.microsoft.com/rest/api/storageservices/create-account-sas>).
+fn without_signature(mut error: Error) -> Error {
+    static SIGNATURE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"([?&]sig=)[^&\s)]+").expect("it is valid"));
+    if let Error::Generic { source, .. }
+    | Error::NotFound { source, .. }
+    | Error::AlreadyExists { source, .. }
+    | Error::Precondition { source, .. }
+    | Error::PermissionDenied { source, .. }
+    | Error::Unauthenticated { source, .. } = &mut error
+        && let Cow::Owned(hidden) = SIGNATURE.replace_all(&source.to_string(), "${1}***")
+    {
+        *source = hidden.into();
     }
+    error
 }
 
 /// The timer starts when this is first polled, so on a thread of the runtime.
@@ -211,9 +251,7 @@ impl ObjectStore for RemoteStore {
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
-        if let Some((since, reason)) = &*self.failure.lock()
-            && since.elapsed() < FAIL_FAST_FOR
-        {
+        if let Some(reason) = &*self.failure.lock() {
             return Err(failed(reason.clone()));
         }
         let (store, location) = (self.store.clone(), location.clone());
@@ -243,7 +281,7 @@ impl ObjectStore for RemoteStore {
         if let Err(Error::Generic { source, .. }) = &read
             && began.elapsed() > FAIL_FAST_FOR
         {
-            *self.failure.lock() = Some((Instant::now(), source.to_string()));
+            self.fail_fast(source.to_string());
         }
         read
     }

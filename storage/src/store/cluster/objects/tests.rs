@@ -4,7 +4,6 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
 use futures::FutureExt as _;
-use object_store::ObjectStoreExt as _;
 use object_store::aws::AmazonS3Builder;
 
 use super::*;
@@ -77,7 +76,7 @@ fn store_with(faults: &[Fault]) -> RemoteStore {
         store: Arc::new(client.build().unwrap()),
         network: Handle::current(),
         requests: ObjectRequests::default(),
-        failure: Mutex::default(),
+        failure: Arc::default(),
     }
 }
 
@@ -120,6 +119,26 @@ fn the_error_of_a_connection_names_its_cause() {
     let source = HttpError::new(object_store::client::HttpErrorKind::Connect, sending).into();
     let error = with_cause(Error::Generic { store: "S3", source }).to_string();
     assert!(error.ends_with("error sending request: unknown issuer"), "{error}");
+}
+
+#[tokio::test]
+async fn reads_fail_at_once_until_the_store_has_answered_in_the_background() {
+    let (store, path) = (store_with(&[]), Path::from("a"));
+    store.fail_fast("it was silent".to_owned());
+    assert!(store.get(&path).await.unwrap_err().to_string().contains("it was silent"));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while store.failure.lock().is_some() {
+        assert!(Instant::now() < deadline);
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(store.requests.reads.get(), 0);
+    assert!(matches!(store.get(&path).await, Err(Error::NotFound { .. })));
+}
+
+#[test]
+fn an_error_does_not_show_a_shared_access_signature() {
+    let error = with_cause(failed("GET http://h/c/a?sv=1&sig=c2VjcmV0%3D&sp=r in 1s".to_owned()));
+    assert!(error.to_string().ends_with("?sv=1&sig=***&sp=r in 1s"), "{error}");
 }
 
 #[tokio::test]

@@ -85,6 +85,14 @@ impl PostgresCatalog {
         self.database.head(timeout).map_err(|error| self.failed(error))
     }
 
+    /// See [`Database::transaction_for_client`].
+    pub(crate) fn for_client<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CatalogError> {
+        self.database.transaction_for_client(work).map_err(|error| self.failed(error))
+    }
+
     /// Runs statements that all read the same state.
     pub(crate) fn snapshot<T>(
         &self,

@@ -36,6 +36,8 @@ pub(crate) struct Changes {
     /// Tells this version from one with the same number in another history.
     pub(crate) stamp: i64,
     pub(crate) next_record: RecordId,
+    /// Ranges of record ids that only lost commits gave out: the first, and the first after it.
+    pub(crate) skipped_records: Vec<[u64; 2]>,
     /// Index nodes flush log objects up to this version at once.
     #[serde(skip)]
     pub(crate) flush_to: u64,
@@ -69,6 +71,7 @@ impl Changes {
         }
         (self.version, self.stamp, self.next_record) =
             (later.version, later.stamp, later.next_record);
+        self.skipped_records = later.skipped_records;
         let flushed: HashSet<u64> = later.flushed.into_iter().collect();
         self.log_objects.retain(|object| !flushed.contains(&object.version));
         self.log_objects.extend(later.log_objects);
@@ -82,7 +85,7 @@ impl Changes {
 }
 
 const HEAD: &str = "select version, next_record, flush_to, forgotten, tombstones,
-    nullif(merge_wanted, merge_done) from head";
+    nullif(merge_wanted, merge_done), skipped_records from head";
 
 impl PostgresCatalog {
     /// What changed since a version; none if nothing did. The catalog has `patience` for its first
@@ -111,12 +114,19 @@ pub(crate) async fn read(connection: &mut Connection, since: u64) -> Result<Chan
     let (version, forgotten) = (unsigned(&head, 0), unsigned(&head, 3));
     let is_whole = since == 0 || since < forgotten || since > version;
     let known: i64 = if is_whole { 0 } else { since as i64 };
+    let skipped: Vec<i64> = head.get(6);
     let mut changes = Changes {
         version,
         stamp: connection.head().await?.commit.stamp,
         next_record: RecordId(unsigned(&head, 1)),
         flush_to: unsigned(&head, 2),
         merge_wanted: head.get::<_, Option<i64>>(5).map(|version| version as u64),
+        skipped_records: skipped
+            .as_chunks()
+            .0
+            .iter()
+            .map(|ends| ends.map(|id| id as u64))
+            .collect(),
         is_whole,
         ..Changes::default()
     };

@@ -4,8 +4,10 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Row, SimpleQueryMessage};
 
@@ -97,6 +99,10 @@ pub(crate) struct Database {
     pool: Pool,
     network: Arc<Network>,
     seen: SeenCommits,
+    /// Half of the connections, so that requests of clients leave some for commits.
+    for_clients: Semaphore,
+    /// Whether the last call that ended had no answer.
+    is_silent: AtomicBool,
     metrics: ClusterMetrics,
 }
 
@@ -185,7 +191,14 @@ impl Database {
         metrics: ClusterMetrics,
     ) -> Database {
         let pool = Pool::new(address, connections_max);
-        Database { pool, network, seen: SeenCommits::default(), metrics }
+        Database {
+            pool,
+            network,
+            seen: SeenCommits::default(),
+            for_clients: Semaphore::new(connections_max.div_ceil(2)),
+            is_silent: AtomicBool::new(false),
+            metrics,
+        }
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -216,6 +229,21 @@ impl Database {
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
         self.wait(timeout, self.run(BEGIN, work))
+    }
+
+    /// Runs a transaction that a client waits for. It fails at once while the server is silent,
+    /// which the threads of the node keep trying.
+    pub(crate) fn transaction_for_client<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CallError> {
+        if self.is_silent.load(Ordering::Relaxed) {
+            return Err(CallError::TimedOut(CALL_TIMEOUT));
+        }
+        let waiting =
+            async { tokio::time::timeout(CALL_TIMEOUT, self.for_clients.acquire()).await };
+        let _permit = self.network.wait(waiting).map_err(|_| CallError::TimedOut(CALL_TIMEOUT))?;
+        self.transaction(work)
     }
 
     /// Runs statements that all read the same state.
@@ -307,6 +335,7 @@ impl Database {
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
         let called = self.network.wait(async { tokio::time::timeout(timeout, call).await });
+        self.is_silent.store(called.is_err(), Ordering::Relaxed);
         let called = called.unwrap_or_else(|_| {
             // The other connections lead to the same server.
             self.pool.clear();

@@ -27,7 +27,7 @@ impl PostgresCatalog {
     /// The documents of all kinds.
     pub(crate) fn documents(&self) -> Result<Vec<Document>, CatalogError> {
         let reading = "select name, content from files";
-        self.transaction(async |connection| connection.query(reading, &[]).await).map(documents)
+        self.for_client(async |connection| connection.query(reading, &[]).await).map(documents)
     }
 }
 
@@ -35,14 +35,14 @@ impl MetadataStore for PostgresCatalog {
     fn get_many(&self, keys: &[DocumentKey]) -> Result<Vec<Document>, MetadataError> {
         let paths: Vec<String> = keys.iter().map(DocumentKey::path).collect();
         let reading = "select name, content from files where name = any($1)";
-        let rows = self.transaction(async |connection| connection.query(reading, &[&paths]).await);
+        let rows = self.for_client(async |connection| connection.query(reading, &[&paths]).await);
         rows.map(documents).map_err(failed)
     }
 
     fn list(&self, kind: &DocumentKind) -> Result<Vec<Document>, MetadataError> {
         let reading = "select name, content from files where kind = $1";
         let rows =
-            self.transaction(async |connection| connection.query(reading, &[&kind.as_str()]).await);
+            self.for_client(async |connection| connection.query(reading, &[&kind.as_str()]).await);
         rows.map(documents).map_err(failed)
     }
 
@@ -53,7 +53,7 @@ impl MetadataStore for PostgresCatalog {
         content: Option<&[u8]>,
     ) -> Result<bool, MetadataError> {
         let path = key.path();
-        let swapped = self.transaction(async |connection| {
+        let swapped = self.for_client(async |connection| {
             // `select for update` cannot lock a row that does not exist yet.
             let locking = "insert into files values ($1, null)
                 on conflict (name) do update set content = files.content returning content";

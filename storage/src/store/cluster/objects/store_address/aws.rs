@@ -23,7 +23,14 @@ pub(super) struct Given<'a> {
 
 pub(super) fn builder(variables: &Variables, given: &Given<'_>) -> Result<AmazonS3Builder, String> {
     let name = given.profile.or(variables.first(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
-    let profile = Profile::load(variables, name)?;
+    let profile = match Profile::load(variables, name) {
+        // Released versions do not read profiles, and work with the key in the variables.
+        Err(reason) if given.profile.is_none() && variables.get("AWS_ACCESS_KEY_ID").is_some() => {
+            tracing::warn!("{reason}");
+            Profile::default()
+        }
+        profile => profile?,
+    };
     let setting = |in_profile: &str, names: &[&str]| match given.profile {
         Some(_) => profile.get(in_profile).or(variables.first(names)),
         None => variables.first(names).or(profile.get(in_profile)),

@@ -12,6 +12,7 @@ const KEY_SOURCES: [&str; 5] =
 /// Settings by name. One that is indented below another is named `outer.inner`.
 type Settings = HashMap<String, String>;
 
+#[derive(Default)]
 pub(super) struct Profile {
     /// None for the default profile, which need not exist.
     name: Option<String>,

@@ -8,6 +8,10 @@ alter table head add history_from bigint not null default 0;
 update head set history_from = version;
 -- Why the last merge that a caller asked for is not complete.
 alter table head add merge_failure text;
+-- Why the last flush of an index node failed.
+alter table nodes add flush_failure text;
+-- The record ids that repairs skipped: the first of each range, and the first after it.
+alter table head add skipped_records bigint[] not null default '{}';
 insert into history (version) select version from head;
 -- Triggers, so that nodes of format 1 keep these tables current until they are upgraded.
 create function note_version() returns trigger language plpgsql as $$
