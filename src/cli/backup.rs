@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use needle_ingest::decoder;
-use needle_storage::{CopyReport, DataLocation, copy_data};
+use needle_storage::{AccessMarks, CopyReport, DataLocation, cluster_metadata, copy_data};
 
 use super::check::{FolderArguments, refusal};
 use super::folder_report;
 use crate::exit::{ConfigError, ExitStatus};
 use crate::settings::Settings;
+use crate::tokens::{TokenFile, repeat_revocations};
 
 /// Copy all data of a data folder or a cluster to a backup; servers may run
 #[derive(Debug, Args)]
@@ -81,6 +82,14 @@ impl CopyArguments {
         to: &DataLocation,
         settings: &Settings,
     ) -> anyhow::Result<ExitStatus> {
+        if let DataLocation::Cluster(cluster) = from {
+            // The catalog may have lost a revocation while no node was running.
+            let file = TokenFile::new(cluster_metadata(cluster).map_err(ConfigError)?);
+            if let Some(tokens) = file.read()? {
+                let marks = AccessMarks::open(cluster).and_then(|marks| marks.read());
+                repeat_revocations(&file, &tokens, &marks.map_err(ConfigError)?.revoked)?;
+            }
+        }
         let report = copy_data(command, from, to, &decoder(&settings.ingest)).map_err(refusal)?;
         folder_report::print(&report, self.json, |CopyReport { shards, rows, bytes }| {
             Ok(format!("copied {shards} shards with {rows} records, {bytes} bytes\n"))

@@ -14,7 +14,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use file::{TokenFile, TokenFileError, TokenRecord};
-pub(crate) use sources::{Admission, ClusterTokens, MARKS_POLL_INTERVAL};
+pub(crate) use sources::{Admission, ClusterTokens, MARKS_POLL_INTERVAL, repeat_revocations};
 pub(crate) use store::{InvalidToken, POLL_INTERVAL, Principal, TokenStore};
 pub(crate) use token::{ParsedToken, TokenText, id_in, is_random_text, random_text};
 

@@ -230,10 +230,7 @@ impl TokenSources {
         };
         let revoked = facts.revoked.clone();
         drop(facts);
-        let is_lost = |token: &TokenRecord| token.revoked.is_none() && revoked.contains(&token.id);
-        if list.tokens.iter().any(is_lost)
-            && let Err(error) = self.file.change(|tokens| revoke(tokens, &revoked))
-        {
+        if let Err(error) = repeat_revocations(&self.file, &list.tokens, &revoked) {
             tracing::warn!("cannot repeat the revocations that the catalog has lost: {error}");
         }
         if let Err(reason) = self.write_marks(&cluster.marks, &record, &revoked) {
@@ -263,6 +260,18 @@ const LOST: &str = "the cluster requires tokens, but its catalog has none, so th
 fn revoked_ids(tokens: &[TokenRecord]) -> impl Iterator<Item = &String> {
     let revoked = tokens.iter().filter(|token| token.revoked.is_some()).map(|token| &token.id);
     revoked.filter(|id| id_in(id).as_ref() == Some(id))
+}
+
+/// Revokes those of these ids again that are not revoked in `stored`, the content of the file.
+pub(crate) fn repeat_revocations(
+    file: &TokenFile,
+    stored: &[TokenRecord],
+    ids: &BTreeSet<String>,
+) -> Result<(), TokenFileError> {
+    if stored.iter().any(|token| token.revoked.is_none() && ids.contains(&token.id)) {
+        file.change(|tokens| revoke(tokens, ids))?;
+    }
+    Ok(())
 }
 
 fn revoke(tokens: &mut [TokenRecord], ids: &BTreeSet<String>) {

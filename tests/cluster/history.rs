@@ -114,7 +114,7 @@ fn nodes_of_an_old_primary_delete_nothing_after_a_repair_and_their_shards_are_co
     drop(old);
     std::fs::remove_file(&journal[0]).unwrap();
     std::fs::rename(&journal[1], &journal[0]).unwrap();
-    assert_eq!(cluster.succeeds(&["repair"]).matches("other objects have its records").count(), 2);
+    assert_eq!(cluster.succeeds(&["repair"]).matches("ids are those of other objects").count(), 2);
     assert_has_lines(&cluster.node("query").url(), 120);
 }
 
@@ -201,7 +201,7 @@ fn a_shard_that_the_catalog_lacks_is_listed_again_and_a_copy_is_not() {
     cluster.postgres.sql("delete from needle.shards where record_min > 1");
     let found = reports(&cluster, &["check"]);
     assert!(found.contains("queries do not find 30 records"), "{found}");
-    assert!(found.contains("other objects have its records"), "{found}");
+    assert!(found.contains("ids are those of other objects"), "{found}");
     cluster.succeeds(&["repair"]);
     assert_has_lines(&cluster.node("query").url(), 60);
     assert_eq!(cluster.objects("_needle/copies/").len(), 1);

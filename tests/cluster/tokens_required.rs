@@ -61,7 +61,13 @@ fn a_catalog_that_goes_back_undoes_neither_a_revocation_nor_the_first_token() {
     let (kept, revoked) = (create_token(&cluster), create_token(&cluster));
     let before = cluster.postgres.sql("select content from needle.files");
     cluster.succeeds(&["token", "revoke", &revoked]);
-    cluster.postgres.sql(&format!("update needle.files set content = '{}'", before.trim()));
+    let go_back = format!("update needle.files set content = '{}'", before.trim());
+    cluster.postgres.sql(&go_back);
+    let backup = cluster.path("backup");
+    cluster.succeeds(&["backup", &backup]);
+    let copied = run(&mut needle(&["token", "list", "--data", &backup]));
+    assert!(stdout_of(&copied).contains("revoked"), "{copied:?}");
+    cluster.postgres.sql(&go_back);
     let node = cluster.node("query");
     assert!(count_with(&node, &revoked).text().contains("revoked"));
     assert!(cluster.succeeds(&["token", "list"]).contains("revoked"), "the node repeats it");

@@ -58,6 +58,7 @@ impl Destination {
             return self.finish_installed(cluster, &digest).map(Ok);
         }
         let mut missing = self.prepare(&contents.shards)?;
+        self.require_tokens(&contents.documents)?;
         // The smallest first, because a running server merges them soon.
         missing.sort_by_key(|shard| shard.bytes);
         for group in side_by_side::groups(&missing, |shard| shard.bytes) {
@@ -130,6 +131,17 @@ impl Destination {
         }
         self.announce(shards)?;
         Ok(missing)
+    }
+
+    /// Before the first shard, so that a repair of an interrupted copy does not leave it open.
+    fn require_tokens(&mut self, documents: &[Document]) -> Result<(), OpenError> {
+        let Some(tokens) = documents.iter().find(|one| one.key == DocumentKey::TOKENS) else {
+            return Ok(());
+        };
+        match &self.target.kind {
+            Kind::Cluster(cluster) => Ok(block_on(access::require_tokens(&cluster.objects))?),
+            _ => self.put(system_path(&tokens.key.path()), tokens.content.clone().into()),
+        }
     }
 
     fn announce(&mut self, shards: &[ShardMeta]) -> Result<(), OpenError> {
@@ -233,7 +245,9 @@ impl Destination {
     fn write_catalog(&mut self, contents: Contents) -> Result<(), OpenError> {
         let checkpoint = checkpoint(&contents);
         let Contents { shards, tombstones, seen, retention, documents, .. } = contents;
-        for Document { key, content } in documents {
+        for Document { key, content } in
+            documents.into_iter().filter(|one| one.key != DocumentKey::TOKENS)
+        {
             self.put(system_path(&key.path()), content.into())?;
         }
         let folder = tempfile::tempdir().map_err(unusable("write to", std::env::temp_dir()))?;
@@ -284,9 +298,6 @@ fn write_cluster_catalog(cluster: &ClusterAdmin, contents: Contents) -> Result<(
     let Checkpoint { flushed, next_record, next_flush_id } = checkpoint(&contents);
     let metadata: &dyn MetadataStore = cluster.catalog.as_ref();
     for Document { key, content } in &contents.documents {
-        if *key == DocumentKey::TOKENS {
-            block_on(access::require_tokens(&cluster.objects))?;
-        }
         metadata.set(key, Some(content)).map_err(|error| OpenError::Catalog(error.to_string()))?;
     }
     contents.retention.map_or(Ok(()), |retention| cluster.catalog.save_retention(&retention))?;

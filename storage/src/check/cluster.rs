@@ -3,14 +3,17 @@
 
 use std::collections::BTreeSet;
 
+use futures::TryStreamExt as _;
+use futures::executor::block_on;
 use object_store::ObjectStore;
+use object_store::path::Path;
 
 use super::record_ids::RecordIds;
 use super::shards::read_whole;
 use super::{Check, CheckReport, REPAIR, RESTORE, UnlistedShard, unlisted_shards};
 use crate::disk::LocalDisk;
 use crate::id_index::VerifiedRuns;
-use crate::layout::ID_INDEX_DIR;
+use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
 use crate::store::cluster::{
     ClusterAdmin, ClusterSettings, JournalError, LogObject, log_object, unlisted,
@@ -44,6 +47,14 @@ pub fn check_cluster(settings: &ClusterSettings) -> Result<CheckReport, OpenErro
         for (path, shard) in unlisted_shards(&cluster, &state)? {
             check.unlisted_shard(path, shard);
         }
+        for folder in ["copies", "damaged"].map(|name| Path::from_iter([SYSTEM_DIR, name])) {
+            let count =
+                block_on(cluster.objects.list(Some(&folder)).try_collect::<Vec<_>>())?.len();
+            if count > 0 {
+                let found = format!("has {count} objects that a repair has quarantined");
+                check.report.note(folder, found, "remove them: no deletion or retention applies");
+            }
+        }
         match cluster.journal.read() {
             Err(JournalError::Damaged { path, found }) => check.report.damage(path, found, REPAIR),
             journal => drop(journal?),
@@ -75,7 +86,8 @@ impl Check<'_> {
             UnlistedShard::Damaged(damage) => self.report.damage(path, damage, REPAIR),
             UnlistedShard::Copy => self.report.note(
                 path,
-                "is not in the catalog, and other objects have its records",
+                "is not in the catalog, and its record ids are those of other objects or of another \
+                 history",
                 "`needle repair` moves it away",
             ),
         }

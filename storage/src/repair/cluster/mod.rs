@@ -21,7 +21,7 @@ use crate::store::cluster::{
 };
 use crate::store::open::OpenError;
 
-const IS_COPY: &str = "other objects have its records";
+const IS_COPY: &str = "its record ids are those of other objects or of another history";
 
 /// Repairs a cluster. With `dry_run` it only reports the steps.
 pub fn repair_cluster(
