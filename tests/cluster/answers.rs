@@ -19,7 +19,8 @@ fn acknowledged_records_are_on_every_query_node_at_once() {
     let cluster = Cluster::start();
     let ingest = [cluster.node("ingest"), cluster.node("ingest")];
     let query = [cluster.node("query"), cluster.node("query")];
-    let all = lines(0..60);
+    let reads = || query.each_ref().map(|node| node.metric("needle_cluster_object_reads_total"));
+    let (all, reads_at_start) = (lines(0..60), reads());
     for (n, part) in all.chunks(10).enumerate() {
         ingest[n % 2].send(part);
         for node in &query {
@@ -27,9 +28,7 @@ fn acknowledged_records_are_on_every_query_node_at_once() {
         }
     }
     // Nobody flushes yet. The query nodes read the log from the nodes that wrote it.
-    for node in &query {
-        assert_eq!(node.metric("needle_cluster_object_reads_total"), 0);
-    }
+    assert_eq!(reads(), reads_at_start);
     let index = cluster.node("index");
     query[0].flush(true);
     for node in &query {
