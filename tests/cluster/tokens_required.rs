@@ -58,6 +58,7 @@ fn a_rebuilt_catalog_and_its_backup_admit_nobody_until_a_token_is_created() {
 #[test]
 fn a_catalog_that_goes_back_undoes_neither_a_revocation_nor_the_first_token() {
     let cluster = Cluster::on_files();
+    drop(cluster.node("ingest"));
     let (kept, revoked) = (create_token(&cluster), create_token(&cluster));
     let before = cluster.postgres.sql("select content from needle.files");
     cluster.succeeds(&["token", "revoke", &revoked]);
