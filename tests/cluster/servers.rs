@@ -1,5 +1,6 @@
 //! Starts PostgreSQL and object stores on free ports of the loopback address.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -212,6 +213,17 @@ fn other_user() -> Option<(u32, u32)> {
     numbers.next().zip(numbers.next())
 }
 
+/// moto tests `If-None-Match` and then writes, without a lock (`moto/s3/responses.py`).
+const MOTO: &str = "
+import threading, moto.server
+from moto.s3.responses import S3Response
+lock, put = threading.Lock(), S3Response._key_response_put
+def put_in_one_step(*arguments):
+    with lock: return put(*arguments)
+S3Response._key_response_put = put_in_one_step
+moto.server.main()
+";
+
 /// An S3 server with the bucket `needle`.
 pub(crate) struct S3 {
     process: Child,
@@ -227,7 +239,7 @@ impl S3 {
     pub(crate) fn start() -> S3 {
         let port = free_port();
         let mut command = Command::new(tools::s3_python());
-        command.args(["-m", "moto.server", "-H", "127.0.0.1", "-p", &port.to_string()]);
+        command.args(["-c", MOTO, "-H", "127.0.0.1", "-p", &port.to_string()]);
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let server = S3 { process: process.spawn().unwrap(), port, _folder: None };
         poll("the S3 server", || try_get(&server.url(), &[]).ok());
@@ -319,7 +331,10 @@ impl Drop for Azurite {
     }
 }
 
-/// A port that was free a moment ago: these servers cannot choose one themselves.
+/// A port that was free a moment ago: these servers cannot choose one themselves. It lies below
+/// those that Linux gives to other sockets meanwhile (`ip_local_port_range`).
 fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    let ports =
+        std::iter::repeat_with(|| 10_000 + (RandomState::new().hash_one(0) % 22_000) as u16);
+    ports.take(1_000).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }
