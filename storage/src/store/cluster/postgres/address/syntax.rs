@@ -112,7 +112,8 @@ fn split_credentials(uri: &str) -> (&str, &str) {
     let before_path = uri.split('/').next().unwrap_or(uri);
     let starts_query = |(at, _): &(usize, &str)| {
         let rest = &before_path[at + 1..];
-        !rest.contains('@') || rest.split_once('=').is_some_and(|(name, _)| is_known(name))
+        let name = rest.split_once('=').map(|(name, _)| percent_decode_str(name));
+        !rest.contains('@') || name.is_some_and(|name| is_known(&name.decode_utf8_lossy()))
     };
     let query = before_path.match_indices('?').find(starts_query);
     match before_path[..query.map_or(before_path.len(), |(at, _)| at)].rfind('@') {
