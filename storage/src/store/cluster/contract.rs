@@ -11,6 +11,7 @@ use object_store::{ObjectStore, ObjectStoreExt as _, PutMode};
 
 use super::admin::ClusterAdmin;
 use super::flush_note;
+use super::postgres::changes::LogObject;
 use super::settings::ClusterSettings;
 use crate::catalog::{Catalog, Checkpoint, Deletion, FlushCommit, SqliteCatalog};
 use crate::compaction::{LocalNumbers, ShardNumbers};
@@ -43,8 +44,11 @@ pub fn of_cluster(settings: &ClusterSettings) -> Outcome {
     let logged = catalog.commit_log_object(session, 1, 0, &[])?.ok_or("closed")?.version;
     let again = catalog.commit_log_object(session, 1, 0, &[])?.ok_or("closed")?.version;
     assert_eq!(again, logged, "a repeated commit has the outcome of the first");
+    let object = &catalog.read_changes(0)?.log_objects[0];
+    let lost = LogObject { number: 7, ..object.clone() };
+    assert!(catalog.claim(&[&lost], settings.lease())?.is_none(), "a version is not an object");
     let claim = |period| -> Outcome<SeqNo> {
-        let claim = catalog.claim(&[logged], period)?.ok_or("claimed")?.number;
+        let claim = catalog.claim(&[object], period)?.ok_or("claimed")?.number;
         catalog.announce(flush_note::path(claim).as_ref())?;
         Ok(SeqNo(claim))
     };

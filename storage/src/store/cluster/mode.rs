@@ -83,6 +83,10 @@ impl Mode for Node {
             return false;
         }
         self.follow_now(round.store);
+        // After a repair, an outdated copy may have shards of lost commits.
+        if round.store.state.read().outdated.is_some() {
+            return false;
+        }
         round.requested_at = *self.follower.merge_wanted.lock();
         if round.requested_at.is_some() {
             round.effort = MergeMode::Full;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::catalog::CatalogError;
 use crate::store::cluster::postgres::catalog::{PostgresCatalog, is_open, unsigned};
+use crate::store::cluster::postgres::changes::LogObject;
 
 /// Log objects that this node flushes.
 #[derive(Clone, Debug)]
@@ -29,12 +30,17 @@ impl PostgresCatalog {
     }
 
     /// Claims those of these log objects that no other node has claimed. None if there are none.
+    /// A version alone names no object: the caller may know it from commits that were lost.
     pub(crate) fn claim(
         &self,
-        versions: &[u64],
+        objects: &[&LogObject],
         period: Duration,
     ) -> Result<Option<Claim>, CatalogError> {
-        let wanted: Vec<i64> = versions.iter().map(|version| *version as i64).collect();
+        let column = |of: fn(&LogObject) -> u64| -> Vec<i64> {
+            objects.iter().map(|object| of(object) as i64).collect()
+        };
+        let (versions, firsts) = (column(|one| one.version), column(|one| one.record_first.0));
+        let (sessions, numbers) = (column(|one| one.session), column(|one| one.number));
         let (session, seconds) = (self.session(), period.as_secs_f64());
         self.transaction(async |connection| {
             // A closed session could not publish.
@@ -45,9 +51,12 @@ impl PostgresCatalog {
             // when the row has changed while the lock was awaited
             // (https://www.postgresql.org/docs/current/transaction-iso.html#XACT-READ-COMMITTED).
             let locking = "select version from log_objects where version = any($1)
+                and (version, record_first, session, number)
+                    in (select * from unnest($1, $2, $3, $4))
                 and flushed is null and (claimed_until is null or claimed_until < now())
                 order by version for update skip locked";
-            let rows = connection.query(locking, &[&wanted]).await?;
+            let rows =
+                connection.query(locking, &[&versions, &firsts, &sessions, &numbers]).await?;
             if rows.is_empty() {
                 return Ok(None);
             }

@@ -16,6 +16,7 @@ use crate::metrics::Step;
 use crate::store::StoreInner;
 use crate::store::cluster::Node;
 use crate::store::cluster::flush_note::{self, FlushNote};
+use crate::store::cluster::postgres::changes::LogObject;
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::SeqNo;
 
@@ -74,8 +75,8 @@ impl Node {
         if !is_due(&unflushed) {
             return Ok(false);
         }
-        let versions = first(&unflushed, store.settings.flush_bytes);
-        let Some(claim) = self.catalog.claim(&versions, self.settings.lease())? else {
+        let objects = first(&unflushed, store.settings.flush_bytes);
+        let Some(claim) = self.catalog.claim(&objects, self.settings.lease())? else {
             return Ok(false);
         };
         let flushed = self.flush(store, &unflushed, &claim);
@@ -108,8 +109,9 @@ impl Node {
         };
         let FlushOutput { shards, keys } = store.write_shards(&frozen)?;
         self.catalog.renew_claim(claim, self.settings.lease())?;
+        let objects = claim.versions.iter().map(|version| &unflushed.objects[version]);
         let note = FlushNote {
-            log_objects: claim.versions.iter().map(|version| unflushed.names[version]).collect(),
+            log_objects: objects.map(|object| (object.session, object.number)).collect(),
             shards: shards.iter().map(|shard| shard.path.clone()).collect(),
         };
         let note = serde_json::to_vec(&note).expect("a note is a plain struct");
@@ -133,12 +135,12 @@ impl Node {
 }
 
 /// The first log objects, up to this size.
-fn first(unflushed: &Unflushed, bytes_max: usize) -> Vec<u64> {
+fn first(unflushed: &Unflushed, bytes_max: usize) -> Vec<&LogObject> {
     let mut bytes = 0;
     let fitting = unflushed.batches.iter().take_while(|(_, batches)| {
         let is_free = bytes < bytes_max;
         bytes += batches.iter().map(|batch| batch.bytes).sum::<usize>();
         is_free
     });
-    fitting.map(|(version, _)| *version).collect()
+    fitting.map(|(version, _)| &unflushed.objects[version]).collect()
 }

@@ -109,8 +109,8 @@ struct UnflushedObject {
 #[derive(Debug, Default)]
 pub(crate) struct Unflushed {
     pub(crate) batches: BTreeMap<u64, Vec<Arc<MemBatch>>>,
-    /// The session and the number of each, by version.
-    pub(crate) names: HashMap<u64, (u64, u64)>,
+    /// By version.
+    pub(crate) objects: HashMap<u64, LogObject>,
     pub(crate) bytes: usize,
     /// When this node first saw the oldest of them, by the monotonic clock.
     pub(crate) oldest: Option<Duration>,
@@ -151,7 +151,7 @@ impl Follower {
             unflushed.oldest = unflushed.oldest.into_iter().chain([object.since]).min();
             unflushed.is_wanted |= *version <= copy.flush_to;
             unflushed.batches.insert(*version, batches.clone());
-            unflushed.names.insert(*version, (object.object.session, object.object.number));
+            unflushed.objects.insert(*version, object.object.clone());
         }
         unflushed
     }
