@@ -214,7 +214,9 @@ impl Life {
         let mut verdict = self.oracle.judge(everything(&store).iter().map(found_record));
         if self.random.happens(0.5) {
             store.flush().await.expect("the disk is well");
-            store.merge().await.expect("the disk is well");
+            // An intentional bug may damage a shard, which a merge reports.
+            let merged = store.merge().await;
+            assert!(merged.is_ok() || self.bug != Bug::default(), "the disk is well: {merged:?}");
             let later = self.oracle.judge(everything(&store).iter().map(found_record));
             verdict.add(&Verdict { audited: 0, ..later });
         }
