@@ -3,6 +3,7 @@
 mod error;
 mod fields;
 mod lexer;
+mod meaning;
 mod operators;
 mod parser;
 mod pipe;
