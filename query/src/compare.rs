@@ -10,7 +10,7 @@ use needle_storage::{
     ComparedField, ComparedPlace, FieldComparison, RecordSets, SelectedAndBaseline, SkipReason,
 };
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::fields::{attribute_name, column_name, resource_name};
 use crate::histogram::at_most;
 use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
@@ -37,11 +37,12 @@ pub(crate) struct ComparePlan {
 }
 
 impl ComparePlan {
-    pub(crate) fn of(request: &CompareRequest) -> Result<ComparePlan, QueryError> {
+    pub(crate) fn of(
+        request: &CompareRequest,
+        selected: Predicate,
+        baseline: Option<Predicate>,
+    ) -> Result<ComparePlan, QueryError> {
         let (start, end) = (request.start, request.end);
-        let selected = predicate_in(&request.query, start, end)?;
-        let baseline =
-            request.baseline.as_deref().map(|query| predicate_in(query, start, end)).transpose()?;
         if matches!(selected, Predicate::All) {
             return Err(QueryError::Parameter(
                 "q selects every record: use a query that selects the records to compare with the \
@@ -243,7 +244,7 @@ fn share(count: u64, total: u64) -> (f64, f64, f64) {
 mod tests {
     use std::collections::BTreeMap;
 
-    use needle_storage::model::{UnixNanos, column};
+    use needle_storage::model::column;
 
     use super::*;
 
@@ -257,7 +258,12 @@ mod tests {
     }
 
     fn request(query: &str) -> CompareRequest {
-        CompareRequest { query: query.to_owned(), ..CompareRequest::default() }
+        CompareRequest { query: crate::Query::parse(query).unwrap(), ..CompareRequest::default() }
+    }
+
+    fn plan_of(request: &CompareRequest) -> Result<ComparePlan, QueryError> {
+        let baseline = request.baseline.clone().map(|query| query.filter);
+        ComparePlan::of(request, request.query.filter.clone(), baseline)
     }
 
     #[test]
@@ -318,7 +324,7 @@ mod tests {
             (attribute("code"), field([9, 9], &[], Some(SkipReason::Ids))),
             (ComparedPlace::Resource("zone".to_owned()), field([50, 0], &[("x", [50, 0])], None)),
         ]);
-        let plan = ComparePlan::of(&request("status:error")).expect("a plan");
+        let plan = plan_of(&request("status:error")).expect("a plan");
         let answer = plan.answer(FieldComparison {
             fields,
             records: [100, 900],
@@ -359,8 +365,8 @@ mod tests {
 
     #[test]
     fn the_fields_of_both_queries_are_skipped() {
-        let plan = ComparePlan::of(&CompareRequest {
-            baseline: Some("-env:a kind:span".to_owned()),
+        let plan = plan_of(&CompareRequest {
+            baseline: Some(request("-env:a kind:span").query),
             ..request("(level:warn OR x) http.route:/a")
         });
         let plan = plan.expect("a plan");
@@ -376,21 +382,9 @@ mod tests {
     #[test]
     fn invalid_parameters_are_rejected() {
         let refused = |request: CompareRequest| {
-            ComparePlan::of(&request).map(|_| ()).expect_err("refused").to_string()
+            plan_of(&request).map(|_| ()).expect_err("refused").to_string()
         };
         assert!(refused(request("*")).contains("selects every record"));
         assert!(refused(CompareRequest { limit: Some(0), ..request("a") }).contains("1 or more"));
-        assert!(
-            refused(CompareRequest {
-                start: Some(UnixNanos(2)),
-                end: Some(UnixNanos(1)),
-                ..request("a")
-            })
-            .contains("swap them")
-        );
-        assert!(
-            refused(CompareRequest { baseline: Some("kind:sapn".to_owned()), ..request("a") })
-                .contains("not a kind")
-        );
     }
 }

@@ -16,9 +16,10 @@ use needle_storage::predicate::{IdKind, IdTest, Predicate};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::graph::GraphScope;
 use crate::journey_cache::JourneyCache;
+use crate::language::Query;
 use crate::metrics::Metrics;
 use crate::response::{
     AggregateRequest, CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer,
@@ -118,6 +119,18 @@ impl QueryEngine {
         self.executor.join_peers(self.store.clone(), settings, metrics)
     }
 
+    /// Parses the text of a query of some kind, such as `search`. The metrics count an invalid one
+    /// as refused. Regular expressions take time to compile, so a blocking thread does the work.
+    pub async fn parse(&self, kind: &'static str, text: String) -> Result<Query, QueryError> {
+        let began = Instant::now();
+        let parsed = tokio::task::spawn_blocking(move || Query::parse(&text)).await;
+        let parsed = parsed.unwrap_or_else(|error| Err(internal_error(kind, &error)));
+        if parsed.is_err() {
+            self.metrics.answered(kind, outcome(&parsed), began.elapsed().as_secs_f64());
+        }
+        parsed
+    }
+
     /// Searches for matching records.
     pub async fn search(
         &self,
@@ -125,8 +138,8 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<SearchAnswer, QueryError> {
         self.run("search", tenant, move |context| {
-            let mut wanted = search::plan(&request)?;
-            context.prefer_ids(&mut wanted.predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
+            let wanted = search::plan(&request, predicate)?;
             let mut answer = search::answer(
                 context.snapshot.search(&wanted, &context.cancelled())?,
                 request.order,
@@ -134,7 +147,10 @@ impl QueryEngine {
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
-                answer.notes = context.notes(&wanted.predicate, answer.records.is_empty());
+                answer.notes =
+                    context.notes(&request.query, &wanted.predicate, answer.records.is_empty());
+            } else if request.cursor.is_none() {
+                answer.notes.clone_from(&request.query.notes);
             }
             Ok(answer)
         })
@@ -148,15 +164,14 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<CountAnswer, QueryError> {
         self.run("count", tenant, move |context| {
-            let mut predicate = search::predicate_in_range(&request)?;
-            context.prefer_ids(&mut predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
             let (count, coverage) = context.snapshot.count(
                 &predicate,
                 request.start,
                 request.end,
                 &context.cancelled(),
             )?;
-            let notes = context.notes(&predicate, count == 0);
+            let notes = context.notes(&request.query, &predicate, count == 0);
             Ok(CountAnswer { count, notes, completeness: search::completeness(&coverage) })
         })
         .await
@@ -170,8 +185,8 @@ impl QueryEngine {
     ) -> Result<HistogramAnswer, QueryError> {
         self.run("histogram", tenant, move |context| {
             let bounds = context.snapshot.time_bounds();
-            let mut plan = histogram::HistogramPlan::of(&request, bounds)?;
-            context.prefer_ids(&mut plan.histogram.predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
+            let plan = histogram::HistogramPlan::of(&request, predicate, bounds)?;
             Ok(plan.answer(context.snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
         .await
@@ -188,7 +203,8 @@ impl QueryEngine {
             let mut aggregation = aggregate::parse(&request)?;
             context.prefer_ids(&mut aggregation.predicate)?;
             let mut table = aggregate::answer(&aggregation, &context.source(), &executor)?;
-            table.notes = context.notes(&aggregate::named(&aggregation), table.is_empty());
+            table.notes =
+                context.notes(&request.query, &aggregate::named(&aggregation), table.is_empty());
             Ok(table)
         })
         .await
@@ -210,8 +226,7 @@ impl QueryEngine {
         request: FieldsRequest,
     ) -> Result<FieldsAnswer, QueryError> {
         self.run("fields", tenant, move |context| {
-            let mut predicate = predicate_in(&request.query, request.start, request.end)?;
-            context.prefer_ids(&mut predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
             let (counts, coverage) = context.snapshot.fields(
                 &predicate,
                 request.start,
@@ -230,8 +245,8 @@ impl QueryEngine {
         request: FieldValuesRequest,
     ) -> Result<FieldValuesAnswer, QueryError> {
         self.run("field_values", tenant, move |context| {
-            let mut plan = fields::ValuesPlan::of(&request)?;
-            context.prefer_ids(&mut plan.histogram.predicate)?;
+            let predicate = context.select(&request.of.query, request.of.start, request.of.end)?;
+            let plan = fields::ValuesPlan::of(&request, predicate)?;
             Ok(plan.answer(context.snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
         .await
@@ -245,8 +260,9 @@ impl QueryEngine {
     ) -> Result<PatternsAnswer, QueryError> {
         self.run("patterns", tenant, move |context| {
             let bounds = context.snapshot.time_bounds();
-            let mut plan = patterns::PatternsPlan::of(&request, bounds)?;
-            context.prefer_ids(&mut plan.wanted.predicate)?;
+            let query = request.query.without_patterns();
+            let predicate = context.select(&query, request.start, request.end)?;
+            let plan = patterns::PatternsPlan::of(&request, predicate, bounds)?;
             let found =
                 plan.answer(context.snapshot.count_templates(&plan.wanted, &context.cancelled())?);
             Ok(found.with_samples(|places| context.snapshot.records_at(places))?)
@@ -261,9 +277,10 @@ impl QueryEngine {
         request: CompareRequest,
     ) -> Result<CompareAnswer, QueryError> {
         self.run("compare", tenant, move |context| {
-            let mut plan = compare::ComparePlan::of(&request)?;
-            context.prefer_ids(&mut plan.comparison.selected)?;
-            plan.comparison.baseline.iter_mut().try_for_each(|of| context.prefer_ids(of))?;
+            let select = |query| context.select(query, request.start, request.end);
+            let selected = select(&request.query)?;
+            let baseline = request.baseline.as_ref().map(select).transpose()?;
+            let plan = compare::ComparePlan::of(&request, selected, baseline)?;
             Ok(plan.answer(context.snapshot.compare(&plan.comparison, &context.cancelled())?))
         })
         .await
@@ -295,8 +312,7 @@ impl QueryEngine {
         request: GraphRequest,
     ) -> Result<GraphAnswer, QueryError> {
         self.run("graph", tenant, move |context| {
-            let mut predicate = predicate_in(&request.query, request.start, request.end)?;
-            context.prefer_ids(&mut predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
             Ok(graph::answer(
                 &context,
                 &GraphScope { predicate, start: request.start, end: request.end },
@@ -376,17 +392,23 @@ impl QueryEngine {
             drop((permit, running));
             answer
         });
-        let answer = task.await.unwrap_or_else(|error| {
-            tracing::error!(kind, %error, "a query failed");
-            Err(QueryError::Storage("internal error: see the server log for the cause".to_owned()))
-        });
-        let outcome = match &answer {
-            Ok(_) => "answered",
-            Err(QueryError::Storage(_)) => "failed",
-            Err(_) => "refused",
-        };
-        self.metrics.answered(kind, outcome, began.elapsed().as_secs_f64());
+        let answer = task.await.unwrap_or_else(|error| Err(internal_error(kind, &error)));
+        self.metrics.answered(kind, outcome(&answer), began.elapsed().as_secs_f64());
         answer
+    }
+}
+
+fn internal_error(kind: &str, error: &tokio::task::JoinError) -> QueryError {
+    tracing::error!(kind, %error, "a query failed");
+    QueryError::Storage("internal error: see the server log for the cause".to_owned())
+}
+
+/// The label of a finished query in the metrics.
+fn outcome<T>(answer: &Result<T, QueryError>) -> &'static str {
+    match answer {
+        Ok(_) => "answered",
+        Err(QueryError::Storage(_)) => "failed",
+        Err(_) => "refused",
     }
 }
 

@@ -1,11 +1,7 @@
 //! The errors of queries.
 
-use needle_sql::Pipe;
 use needle_storage::ReadError;
 use needle_storage::model::UnixNanos;
-use needle_storage::predicate::Predicate;
-
-use crate::language::{self, LanguageError};
 
 /// Why a query failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -43,16 +39,6 @@ impl From<ReadError> for QueryError {
     }
 }
 
-/// Parses a query without a pipe, and checks that `start` is not after `end`.
-pub(crate) fn predicate_in(
-    query: &str,
-    start: Option<UnixNanos>,
-    end: Option<UnixNanos>,
-) -> Result<Predicate, QueryError> {
-    in_order(start, end)?;
-    predicate_of(query)
-}
-
 /// Refuses a time range that ends before it begins.
 pub(crate) fn in_order(start: Option<UnixNanos>, end: Option<UnixNanos>) -> Result<(), QueryError> {
     match (start, end) {
@@ -61,32 +47,4 @@ pub(crate) fn in_order(start: Option<UnixNanos>, end: Option<UnixNanos>) -> Resu
         }
         _ => Ok(()),
     }
-}
-
-pub(crate) fn in_query(error: LanguageError, query: &str) -> QueryError {
-    QueryError::Language {
-        caret: error.caret(query),
-        position: error.position,
-        message: error.message,
-    }
-}
-
-/// Parses a query with a pipe, and checks that `start` is not after `end`.
-pub(crate) fn piped_in(
-    query: &str,
-    start: Option<UnixNanos>,
-    end: Option<UnixNanos>,
-) -> Result<(Predicate, Pipe), QueryError> {
-    in_order(start, end)?;
-    language::parse_piped(query).map_err(|error| in_query(error, query))
-}
-
-/// The names of the result columns of a query with a pipe.
-pub fn columns_of(query: &str) -> Result<Vec<String>, QueryError> {
-    Ok(piped_in(query, None, None)?.1.column_names())
-}
-
-/// The predicate that matching records fulfil, for a query without a pipe.
-pub fn predicate_of(query: &str) -> Result<Predicate, QueryError> {
-    language::parse(query).map_err(|error| in_query(error, query))
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use needle_storage::model::{RecordField, ValueKind};
+use needle_storage::predicate::Predicate;
 use needle_storage::predicate::{Facet, Field};
 use needle_storage::{Coverage, FieldCounts, Histogram, HistogramCounts, TimeBuckets};
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::histogram::{at_most, facet};
 use crate::language;
 use crate::limits::{VALUES, VALUES_MAX};
@@ -142,9 +143,11 @@ pub(crate) struct ValuesPlan {
 }
 
 impl ValuesPlan {
-    pub(crate) fn of(request: &FieldValuesRequest) -> Result<ValuesPlan, QueryError> {
+    pub(crate) fn of(
+        request: &FieldValuesRequest,
+        predicate: Predicate,
+    ) -> Result<ValuesPlan, QueryError> {
         let (start, end) = (request.of.start, request.of.end);
-        let predicate = predicate_in(&request.of.query, start, end)?;
         let by = Some(facet(&request.name)?);
         let limit = at_most("limit", request.limit.unwrap_or(VALUES), VALUES_MAX)?;
         let histogram =
@@ -256,7 +259,7 @@ mod tests {
             groups: vec![group(Some("cart"), 2), group(None, 7), group(Some("Checkout"), 5)],
             ..HistogramCounts::default()
         };
-        let plan = |prefix| ValuesPlan::of(&request(prefix)).expect("a plan");
+        let plan = |prefix| ValuesPlan::of(&request(prefix), Predicate::All).expect("a plan");
         let answer = plan("").answer(counts.clone());
         assert_eq!(
             (answer.values.as_slice(), answer.other, answer.without, answer.exact),
@@ -265,8 +268,9 @@ mod tests {
         assert_eq!(plan("CA").answer(counts.clone()).values, [("cart".to_owned(), 2)]);
         let beyond = plan("").answer(HistogramCounts { overflow: vec![4], ..counts });
         assert_eq!((beyond.other, beyond.exact), (6, false));
-        let refused =
-            |request| ValuesPlan::of(&request).map(|_| ()).expect_err("refused").to_string();
+        let refused = |request| {
+            ValuesPlan::of(&request, Predicate::All).map(|_| ()).expect_err("refused").to_string()
+        };
         assert!(
             refused(FieldValuesRequest { name: "trace_id".to_owned(), ..request("") })
                 .contains("nearly every record")

@@ -10,8 +10,8 @@ use needle_storage::model::{Attributes, CanonicalId, Record, UnixNanos};
 use needle_storage::predicate::{IdTest, Predicate};
 use needle_storage::{ReadError, Search};
 
-use crate::error::predicate_of;
 use crate::journey::SearchReader;
+use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
 use crate::response::{Journey, JourneyError};
 
@@ -21,7 +21,7 @@ pub(crate) fn of(
     journey: &Journey,
     ids: &[CanonicalId],
 ) -> Result<Option<JourneyError>, ReadError> {
-    let is_error = predicate_of("status:error OR level>=error").expect("a constant query");
+    let is_error = Query::parse("status:error OR level>=error").expect("a constant query").filter;
     let in_journey = ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone()))).collect();
     let search = Search {
         predicate: Predicate::And(vec![Predicate::Or(in_journey), is_error]),

@@ -2,10 +2,10 @@
 //! field.
 
 use needle_storage::model::UnixNanos;
-use needle_storage::predicate::Facet;
+use needle_storage::predicate::{Facet, Predicate};
 use needle_storage::{Group, Histogram, HistogramCounts, TimeBuckets};
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::language;
 use crate::limits::{HISTOGRAM_BUCKETS, HISTOGRAM_BUCKETS_MAX, VALUES, VALUES_MAX};
 use crate::response::{HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
@@ -58,9 +58,9 @@ impl HistogramPlan {
     /// The plan of a request, over records between `bounds`.
     pub(crate) fn of(
         request: &HistogramRequest,
+        predicate: Predicate,
         bounds: Option<(UnixNanos, UnixNanos)>,
     ) -> Result<HistogramPlan, QueryError> {
-        let predicate = predicate_in(&request.query, request.start, request.end)?;
         let values_max = at_most("limit", request.values_max.unwrap_or(VALUES), VALUES_MAX)?;
         let buckets = buckets(request, bounds)?;
         let histogram = Histogram {
@@ -241,11 +241,14 @@ mod tests {
 
     fn buckets_of(request: &HistogramRequest, bounds: Option<(u64, u64)>) -> TimeBuckets {
         let bounds = bounds.map(|(first, last)| (UnixNanos(first), UnixNanos(last)));
-        HistogramPlan::of(request, bounds).expect("a plan").histogram.buckets
+        HistogramPlan::of(request, Predicate::All, bounds).expect("a plan").histogram.buckets
     }
 
     fn refused(request: &HistogramRequest) -> String {
-        HistogramPlan::of(request, None).map(|_| ()).expect_err("refused").to_string()
+        HistogramPlan::of(request, Predicate::All, None)
+            .map(|_| ())
+            .expect_err("refused")
+            .to_string()
     }
 
     #[test]
@@ -305,11 +308,12 @@ mod tests {
             buckets_of(&earlier, Some((START + MINUTE_NS, START + MINUTE_NS))).first,
             UnixNanos(START - MINUTE_NS)
         );
-        let answer =
-            HistogramPlan::of(&open, None).expect("a plan").answer(HistogramCounts::default());
+        let answer = HistogramPlan::of(&open, Predicate::All, None)
+            .expect("a plan")
+            .answer(HistogramCounts::default());
         assert_eq!(answer, HistogramAnswer::default());
         assert_eq!(
-            HistogramPlan::of(&request(0), None)
+            HistogramPlan::of(&request(0), Predicate::All, None)
                 .expect("a plan")
                 .answer(HistogramCounts::default())
                 .counts,
@@ -369,7 +373,7 @@ mod tests {
             interval: Some("1s".to_owned()),
             ..request(2)
         };
-        let plan = HistogramPlan::of(&request, None).expect("a plan");
+        let plan = HistogramPlan::of(&request, Predicate::All, None).expect("a plan");
         let answer = plan.answer(counts.clone());
         assert_eq!(answer.counts, [13, 12]);
         let shown: Vec<_> =

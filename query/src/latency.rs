@@ -9,7 +9,7 @@ use needle_storage::model::{RecordsView, Signal, StatusCode, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, TimeBuckets};
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::histogram;
 use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
 use crate::search::completeness;
@@ -28,13 +28,11 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn of(
         request: &LatencyRequest,
+        predicate: Predicate,
         bounds: Option<(UnixNanos, UnixNanos)>,
     ) -> Result<Plan, QueryError> {
-        let LatencyRequest { query, start, end, buckets } = request;
-        let predicate = Predicate::And(vec![
-            Predicate::Signal(Signal::Spans),
-            predicate_in(query, *start, *end)?,
-        ]);
+        let LatencyRequest { start, end, buckets, .. } = request;
+        let predicate = Predicate::And(vec![Predicate::Signal(Signal::Spans), predicate]);
         let divided = HistogramRequest {
             start: *start,
             end: *end,
@@ -167,7 +165,7 @@ mod tests {
             buckets: Some(3),
             ..LatencyRequest::default()
         };
-        let plan = Plan::of(&request, None).expect("a plan");
+        let plan = Plan::of(&request, Predicate::All, None).expect("a plan");
         let mut tally = plan.tally();
         tally.add(&RecordsView::new(Signal::Spans, &spans.finish()), &[0, 1, 2]);
         let answer = plan.answer(tally, &Coverage::default());

@@ -38,9 +38,8 @@ mod test_store;
 mod warnings;
 
 pub use engine::{QueryEngine, QuerySettings};
-pub use error::{QueryError, columns_of, predicate_of};
-pub use language::duration_of;
-pub use language::is_piped;
+pub use error::QueryError;
+pub use language::{Query, duration_of};
 pub use needle_storage::{
     ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
     NodeReport, model,

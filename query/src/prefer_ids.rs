@@ -69,7 +69,7 @@ mod tests {
     use needle_storage::model::Value;
 
     use super::*;
-    use crate::error::predicate_of;
+    use crate::language::parse;
     use crate::response::CompletenessState;
     use crate::test_store::{Row, TestStore};
 
@@ -90,7 +90,7 @@ mod tests {
 
     /// The predicate of a query before and after it is narrowed.
     fn narrowed(query: &str, is_carried: bool) -> (String, String) {
-        let whole = predicate_of(query).unwrap();
+        let whole = parse(query).unwrap();
         let mut predicate = whole.clone();
         narrow(&mut predicate, &mut |_| Ok(is_carried)).unwrap();
         (format!("{whole:?}"), format!("{predicate:?}"))

@@ -5,16 +5,15 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, FoundRecords, ReadError, Search, Snapshot};
 
 use crate::cursor;
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::limits::SEARCH_LIMIT_MAX;
 use crate::response::{Completeness, CompletenessState, Order, SearchAnswer, SearchRequest};
 
 /// The search that a request describes.
-pub(crate) fn plan(request: &SearchRequest) -> Result<Search, QueryError> {
+pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Search, QueryError> {
     if request.limit == 0 {
         return Err(QueryError::Parameter("limit is 0: use at least 1".to_owned()));
     }
-    let predicate = predicate_in_range(request)?;
     let after =
         request.cursor.as_deref().map(|text| cursor::to_record(request.order, text)).transpose()?;
     Ok(Search {
@@ -25,11 +24,6 @@ pub(crate) fn plan(request: &SearchRequest) -> Result<Search, QueryError> {
         after,
         limit: request.limit.min(SEARCH_LIMIT_MAX),
     })
-}
-
-/// The predicate of a request, after a check of its time range.
-pub(crate) fn predicate_in_range(request: &SearchRequest) -> Result<Predicate, QueryError> {
-    predicate_in(&request.query, request.start, request.end)
 }
 
 /// Searches among the records that were accepted before `until`.
@@ -99,7 +93,7 @@ mod tests {
     use super::*;
 
     fn request() -> SearchRequest {
-        SearchRequest { query: "a".to_owned(), limit: 10, ..SearchRequest::default() }
+        SearchRequest { limit: 10, ..SearchRequest::default() }
     }
 
     #[test]
@@ -121,7 +115,10 @@ mod tests {
         };
         let answered = answer(found.clone(), Order::Descending);
         let next = SearchRequest { cursor: answered.next_cursor, ..request() };
-        assert_eq!(plan(&next).expect("a plan").after, Some((UnixNanos(7), RecordId(4))));
+        assert_eq!(
+            plan(&next, Predicate::All).expect("a plan").after,
+            Some((UnixNanos(7), RecordId(4)))
+        );
         assert_eq!(
             answer(FoundRecords { more: false, ..found }, Order::Descending).next_cursor,
             None
@@ -130,27 +127,14 @@ mod tests {
 
     #[test]
     fn invalid_parameters_are_rejected() {
-        let refused = |request: SearchRequest| plan(&request).expect_err("refused").to_string();
+        let refused = |request: SearchRequest| {
+            plan(&request, Predicate::All).expect_err("refused").to_string()
+        };
         assert!(refused(SearchRequest { limit: 0, ..request() }).contains("at least 1"));
         assert!(
             refused(SearchRequest { cursor: Some("x".to_owned()), ..request() })
                 .contains("not a cursor")
         );
-        assert!(
-            refused(SearchRequest {
-                start: Some(UnixNanos(2)),
-                end: Some(UnixNanos(1)),
-                ..request()
-            })
-            .contains("swap them")
-        );
-        let QueryError::Language { position, caret, .. } =
-            plan(&SearchRequest { query: "kind:sapn".to_owned(), ..request() })
-                .expect_err("refused")
-        else {
-            panic!("a language error")
-        };
-        assert_eq!((position, caret.as_str()), (5, "kind:sapn\n     ^"));
     }
 
     #[test]

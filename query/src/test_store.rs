@@ -153,7 +153,11 @@ fn open(folder: &Path) -> Arc<Store> {
 }
 
 fn request(query: &str) -> SearchRequest {
-    SearchRequest { query: query.to_owned(), limit: 100, ..SearchRequest::default() }
+    SearchRequest {
+        query: crate::Query::parse(query).expect("a query"),
+        limit: 100,
+        ..SearchRequest::default()
+    }
 }
 
 /// A store with some rows.

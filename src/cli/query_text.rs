@@ -39,10 +39,8 @@ pub(crate) fn pipe_position(query: &str) -> Option<usize> {
     let bytes = query.as_bytes();
     let is_single =
         |at: usize| bytes.get(at + 1) != Some(&b'|') && (at == 0 || bytes[at - 1] != b'|');
-    query
-        .match_indices('|')
-        .map(|(at, _)| at)
-        .find(|at| is_single(*at) && needle_query::is_piped(&query[..=*at]))
+    let ends_filter = |at: usize| needle_query::Query::pipe_position(&query[..=at]).is_some();
+    query.match_indices('|').map(|(at, _)| at).find(|at| is_single(*at) && ends_filter(*at))
 }
 
 /// `conditions` and what the query selects; a pipe at its end stays there.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use needle_query::{QueryEngine, QueryError};
+use needle_query::{Query, QueryEngine, QueryError};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
@@ -124,6 +124,16 @@ impl Web {
 
     pub(crate) fn closing(&self) -> &CancellationToken {
         &self.shared.closing
+    }
+
+    /// Parses the parameter `q` of a query of some kind, such as `search`.
+    pub(crate) async fn parse(
+        &self,
+        kind: &'static str,
+        q: Option<&str>,
+    ) -> Result<Query, ApiError> {
+        let Some(text) = q else { return Ok(Query::default()) };
+        Ok(self.engine().parse(kind, text.to_owned()).await?)
     }
 
     /// Runs a query with the timeout in its request, or by default with `query_timeout_ms`.

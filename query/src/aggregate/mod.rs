@@ -8,14 +8,17 @@ mod tests;
 use needle_sql::{Aggregation, Executor, QuerySource};
 use needle_storage::predicate::{Field, FieldTest, Predicate};
 
-use crate::error::{QueryError, piped_in};
+use crate::error::{QueryError, in_order};
 use crate::response::AggregateRequest;
 use crate::search::completeness;
 use crate::sql::query_error;
 use crate::table::Table;
 
 pub(crate) fn parse(request: &AggregateRequest) -> Result<Aggregation, QueryError> {
-    let (predicate, pipe) = piped_in(&request.query, request.start, request.end)?;
+    in_order(request.start, request.end)?;
+    request.query.expect_table()?;
+    let pipe = request.query.pipe.clone().expect("a query that makes a table has a pipe");
+    let predicate = request.query.filter.clone();
     Ok(Aggregation { predicate, pipe, start: request.start, end: request.end })
 }
 

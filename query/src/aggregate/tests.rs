@@ -169,7 +169,8 @@ fn memory() -> Executor {
 }
 
 fn aggregation(query: &str) -> Aggregation {
-    let request = AggregateRequest { query: query.to_owned(), ..AggregateRequest::default() };
+    let parsed = crate::Query::parse(query).unwrap_or_else(|error| panic!("{query}: {error}"));
+    let request = AggregateRequest { query: parsed, ..AggregateRequest::default() };
     parse(&request).unwrap_or_else(|error| panic!("{query}: {error}"))
 }
 

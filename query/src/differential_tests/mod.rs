@@ -70,7 +70,7 @@ impl StoreUnderTest {
     /// The numbers of the rows on a page, and the cursor for the next one.
     fn page(&self, engine: &QueryEngine, request: &SearchRequest) -> (Vec<usize>, Option<String>) {
         let answer = self.runtime.block_on(engine.search(&Tenant::default(), request.clone()));
-        let answer = answer.unwrap_or_else(|error| panic!("{}: {error}", request.query));
+        let answer = answer.unwrap_or_else(|error| panic!("{}: {error}", request.query.text()));
         (answer.records.iter().map(number_of).collect(), answer.next_cursor)
     }
 
@@ -101,7 +101,7 @@ impl StoreUnderTest {
             let mut expected: Vec<usize> =
                 (0..stored).filter(|number| generated.holds(&self.rows[*number])).collect();
             let request = |order, limit| SearchRequest {
-                query: query.clone(),
+                query: crate::Query::parse(query).unwrap(),
                 limit,
                 order,
                 ..SearchRequest::default()
@@ -145,8 +145,12 @@ impl StoreUnderTest {
         limit: usize,
     ) {
         let engine = QueryEngine::new(store.clone(), &mut Registry::default());
-        let mut request =
-            SearchRequest { query: query.1.clone(), limit, order, ..SearchRequest::default() };
+        let mut request = SearchRequest {
+            query: crate::Query::parse(&query.1).unwrap(),
+            limit,
+            order,
+            ..SearchRequest::default()
+        };
         let (mut found, mut arrived) = (Vec::new(), stored);
         loop {
             let (page, next) = self.page(&engine, &request);

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use needle_sql::QuerySource;
-use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
+use needle_storage::model::{IdTerm, Record, RecordId, Tenant, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
     ColumnScan, Coverage, ExcludedRecords, FoundRecords, ReadError, RecordPlace, Search, Snapshot,
 };
 
+use crate::error::{QueryError, in_order};
 use crate::graph::Visit;
+use crate::language::Query;
 use crate::prefer_ids::prefer_ids;
 use crate::stitch::{OffsetObservation, RecordVisitor};
 use crate::{graph, journey, journey_search, neighbor_clocks, search, warnings};
@@ -70,13 +72,32 @@ impl QueryContext {
         || self.cancelled_flag.load(Ordering::Relaxed)
     }
 
+    /// The records of a query in a time range. Every route that reads records begins here.
+    pub(super) fn select(
+        &self,
+        query: &Query,
+        start: Option<UnixNanos>,
+        end: Option<UnixNanos>,
+    ) -> Result<Predicate, QueryError> {
+        in_order(start, end)?;
+        query.expect_records()?;
+        let mut predicate = query.filter.clone();
+        self.prefer_ids(&mut predicate)?;
+        Ok(predicate)
+    }
+
     pub(super) fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), ReadError> {
         prefer_ids(predicate, &self.snapshot, &self.cancelled())
     }
 
-    /// The warnings for a response. If the known fields cannot be read, the response is sent
-    /// without the warnings about them.
-    pub(super) fn notes(&self, predicate: &Predicate, is_empty: bool) -> Vec<String> {
+    /// The notes of the parser and the warnings for a response. If the known fields cannot be read,
+    /// the response is sent without the warnings about them.
+    pub(super) fn notes(
+        &self,
+        query: &Query,
+        predicate: &Predicate,
+        is_empty: bool,
+    ) -> Vec<String> {
         let cancelled = self.cancelled();
         let known = |extent| match extent {
             warnings::Known::Noted => {
@@ -87,7 +108,7 @@ impl QueryContext {
                 all.ok().map(|(counts, _)| counts)
             }
         };
-        warnings::of(predicate, is_empty, known)
+        [query.notes.clone(), warnings::of(predicate, is_empty, known)].concat()
     }
 
     /// The source for the SQL tables of this query.

@@ -3,7 +3,7 @@
 use needle_storage::model::Tenant;
 
 use super::{QueryEngine, now};
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::graph::{self, GraphScope};
 use crate::id_prefix::Finder;
 use crate::latency;
@@ -20,8 +20,8 @@ impl QueryEngine {
         request: LatencyRequest,
     ) -> Result<LatencyAnswer, QueryError> {
         self.run("latency", tenant, move |reading| {
-            let mut plan = latency::Plan::of(&request, reading.snapshot.time_bounds())?;
-            reading.prefer_ids(&mut plan.predicate)?;
+            let predicate = reading.select(&request.query, request.start, request.end)?;
+            let plan = latency::Plan::of(&request, predicate, reading.snapshot.time_bounds())?;
             let mut tally = plan.tally();
             let coverage = reading.snapshot.scan_columns(
                 &plan.look(),
@@ -54,8 +54,7 @@ impl QueryEngine {
         request: TimeSpentRequest,
     ) -> Result<TimeSpentAnswer, QueryError> {
         self.run("time_spent", tenant, move |reading| {
-            let mut predicate = predicate_in(&request.query, request.start, request.end)?;
-            reading.prefer_ids(&mut predicate)?;
+            let predicate = reading.select(&request.query, request.start, request.end)?;
             let wanted = GraphScope { predicate, start: request.start, end: request.end };
             let options = StitchOptions { inferred: true, corrected: false, now: now() };
             Ok(graph::time_spent(&reading, &wanted, request.limit, options)?)

@@ -86,8 +86,9 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, request| {
-            let mut wanted = search::plan(&SearchRequest { order: Order::Descending, ..request })?;
-            context.prefer_ids(&mut wanted.predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
+            let request = SearchRequest { order: Order::Descending, ..request };
+            let wanted = search::plan(&request, predicate)?;
             Ok(journey_search::find(context, &wanted, now())?)
         })
         .await
@@ -101,8 +102,8 @@ impl QueryEngine {
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, mut request| {
             let after = request.cursor.take();
-            let mut wanted = search::plan(&request)?;
-            context.prefer_ids(&mut wanted.predicate)?;
+            let predicate = context.select(&request.query, request.start, request.end)?;
+            let wanted = search::plan(&request, predicate)?;
             slowest::find(context, &wanted, after.as_deref(), now())
         })
         .await

@@ -11,7 +11,8 @@ use needle_storage::{MatchesByPredicate, ReadError, RecordsSince, Search, Store}
 use parking_lot::Mutex;
 
 use super::QueryEngine;
-use crate::error::{QueryError, predicate_of};
+use crate::error::QueryError;
+use crate::language::Query;
 use crate::limits::TAIL_BACKFILL_MAX;
 use crate::prefer_ids::prefer_ids;
 use crate::response::TailEvent;
@@ -27,12 +28,12 @@ impl QueryEngine {
     pub async fn tail(
         &self,
         tenant: &Tenant,
-        query: &str,
+        query: Query,
         cursor: Option<RecordId>,
         backfill: usize,
         heartbeat: Duration,
     ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
-        let predicate = predicate_of(query)?;
+        query.expect_records()?;
         if backfill > TAIL_BACKFILL_MAX {
             return Err(QueryError::Parameter(format!(
                 "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \
@@ -49,8 +50,8 @@ impl QueryEngine {
         // present. But a node that could not catch up does not know the end.
         let end = if present.is_outdated() { RecordId(u64::MAX) } else { present.next_record_id() };
         let cursor = cursor.map(|cursor| cursor.min(end));
-        let request =
-            TailRequest { query: query.trim().to_owned(), predicate, cursor, backfill, heartbeat };
+        let (query, predicate) = (query.text().trim().to_owned(), query.filter);
+        let request = TailRequest { query, predicate, cursor, backfill, heartbeat };
         Ok(tail::follow(self.tail_dispatcher(tenant), request))
     }
 

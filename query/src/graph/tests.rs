@@ -278,8 +278,8 @@ proptest! {
         let split = split.min(rows.len());
         let shop = Shop::of(vec![spans_of(&rows[..split]), spans_of(&rows[split..])]);
         let request = GraphRequest {
-            query: service.map_or(String::new(),
-                |service| format!("service:{}", SERVICES[service])),
+            query: service.map_or_else(crate::Query::default,
+                |at| crate::Query::parse(&format!("service:{}", SERVICES[at])).unwrap()),
             start: Some(UnixNanos(START + range.0)),
             end: Some(UnixNanos(START + range.1)),
         };
@@ -396,7 +396,10 @@ fn a_sample_contains_the_number_of_ids_and_is_always_the_same() {
 fn a_query_selects_the_journeys_of_inferred_calls() {
     let shop = calls_to_auth(5);
     let graph_of = |query: &str| {
-        shop.graph(&GraphRequest { query: query.to_owned(), ..GraphRequest::default() })
+        shop.graph(&GraphRequest {
+            query: crate::Query::parse(query).unwrap(),
+            ..GraphRequest::default()
+        })
     };
     let graph = graph_of("level:error");
     assert_eq!((graph.edges.len(), graph.edges[0].calls, graph.inferred_from.of), (1, 1, 1));

@@ -1,4 +1,4 @@
-//! Parses the query language into a [`Predicate`]. `docs/query-language.md` is its reference.
+//! Parses the query language into a [`Query`]. `docs/query-language.md` is its reference.
 
 mod error;
 mod fields;
@@ -7,6 +7,7 @@ mod meaning;
 mod operators;
 mod parser;
 mod pipe;
+mod query;
 mod token;
 mod values;
 
@@ -17,53 +18,18 @@ mod semantics_tests;
 #[cfg(test)]
 mod tests;
 
-use needle_storage::predicate::{Facet, Field, Predicate};
+use needle_storage::predicate::{Facet, Field};
 
 pub(crate) use error::{LanguageError, nearest};
 pub(crate) use fields::{NAMES, are_log_durations, has_other_meaning};
-use needle_sql::Pipe;
+pub use query::Query;
+pub(crate) use query::in_query;
 pub(crate) use values::LEVELS;
 
-use crate::limits::QUERY_BYTES_MAX;
-
-/// Parses a query without a pipe. An empty query matches everything.
-pub(crate) fn parse(query: &str) -> Result<Predicate, LanguageError> {
-    match split(query)? {
-        (predicate, None) => Ok(predicate),
-        (_, Some(position)) => {
-            let message = "a search cannot have a pipe: use /api/v1/aggregate (`needle grep` does \
-                so automatically), or quote the text to search for a |";
-            Err(LanguageError { message: message.to_owned(), position })
-        }
-    }
-}
-
-/// Parses a query with a pipe.
-pub(crate) fn parse_piped(query: &str) -> Result<(Predicate, Pipe), LanguageError> {
-    match split(query)? {
-        (predicate, Some(position)) => Ok((predicate, pipe::parse(query, position)?)),
-        (_, None) => {
-            let message =
-                "there is no pipe: add one that says what to count, as in `| count() by service`";
-            Err(LanguageError { message: message.to_owned(), position: query.len() })
-        }
-    }
-}
-
-/// Whether a query has a pipe, so that its result is a table instead of records.
-pub fn is_piped(query: &str) -> bool {
-    matches!(split(query), Ok((_, Some(_))))
-}
-
-/// The predicate of a query, and the position of its first pipe.
-fn split(query: &str) -> Result<(Predicate, Option<usize>), LanguageError> {
-    if query.len() > QUERY_BYTES_MAX {
-        let message =
-            format!("the query has {} bytes, more than {QUERY_BYTES_MAX}: shorten it", query.len());
-        return Err(LanguageError { message, position: QUERY_BYTES_MAX });
-    }
-    let (predicate, end) = parser::Parser::new(query).query()?;
-    Ok((predicate, Some(end).filter(|end| *end < query.len())))
+/// The filter of a query.
+#[cfg(test)]
+pub(crate) fn parse(query: &str) -> Result<needle_storage::predicate::Predicate, LanguageError> {
+    Ok(Query::read(query)?.filter)
 }
 
 /// The facet for a field name. Records are grouped by its values.

@@ -90,8 +90,6 @@ fn errors_have_a_position_and_a_solution() {
     refused("user.id>a*", 8, "no order");
     refused("kind>log", 5, "no order");
     refused("-- ..", 0, "nothing to search for");
-    refused("a | count() by service", 2, "/api/v1/aggregate");
-    refused("a|count()", 1, "/api/v1/aggregate");
     refused("(a | count())", 0, "not closed");
     refused("\"\"", 0, "empty");
     refused("service:(a b)", 11, "service:(a OR b)");
@@ -137,7 +135,7 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
         ("a | count() by \"x", 15, "not closed"),
         ("kind:sapn | count()", 5, "did you mean span?"),
     ] {
-        let error = super::parse_piped(query).expect_err(query);
+        let error = super::Query::read(query).expect_err(query);
         if error.position != position || !error.message.contains(hint) {
             wrong.push(format!("{query}: at {}: {}", error.position, error.message));
         }
@@ -148,9 +146,10 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
 #[test]
 fn a_pipe_has_column_names() {
     let columns = |query: &str| {
-        super::parse_piped(query)
+        super::Query::read(query)
             .unwrap_or_else(|error| panic!("{query}: {error}"))
-            .1
+            .pipe
+            .expect("a pipe")
             .column_names()
     };
     assert_eq!(columns("a | count()"), ["count"]);
@@ -201,7 +200,7 @@ fn the_examples_in_the_reference_are_correct() {
             }
             None if block == "pipe" => {
                 let query = line.split("   ").next().unwrap_or("");
-                super::parse_piped(query).unwrap_or_else(|error| panic!("{query}: {error}"));
+                super::Query::read(query).unwrap_or_else(|error| panic!("{query}: {error}"));
                 accepted += 1;
             }
             None if block == "refused" => {
@@ -221,7 +220,7 @@ proptest! {
 
     #[test]
     fn any_text_is_parsed_or_rejected_with_a_valid_position(query in "\\PC{0,60}") {
-        for error in [parse(&query).err(), super::parse_piped(&query).err()].into_iter().flatten() {
+        if let Err(error) = parse(&query) {
             prop_assert!(error.position <= query.len());
             prop_assert!(error.caret(&query).contains('^'));
         }

@@ -13,7 +13,7 @@ use needle_storage::{
     readable,
 };
 
-use crate::error::{QueryError, predicate_in};
+use crate::error::QueryError;
 use crate::histogram::{self, at_most};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX, PATTERNS, PATTERNS_MAX};
 use crate::response::{
@@ -35,10 +35,10 @@ impl PatternsPlan {
     /// The plan of a request, over records between `bounds`.
     pub(crate) fn of(
         request: &PatternsRequest,
+        predicate: Predicate,
         bounds: Option<(UnixNanos, UnixNanos)>,
     ) -> Result<PatternsPlan, QueryError> {
         let (start, end) = (request.start, request.end);
-        let predicate = predicate_in(without_pipe(&request.query), start, end)?;
         let limit = at_most("limit", request.limit.unwrap_or(PATTERNS), PATTERNS_MAX)?;
         let buckets =
             at_most("buckets", request.buckets.unwrap_or(PATTERN_BUCKETS), PATTERN_BUCKETS_MAX)?;
@@ -142,14 +142,4 @@ impl FoundPatterns {
         }
         Ok(answer)
     }
-}
-
-/// Removes `| patterns` from the end of a query. It is optional, because this request always
-/// returns patterns.
-fn without_pipe(query: &str) -> &str {
-    let before = query
-        .trim_end()
-        .strip_suffix("patterns")
-        .and_then(|before| before.trim_end().strip_suffix('|'));
-    before.map_or(query, str::trim_end)
 }

@@ -149,22 +149,12 @@ fn messages_of_train_ticket_are_grouped_by_line_of_code() {
 }
 
 #[test]
-fn a_query_can_end_with_the_patterns_pipe() {
-    for (query, rest) in [
-        ("level:error | patterns", "level:error"),
-        ("| patterns ", ""),
-        ("a|patterns", "a"),
-        ("patterns", "patterns"),
-        ("a | count()", "a | count()"),
-    ] {
-        assert_eq!(without_pipe(query), rest);
-    }
-}
-
-#[test]
 fn invalid_parameters_are_rejected() {
     let refused = |request: PatternsRequest| {
-        PatternsPlan::of(&request, None).map(|_| ()).expect_err("refused").to_string()
+        PatternsPlan::of(&request, needle_storage::predicate::Predicate::All, None)
+            .map(|_| ())
+            .expect_err("refused")
+            .to_string()
     };
     assert!(
         refused(PatternsRequest { limit: Some(0), ..PatternsRequest::default() })
@@ -173,13 +163,6 @@ fn invalid_parameters_are_rejected() {
     assert!(
         refused(PatternsRequest { buckets: Some(241), ..PatternsRequest::default() })
             .contains("240 or fewer")
-    );
-    assert!(
-        refused(PatternsRequest {
-            query: "kind:sapn | patterns".to_owned(),
-            ..PatternsRequest::default()
-        })
-        .contains("not a kind")
     );
 }
 
@@ -203,7 +186,8 @@ fn a_pattern_without_earlier_records_is_new_and_comes_first() {
     };
     let answer = |since| {
         let request = PatternsRequest { since, limit: Some(1), ..PatternsRequest::default() };
-        let plan = PatternsPlan::of(&request, None).expect("a plan");
+        let plan = PatternsPlan::of(&request, needle_storage::predicate::Predicate::All, None)
+            .expect("a plan");
         plan.answer(found.clone())
             .with_samples(|_| Ok(Default::default()))
             .expect("nothing cancels it")
@@ -229,9 +213,13 @@ fn unreadable_samples_make_the_response_partial() {
         text: "a".to_owned(),
         counts: TemplateStats { count: 1, ..TemplateStats::default() },
     }];
-    let found = PatternsPlan::of(&PatternsRequest::default(), None)
-        .expect("a plan")
-        .answer(FoundTemplates { templates, ..FoundTemplates::default() });
+    let found = PatternsPlan::of(
+        &PatternsRequest::default(),
+        needle_storage::predicate::Predicate::All,
+        None,
+    )
+    .expect("a plan")
+    .answer(FoundTemplates { templates, ..FoundTemplates::default() });
     let failing = |_: &[_]| {
         Ok((Vec::new(), Coverage { shards_searched: 0, failures: vec!["shard x".to_owned()] }))
     };

@@ -3,12 +3,13 @@
 use needle_storage::model::UnixNanos;
 
 use super::{Completeness, InferredFrom};
+use crate::language::Query;
 
 /// A query for how long spans took over time.
 #[derive(Clone, Debug, Default)]
 pub struct LatencyRequest {
     /// In the query language; empty is every span.
-    pub query: String,
+    pub query: Query,
     /// Spans that began from this time on, inclusive.
     pub start: Option<UnixNanos>,
     /// Spans that began up to this time, exclusive.
@@ -100,7 +101,7 @@ pub enum FoundIdKind {
 #[derive(Clone, Debug, Default)]
 pub struct TimeSpentRequest {
     /// In the query language: journeys with a match.
-    pub query: String,
+    pub query: Query,
     /// Matches from this time on, inclusive.
     pub start: Option<UnixNanos>,
     /// Matches up to this time, exclusive.

@@ -3,12 +3,13 @@
 use needle_storage::model::{Record, UnixNanos};
 
 use super::Completeness;
+use crate::language::Query;
 
 /// Parameters for the fields of records.
 #[derive(Clone, Debug, Default)]
 pub struct FieldsRequest {
     /// The query. An empty one matches everything.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
@@ -89,7 +90,7 @@ pub struct FieldValuesAnswer {
 #[derive(Clone, Debug, Default)]
 pub struct PatternsRequest {
     /// The query, optionally with `| patterns` at the end. An empty one matches everything.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
@@ -151,9 +152,9 @@ pub struct Pattern {
 #[derive(Clone, Debug, Default)]
 pub struct CompareRequest {
     /// The query for the selected records.
-    pub query: String,
+    pub query: Query,
     /// The query for the baseline; by default all records that are not selected.
-    pub baseline: Option<String>,
+    pub baseline: Option<Query>,
     /// Start of the time range, inclusive.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.

@@ -8,6 +8,8 @@ mod tail;
 
 use needle_storage::model::{Record, UnixNanos};
 
+use crate::language::Query;
+
 pub use self::explore::*;
 pub use self::fields::*;
 pub use self::journey::*;
@@ -53,7 +55,7 @@ pub enum Order {
 #[derive(Clone, Debug, Default)]
 pub struct SearchRequest {
     /// The query. An empty one matches everything.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
@@ -96,7 +98,7 @@ pub struct CountAnswer {
 #[derive(Clone, Debug, Default)]
 pub struct AggregateRequest {
     /// The query, with a pipe that says what to count.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
@@ -107,7 +109,7 @@ pub struct AggregateRequest {
 #[derive(Clone, Debug, Default)]
 pub struct HistogramRequest {
     /// The query. An empty one matches everything.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive; by default the time of the first record.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive; by default the time of the last record.

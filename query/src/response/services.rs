@@ -3,6 +3,7 @@
 use needle_storage::model::UnixNanos;
 
 use super::Completeness;
+use crate::language::Query;
 
 /// The services with records in the time range.
 #[derive(Clone, Debug, Default)]
@@ -48,7 +49,7 @@ pub struct ServiceSummary {
 #[derive(Clone, Debug, Default)]
 pub struct GraphRequest {
     /// The query. A call is included if its caller or callee matches.
-    pub query: String,
+    pub query: Query,
     /// Start of the time range, inclusive. It applies to the start of a call.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.

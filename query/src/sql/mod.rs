@@ -5,8 +5,8 @@ mod tests;
 
 use needle_sql::{Executor, QuerySource, SqlError, run_statement};
 
-use crate::error::{QueryError, in_query};
-use crate::language::{LanguageError, nearest};
+use crate::error::QueryError;
+use crate::language::{LanguageError, in_query, nearest};
 use crate::search::completeness;
 use crate::table::Table;
 

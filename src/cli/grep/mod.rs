@@ -129,7 +129,7 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
 
 fn search(command: &GrepCommand, written: &str) -> anyhow::Result<ExitStatus> {
     let piped = patterns::piped(written);
-    if piped.is_none() && needle_query::is_piped(written) {
+    if piped.is_none() && needle_query::Query::pipe_position(written).is_some() {
         return aggregate::run(command, written);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");

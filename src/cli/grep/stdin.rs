@@ -15,7 +15,6 @@ use std::time::Duration;
 use needle_storage::model::CanonicalId;
 
 use super::super::output::{LineKind, Printer};
-use super::super::patterns;
 use super::super::send::{self, Pace, Reader};
 use super::{GrepCommand, whole_query};
 use crate::exit::ExitStatus;
@@ -35,7 +34,7 @@ const PACE: Pace = Pace {
 /// Runs the search.
 pub(crate) fn run(command: &GrepCommand) -> anyhow::Result<ExitStatus> {
     let written = command.selection.query(&command.query, command.output.quiet)?;
-    if patterns::piped(&written).is_some() || needle_query::is_piped(&written) {
+    if needle_query::Query::pipe_position(&written).is_some() {
         return summary::run(command, &written);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");

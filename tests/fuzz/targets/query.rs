@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use needle_query::{QueryError, columns_of, is_piped, predicate_of};
+use needle_query::{Query, QueryError};
 use needle_storage::BodyFormat;
 use needle_storage::DecodedRequest;
 use needle_storage::model::RecordsView;
@@ -102,15 +102,15 @@ static RECORDS: LazyLock<Vec<DecodedRequest>> = LazyLock::new(|| {
 
 fn query(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
-    if let Err(error) = columns_of(&text) {
-        placed(&text, &error);
-    }
-    let predicate = match predicate_of(&text) {
-        Ok(predicate) => predicate,
+    let query = match Query::parse(&text) {
+        Ok(query) => query,
         Err(error) => return placed(&text, &error),
     };
-    assert!(!is_piped(&text), "a query without a pipe is recognized as one with a pipe");
-    let found = matches(&predicate);
+    let found = matches(query.filter());
+    if Query::pipe_position(&text).is_some() {
+        return;
+    }
+    assert!(!query.makes_table(), "a query without a pipe makes a table");
     // A backslash at the end is a literal one. Before another character, it would escape that
     // character.
     if text.ends_with('\\') {
@@ -129,8 +129,8 @@ fn query(input: &[u8]) {
         _ => format!("({text}\n) AND ({text}\n)"),
     };
     // A longer or deeper query can be rejected.
-    let Ok(other) = predicate_of(&again) else { return };
-    let meant = matches(&other).into_iter().map(|found| found != (form == 0)).collect();
+    let Ok(other) = Query::parse(&again) else { return };
+    let meant = matches(other.filter()).into_iter().map(|found| found != (form == 0)).collect();
     same(&found, &meant, "in other words it means something else");
 }
 

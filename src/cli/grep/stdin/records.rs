@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use anyhow::{anyhow, bail};
 use jiff::{Timestamp, Zoned};
 use needle_ingest::{IngestSettings, Previewer};
-use needle_query::{QueryError, predicate_of};
+use needle_query::{Query, QueryError};
 use needle_storage::model::{
     LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, ValueKind,
 };
@@ -51,12 +51,12 @@ impl RecordReader {
         prints_lines: bool,
     ) -> anyhow::Result<RecordReader> {
         let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-        let predicate = predicate_of(query).map_err(|error| match error {
+        let query = Query::parse(query).map_err(|error| match error {
             QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
             error => anyhow!(error),
         })?;
         Ok(RecordReader {
-            predicate,
+            predicate: query.filter().clone(),
             range: command.time.range(&now)?,
             previewer: Previewer::new(IngestSettings::default()),
             prints_lines,

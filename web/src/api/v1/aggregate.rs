@@ -61,8 +61,9 @@ pub(crate) async fn aggregate(
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<AggregateParameters>,
 ) -> Result<Response, ApiError> {
     let form = ResponseFormat::of(&headers)?;
+    let query = web.parse("aggregate", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
-    let request = query::AggregateRequest { query: parameters.q.unwrap_or_default(), start, end };
+    let request = query::AggregateRequest { query, start, end };
     let answer = web.within(timeout, web.engine().aggregate(&tenant, request)).await?;
     table::answer(answer, form).await
 }

@@ -108,22 +108,25 @@ pub(crate) async fn compare(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<CompareParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request()?;
+    let query = web.parse("compare", parameters.q.as_deref()).await?;
+    let baseline = match non_empty(parameters.baseline.clone()) {
+        Some(text) => Some(web.parse("compare", Some(&text)).await?),
+        None => None,
+    };
+    let request = parameters.request(query, baseline)?;
     let answer = web.within(timeout, web.engine().compare(&tenant, request)).await?;
     Ok(response::json(move || CompareAnswer::from(answer)).await)
 }
 
 impl CompareParameters {
-    fn request(self) -> Result<query::CompareRequest, ApiError> {
+    fn request(
+        self,
+        query: query::Query,
+        baseline: Option<query::Query>,
+    ) -> Result<query::CompareRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
         let limit = number("limit", self.limit, usize::MAX)?;
-        Ok(query::CompareRequest {
-            query: self.q.unwrap_or_default(),
-            baseline: non_empty(self.baseline),
-            start,
-            end,
-            limit,
-        })
+        Ok(query::CompareRequest { query, baseline, start, end, limit })
     }
 }
 
@@ -204,6 +207,7 @@ mod tests {
     #[test]
     fn all_parameters_are_passed_on() {
         let text = |text: &str| Some(text.to_owned());
+        let parsed = |text| query::Query::parse(text).unwrap();
         let parameters = CompareParameters {
             q: text("a"),
             baseline: text("b"),
@@ -211,15 +215,15 @@ mod tests {
             end: text("9"),
             limit: text("3"),
         };
-        let request = parameters.request().unwrap();
+        let request = parameters.request(parsed("a"), Some(parsed("b"))).unwrap();
         assert_eq!(
-            (request.query.as_str(), request.baseline.as_deref(), request.limit),
+            (
+                request.query.text(),
+                request.baseline.as_ref().map(query::Query::text),
+                request.limit
+            ),
             ("a", Some("b"), Some(3))
         );
         assert_eq!((request.start, request.end), (Some(UnixNanos(5)), Some(UnixNanos(9))));
-        let all = CompareParameters { baseline: text(""), ..CompareParameters::default() }
-            .request()
-            .unwrap();
-        assert_eq!((all.query.as_str(), all.baseline), ("", None));
     }
 }

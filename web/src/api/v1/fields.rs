@@ -141,7 +141,8 @@ pub(crate) async fn fields(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<FieldsParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request()?;
+    let query = web.parse("fields", parameters.q.as_deref()).await?;
+    let request = parameters.request(query)?;
     let answer = web.within(timeout, web.engine().fields(&tenant, request)).await?;
     Ok(response::json(move || FieldsAnswer::from(answer)).await)
 }
@@ -165,7 +166,8 @@ pub(crate) async fn values(
     FieldNamePath(name): FieldNamePath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<FieldValuesParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request(name)?;
+    let query = web.parse("field_values", parameters.q.as_deref()).await?;
+    let request = parameters.request(query, name)?;
     let answer = web.within(timeout, web.engine().field_values(&tenant, request)).await?;
     Ok(response::json(move || FieldValuesAnswer::from(answer)).await)
 }
@@ -184,15 +186,19 @@ impl<S: Send + Sync> FromRequestParts<S> for FieldNamePath {
 }
 
 impl FieldsParameters {
-    fn request(self) -> Result<query::FieldsRequest, ApiError> {
+    fn request(self, query: query::Query) -> Result<query::FieldsRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
-        Ok(query::FieldsRequest { query: self.q.unwrap_or_default(), start, end })
+        Ok(query::FieldsRequest { query, start, end })
     }
 }
 
 impl FieldValuesParameters {
-    fn request(self, name: String) -> Result<query::FieldValuesRequest, ApiError> {
-        let of = FieldsParameters { q: self.q, start: self.start, end: self.end }.request()?;
+    fn request(
+        self,
+        query: query::Query,
+        name: String,
+    ) -> Result<query::FieldValuesRequest, ApiError> {
+        let of = FieldsParameters { q: self.q, start: self.start, end: self.end }.request(query)?;
         let limit = number("limit", self.limit, usize::MAX)?;
         Ok(query::FieldValuesRequest { name, of, prefix: self.prefix.unwrap_or_default(), limit })
     }

@@ -114,16 +114,17 @@ pub(crate) async fn histogram(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<HistogramParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request()?;
+    let query = web.parse("histogram", parameters.q.as_deref()).await?;
+    let request = parameters.request(query)?;
     let answer = web.within(timeout, web.engine().histogram(&tenant, request)).await?;
     Ok(response::json(move || HistogramAnswer::from(answer)).await)
 }
 
 impl HistogramParameters {
-    fn request(self) -> Result<query::HistogramRequest, ApiError> {
+    fn request(self, query: query::Query) -> Result<query::HistogramRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
         Ok(query::HistogramRequest {
-            query: self.q.unwrap_or_default(),
+            query,
             start,
             end,
             buckets: number("buckets", self.buckets, usize::MAX)?,
@@ -224,9 +225,9 @@ mod tests {
             by: text("service"),
             limit: text("3"),
         };
-        let request = parameters.request().unwrap();
+        let request = parameters.request(query::Query::parse("level:error").unwrap()).unwrap();
         assert_eq!(
-            (request.query.as_str(), request.start, request.end),
+            (request.query.text(), request.start, request.end),
             ("level:error", Some(UnixNanos(5)), Some(UnixNanos(9)))
         );
         assert_eq!(
@@ -234,7 +235,7 @@ mod tests {
             (Some(7), None, Some("service"), Some(3))
         );
         let error = HistogramParameters { buckets: text("many"), ..HistogramParameters::default() }
-            .request()
+            .request(query::Query::default())
             .unwrap_err();
         assert_eq!(error.to_string(), "buckets is \"many\": use a whole number");
     }

@@ -113,7 +113,8 @@ pub(crate) async fn journeys(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneysParameters>,
 ) -> Result<Response, ApiError> {
-    let (request, sort) = parameters.request(web.settings())?;
+    let query = web.parse("journeys", parameters.q.as_deref()).await?;
+    let (request, sort) = parameters.request(query, web.settings())?;
     let answer = match sort {
         JourneysSort::Newest => {
             web.within(timeout, web.engine().journeys(&tenant, request)).await?
@@ -128,6 +129,7 @@ pub(crate) async fn journeys(
 impl JourneysParameters {
     fn request(
         self,
+        query: query::Query,
         settings: &WebSettings,
     ) -> Result<(query::SearchRequest, JourneysSort), ApiError> {
         let JourneysParameters { q, start, end, limit, cursor, order, sort } = self;
@@ -139,7 +141,10 @@ impl JourneysParameters {
                 return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
             }
         };
-        Ok((SearchParameters { q, start, end, limit, cursor, order }.request(settings)?, sort))
+        Ok((
+            SearchParameters { q, start, end, limit, cursor, order }.request(query, settings)?,
+            sort,
+        ))
     }
 }
 

@@ -76,10 +76,10 @@ pub(crate) async fn latency(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<LatencyParameters>,
 ) -> Result<Response, ApiError> {
+    let query = web.parse("latency", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let buckets = number("buckets", parameters.buckets, usize::MAX)?;
-    let request =
-        query::LatencyRequest { query: parameters.q.unwrap_or_default(), start, end, buckets };
+    let request = query::LatencyRequest { query, start, end, buckets };
     let answer = web.within(timeout, web.engine().latency(&tenant, request)).await?;
     Ok(response::json(move || LatencyAnswer::from(answer)).await)
 }

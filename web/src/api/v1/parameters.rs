@@ -110,7 +110,7 @@ pub(crate) struct SearchParameters {
 #[into_params(parameter_in = Query)]
 pub(crate) struct CountParameters {
     /// The query. An empty one and `*` match everything.
-    q: Option<String>,
+    pub(super) q: Option<String>,
     /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
@@ -130,7 +130,11 @@ pub(crate) enum OrderName {
 
 impl SearchParameters {
     /// The request for the query engine.
-    pub(crate) fn request(self, settings: &WebSettings) -> Result<SearchRequest, ApiError> {
+    pub(crate) fn request(
+        self,
+        query: needle_query::Query,
+        settings: &WebSettings,
+    ) -> Result<SearchRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
         let limit = number("limit", self.limit, settings.search_limit_max)?
             .unwrap_or(settings.search_limit_default);
@@ -138,7 +142,6 @@ impl SearchParameters {
             let hint = "use 1 or more, or /api/v1/count for the number only".to_owned();
             return Err(ApiError::Parameter { name: "limit", value: "0".to_owned(), hint });
         }
-        let query = self.q.unwrap_or_default();
         Ok(SearchRequest {
             query,
             start,
@@ -152,14 +155,9 @@ impl SearchParameters {
 
 impl CountParameters {
     /// The request for the query engine.
-    pub(crate) fn request(self) -> Result<SearchRequest, ApiError> {
+    pub(crate) fn request(self, query: needle_query::Query) -> Result<SearchRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
-        Ok(SearchRequest {
-            query: self.q.unwrap_or_default(),
-            start,
-            end,
-            ..SearchRequest::default()
-        })
+        Ok(SearchRequest { query, start, end, ..SearchRequest::default() })
     }
 }
 
@@ -268,9 +266,10 @@ mod tests {
             search_limit_max: 1000,
             ..WebSettings::default()
         };
-        let read = timed::<SearchParameters>(uri)
-            .await
-            .and_then(|timed| timed.parameters.request(&settings));
+        let read = timed::<SearchParameters>(uri).await.and_then(|timed| {
+            let query = needle_query::Query::parse(timed.parameters.q.as_deref().unwrap_or(""))?;
+            timed.parameters.request(query, &settings)
+        });
         read.map_err(|error| error.to_string())
     }
 
@@ -279,7 +278,7 @@ mod tests {
         for uri in ["/", "/?", "/?q=&start=&end=&limit=&cursor=&order="] {
             let request = search(uri).await.unwrap();
             assert_eq!(
-                (request.query.as_str(), request.start, request.end),
+                (request.query.text(), request.start, request.end),
                 ("", None, None),
                 "{uri}"
             );
@@ -295,7 +294,7 @@ mod tests {
     async fn all_parameters_are_passed_on() {
         let request =
             search("/?q=level%3E%3Dwarn+%22a+b%22&start=5&end=1970-01-01T00:00:01Z&limit=7&cursor=c%2F1&order=asc").await.unwrap();
-        assert_eq!(request.query, "level>=warn \"a b\"");
+        assert_eq!(request.query.text(), "level>=warn \"a b\"");
         assert_eq!(
             (request.start, request.end),
             (Some(UnixNanos(5)), Some(UnixNanos(1_000_000_000)))

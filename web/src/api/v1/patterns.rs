@@ -114,16 +114,17 @@ pub(crate) async fn patterns(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<PatternsParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request()?;
+    let query = web.parse("patterns", parameters.q.as_deref()).await?;
+    let request = parameters.request(query)?;
     let answer = web.within(timeout, web.engine().patterns(&tenant, request)).await?;
     Ok(response::json(move || PatternsAnswer::from(answer)).await)
 }
 
 impl PatternsParameters {
-    fn request(self) -> Result<query::PatternsRequest, ApiError> {
+    fn request(self, query: query::Query) -> Result<query::PatternsRequest, ApiError> {
         let (start, end) = time_range(self.start, self.end)?;
         Ok(query::PatternsRequest {
-            query: self.q.unwrap_or_default(),
+            query,
             start,
             end,
             buckets: number("buckets", self.buckets, usize::MAX)?,
@@ -230,9 +231,10 @@ mod tests {
             limit: text("3"),
             since: text("8"),
         };
-        let request = parameters.request().unwrap();
+        let request =
+            parameters.request(query::Query::parse("level:error | patterns").unwrap()).unwrap();
         assert_eq!(
-            (request.query.as_str(), request.start, request.end),
+            (request.query.text(), request.start, request.end),
             ("level:error | patterns", Some(UnixNanos(5)), Some(UnixNanos(9)))
         );
         assert_eq!(
@@ -240,7 +242,7 @@ mod tests {
             (Some(7), Some(3), Some(UnixNanos(8)))
         );
         let error = PatternsParameters { since: text("soon"), ..PatternsParameters::default() }
-            .request()
+            .request(query::Query::default())
             .unwrap_err()
             .to_string();
         assert!(error.starts_with("since is \"soon\": give RFC 3339"), "{error}");

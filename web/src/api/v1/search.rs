@@ -59,7 +59,8 @@ pub(crate) async fn search(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<SearchParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request(web.settings())?;
+    let query = web.parse("search", parameters.q.as_deref()).await?;
+    let request = parameters.request(query, web.settings())?;
     let answer = web.within(timeout, web.engine().search(&tenant, request)).await?;
     Ok(response::json(move || SearchAnswer::from(answer)).await)
 }
@@ -81,7 +82,8 @@ pub(crate) async fn count(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<CountParameters>,
 ) -> Result<Response, ApiError> {
-    let request = parameters.request()?;
+    let query = web.parse("count", parameters.q.as_deref()).await?;
+    let request = parameters.request(query)?;
     let answer = web.within(timeout, web.engine().count(&tenant, request)).await?;
     Ok(response::json(move || CountAnswer::from(answer)).await)
 }

@@ -139,8 +139,9 @@ pub(crate) async fn graph(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<GraphParameters>,
 ) -> Result<Response, ApiError> {
+    let query = web.parse("graph", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
-    let request = query::GraphRequest { query: parameters.q.unwrap_or_default(), start, end };
+    let request = query::GraphRequest { query, start, end };
     let answer = web.within(timeout, web.engine().graph(&tenant, request)).await?;
     Ok(response::json(move || GraphAnswer::from(answer)).await)
 }

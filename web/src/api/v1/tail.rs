@@ -68,10 +68,8 @@ pub(crate) async fn tail(
     let backfill =
         number("backfill", parameters.backfill, web.settings().tail_backfill_max)?.unwrap_or(0);
     let heartbeat = web.settings().tail_heartbeat();
-    let events = web
-        .engine()
-        .tail(&tenant, &parameters.q.unwrap_or_default(), cursor, backfill, heartbeat)
-        .await?;
+    let query = web.parse("tail", parameters.q.as_deref()).await?;
+    let events = web.engine().tail(&tenant, query, cursor, backfill, heartbeat).await?;
     // The guard lives as long as the stream, so that the gauge decreases when the client
     // disconnects.
     let guard = web.metrics().tail_begins();

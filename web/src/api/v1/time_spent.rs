@@ -78,10 +78,10 @@ pub(crate) async fn time_spent(
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<TimeSpentParameters>,
 ) -> Result<Response, ApiError> {
+    let query = web.parse("time_spent", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let limit = number("limit", parameters.limit, JOURNEYS_MAX)?;
-    let request =
-        query::TimeSpentRequest { query: parameters.q.unwrap_or_default(), start, end, limit };
+    let request = query::TimeSpentRequest { query, start, end, limit };
     let answer = web.within(timeout, web.engine().time_spent(&tenant, request)).await?;
     Ok(response::json(move || TimeSpentAnswer::from(answer)).await)
 }

@@ -102,7 +102,10 @@ pub(crate) async fn journey(
 /// which is common for the id of a volume or a customer.
 async fn unknown_id(web: &Web, tenant: &Tenant, id: String, timeout: Option<Duration>) -> ApiError {
     let escaped = id.trim().replace('\\', "\\\\").replace('"', "\\\"");
-    let request = SearchRequest { query: format!("\"{escaped}\""), ..SearchRequest::default() };
+    let Ok(query) = needle_query::Query::parse(&format!("\"{escaped}\"")) else {
+        return ApiError::UnknownId { id };
+    };
+    let request = SearchRequest { query, ..SearchRequest::default() };
     match web.within(timeout, web.engine().count(tenant, request)).await {
         Ok(CountAnswer { count: 1.., .. }) => ApiError::IdInText { id },
         _ => ApiError::UnknownId { id },

@@ -1,0 +1,197 @@
+//! Holds a parsed query, which is what the engine takes.
+
+use needle_sql::Pipe;
+use needle_storage::predicate::Predicate;
+
+use super::error::LanguageError;
+use super::{parser, pipe};
+use crate::error::QueryError;
+use crate::limits::QUERY_BYTES_MAX;
+
+/// A parsed query. The default matches everything.
+#[derive(Clone, Debug)]
+pub struct Query {
+    text: String,
+    /// The condition on stored records.
+    pub(crate) filter: Predicate,
+    /// What follows the filter, without `| patterns`.
+    pub(crate) pipe: Option<Pipe>,
+    /// The position of the first `|`, or the length of the text.
+    filter_end: usize,
+    /// The position of the `|` of a `| patterns` at the end.
+    patterns_at: Option<usize>,
+    /// What the parser has to say about the text. Every answer with notes passes them on.
+    pub(crate) notes: Vec<String>,
+}
+
+impl Default for Query {
+    fn default() -> Query {
+        Query {
+            text: String::new(),
+            filter: Predicate::All,
+            pipe: None,
+            filter_end: 0,
+            patterns_at: None,
+            notes: Vec::new(),
+        }
+    }
+}
+
+impl Query {
+    /// Parses a query. An empty one matches everything.
+    pub fn parse(text: &str) -> Result<Query, QueryError> {
+        Query::read(text).map_err(|error| in_query(error, text))
+    }
+
+    pub(super) fn read(text: &str) -> Result<Query, LanguageError> {
+        let (filter, filter_end) = filter_of(text)?;
+        let patterns_at = patterns_at(text, filter_end);
+        let steps_end = patterns_at.unwrap_or(text.len());
+        let pipe = (filter_end < steps_end).then(|| pipe::parse(&text[..steps_end], filter_end));
+        let query = Query {
+            text: text.to_owned(),
+            filter,
+            pipe: pipe.transpose()?,
+            filter_end,
+            patterns_at,
+            notes: Vec::new(),
+        };
+        match patterns_at {
+            Some(position) if query.makes_table() => Err(LanguageError::new(
+                position,
+                "`patterns` needs records, but the steps before it make a table: remove one of them",
+            )),
+            _ => Ok(query),
+        }
+    }
+
+    /// The position of the `|` that ends the filter of a text, whatever follows it. `None` if there
+    /// is none, or if the filter is invalid.
+    pub fn pipe_position(text: &str) -> Option<usize> {
+        filter_of(text).ok().map(|(_, end)| end).filter(|end| *end < text.len())
+    }
+
+    /// The query as it was written.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The condition on stored records, which comes before all steps.
+    pub fn filter(&self) -> &Predicate {
+        &self.filter
+    }
+
+    /// What the parser has to say about the text.
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// Whether the result is a table instead of records.
+    pub fn makes_table(&self) -> bool {
+        self.pipe.is_some()
+    }
+
+    /// Whether the query ends with `| patterns`.
+    pub fn asks_for_patterns(&self) -> bool {
+        self.patterns_at.is_some()
+    }
+
+    /// Refuses a query whose result is not records.
+    pub(crate) fn expect_records(&self) -> Result<(), QueryError> {
+        match self.patterns_at {
+            Some(position) => Err(self.error(
+                position,
+                "`| patterns` returns patterns, not records: use /api/v1/patterns (`needle grep` \
+                 does so automatically)",
+            )),
+            None if self.makes_table() => Err(self.error(
+                self.filter_end,
+                "this pipe makes a table, not records: use /api/v1/aggregate (`needle grep` does \
+                 so automatically), or quote the text to search for a |",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The same query for the route that returns patterns anyway.
+    pub(crate) fn without_patterns(&self) -> Query {
+        Query { patterns_at: None, ..self.clone() }
+    }
+
+    /// Refuses a query whose result is not a table.
+    pub(crate) fn expect_table(&self) -> Result<(), QueryError> {
+        if self.makes_table() {
+            return Ok(());
+        }
+        self.expect_records()?;
+        let message = if self.filter_end == self.text.len() {
+            "there is no pipe: add one that says what to count, as in `| count() by service`"
+        } else {
+            "this pipe ends in records, not in a table: add a step such as `| fields service, \
+             body` or `| count()`, or use /api/v1/search"
+        };
+        Err(self.error(self.text.len(), message))
+    }
+
+    /// An error with a caret at a position of the text.
+    pub(crate) fn error(&self, position: usize, message: &str) -> QueryError {
+        in_query(LanguageError::new(position, message), &self.text)
+    }
+}
+
+/// The error with a caret below the text.
+pub(crate) fn in_query(error: LanguageError, text: &str) -> QueryError {
+    QueryError::Language {
+        caret: error.caret(text),
+        position: error.position,
+        message: error.message,
+    }
+}
+
+/// The filter of a query, and the position where it ends.
+fn filter_of(text: &str) -> Result<(Predicate, usize), LanguageError> {
+    if text.len() > QUERY_BYTES_MAX {
+        let message =
+            format!("the query has {} bytes, more than {QUERY_BYTES_MAX}: shorten it", text.len());
+        return Err(LanguageError { message, position: QUERY_BYTES_MAX });
+    }
+    parser::Parser::new(text).query()
+}
+
+/// The position of a `| patterns` that is the last step. It cannot stand within quotes or a regular
+/// expression, because these would have to end after it.
+fn patterns_at(text: &str, filter_end: usize) -> Option<usize> {
+    let (before, last) = text[filter_end..].rsplit_once('|')?;
+    last.trim().eq_ignore_ascii_case("patterns").then_some(filter_end + before.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_of_another_kind_is_refused_with_the_route_for_it() {
+        let records: fn(&Query) -> Result<(), QueryError> = Query::expect_records;
+        for (text, expect, at, hint) in [
+            ("a | count() by service", records, 2, "/api/v1/aggregate"),
+            ("a|count()", records, 1, "/api/v1/aggregate"),
+            ("a | patterns", records, 2, "/api/v1/patterns"),
+            ("a | patterns", Query::expect_table, 2, "/api/v1/patterns"),
+            ("a", Query::expect_table, 1, "there is no pipe"),
+        ] {
+            let refused = expect(&Query::parse(text).unwrap());
+            let Err(QueryError::Language { message, position, .. }) = refused else {
+                panic!("{text} is not refused")
+            };
+            assert!(position == at && message.contains(hint), "{text}: {message} at {position}");
+        }
+    }
+
+    #[test]
+    fn only_a_last_step_asks_for_patterns() {
+        let asks = |text| Query::parse(text).unwrap().asks_for_patterns();
+        assert!(asks("a | patterns") && asks("|patterns "));
+        assert!(!asks("a || patterns") && !asks("\"a | patterns\"") && !asks("patterns"));
+        assert!(Query::parse("| count() | patterns").is_err());
+    }
+}
