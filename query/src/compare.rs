@@ -80,6 +80,7 @@ impl ComparePlan {
             | Predicate::HasId(_)
             | Predicate::HasResource
             | Predicate::IsRoot
+            | Predicate::Among(_)
             | Predicate::HasException => {}
         }
     }

@@ -48,8 +48,8 @@ pub use read::snapshot::{
     TimeBuckets,
 };
 pub use read::table::{
-    ColumnFile, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan, ValueType,
-    parquet_file,
+    ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,
+    ValueType, parquet_file,
 };
 pub use read::templates::{
     LogTemplate, RecentRecord, TemplateStats, VariableKind, is_masked, readable, split, template_of,

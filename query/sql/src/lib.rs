@@ -14,6 +14,7 @@ mod rows;
 mod select;
 mod session;
 mod statement;
+pub mod steps;
 mod table_provider;
 mod walk;
 mod window_functions;

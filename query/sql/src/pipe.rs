@@ -3,6 +3,8 @@
 use needle_storage::TableColumn;
 use needle_storage::predicate::{Facet, Field};
 
+pub use crate::steps::Direction;
+
 /// The aggregation of matching records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Pipe {
@@ -60,15 +62,6 @@ pub struct GroupKey {
     pub column: TableColumn,
 }
 
-/// The order of a sorted column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
-    /// Smallest first.
-    Ascending,
-    /// Largest first.
-    Descending,
-}
-
 /// The name of the column with the start of the time buckets.
 const TIME_COLUMN: &str = "time";
 
@@ -122,6 +115,6 @@ impl Pipe {
 fn fields_of(column: &TableColumn) -> &[Field] {
     match column {
         TableColumn::Text(Facet::First(fields)) | TableColumn::Value(fields, _) => fields,
-        TableColumn::Text(Facet::Signal) | TableColumn::Record(_) => &[],
+        _ => &[],
     }
 }

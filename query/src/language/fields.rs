@@ -1,7 +1,9 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
+use needle_sql::steps::StoredField;
 use needle_storage::model::Within;
-use needle_storage::predicate::{Field, IdKind};
+use needle_storage::predicate::{Facet, Field, IdKind};
+use needle_storage::{RecordColumn, TableColumn};
 
 /// What `name:` refers to.
 #[derive(Clone, Debug, PartialEq)]
@@ -213,6 +215,25 @@ pub(super) fn target(name: &str) -> Target {
             None => all_names(name),
         })),
     }
+}
+
+/// How the steps after a pipe read a name from stored records.
+#[allow(dead_code)]
+pub(super) fn stored(name: &str) -> Result<StoredField, String> {
+    let text = |fields| TableColumn::Text(Facet::First(fields));
+    let id = |column| (TableColumn::Record(column), Vec::new());
+    let (values, numbers) = match target(name) {
+        Target::Fields(fields) => (text(fields.clone()), fields),
+        Target::Kind => (TableColumn::Text(Facet::Signal), Vec::new()),
+        Target::Status => (text(vec![Field::Status]), vec![Field::Anywhere(status_code_keys())]),
+        Target::Id(IdKind::Trace) => id(RecordColumn::TraceId),
+        Target::Id(IdKind::Span) => id(RecordColumn::SpanId),
+        Target::Id(IdKind::Request | IdKind::Any) => id(RecordColumn::RequestId),
+        Target::Has | Target::Is => {
+            return Err(format!("`{name}` is a test, not a field: use it in a condition"));
+        }
+    };
+    Ok(StoredField { name: name.to_owned(), values, numbers })
 }
 
 /// The fields of scopes, events and links that are not attributes.

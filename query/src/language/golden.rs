@@ -28,6 +28,7 @@ pub(super) fn described(predicate: &Predicate) -> String {
         Predicate::Id(test) => id(test),
         Predicate::HasId(kind) => format!("{kind:?} id present"),
         Predicate::HasResource => "resource".to_owned(),
+        Predicate::Among(records) => format!("among {records:?}"),
         Predicate::IsRoot => "root".to_owned(),
         Predicate::HasException => "exception".to_owned(),
     }

@@ -7,6 +7,7 @@ pub(crate) mod id_terms;
 mod ids;
 mod record;
 mod record_fields;
+mod scalar;
 mod schema;
 mod scripts;
 mod severity;
@@ -27,6 +28,7 @@ pub(crate) use ids::{IdField, IdHash};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
 };
+pub use scalar::{Number, Scalar, ScalarBuilder};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub use severity::Severity;
 pub use time::UnixNanos;

@@ -29,6 +29,7 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
         Predicate::HasResource => view.resource().is_some_and(|all| all.code(row).is_some()),
         Predicate::IsRoot => view.signal == Signal::Spans && view.parent_span_id(row).is_none(),
         Predicate::HasException => has_exception(view, row),
+        Predicate::Among(records) => records.contains(view.record_id(row)),
     }
 }
 
@@ -292,7 +293,7 @@ fn time_holds(test: &FieldTest, time: UnixNanos) -> bool {
 
 /// `body:refused` and `body:"connection refused"` search for words, because the complete body is
 /// rarely known.
-fn body_holds(test: &FieldTest, body: &str) -> bool {
+pub(super) fn body_holds(test: &FieldTest, body: &str) -> bool {
     match test {
         FieldTest::Compare(Comparison::Equal, literal) => {
             let mut wanted = Vec::new();

@@ -8,8 +8,10 @@ mod facet;
 mod literal;
 mod ranges;
 mod reader;
+mod record_set;
 mod required_columns;
 mod required_terms;
+mod scalar_test;
 mod select;
 mod value_set;
 mod value_test;
@@ -19,6 +21,7 @@ mod within;
 mod word_search;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -36,6 +39,7 @@ pub(crate) use facet::FacetValues;
 pub use literal::{Literal, duration_ns, number, time, unit_ns};
 pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub(crate) use reader::FieldReader;
+pub use record_set::RecordSet;
 pub(crate) use required_columns::{RequiredColumns, TIME_COLUMNS};
 pub(crate) use select::{matching_among, matching_rows, matching_rows_of_each, without};
 use value_test::value_holds;
@@ -80,6 +84,8 @@ pub enum Predicate {
     /// An `exception` span event, or a log of an exception: an event of that name, or with
     /// attributes that describe one.
     HasException,
+    /// The record is one of these.
+    Among(Arc<RecordSet>),
 }
 
 impl Predicate {
@@ -228,6 +234,7 @@ impl Predicate {
             Predicate::Or(any) => {
                 any.iter().any(|inner| inner.may_match_between(time_min, time_max))
             }
+            Predicate::Among(records) => records.has_time_between(time_min, time_max),
             Predicate::Field {
                 field: Field::Time,
                 test: FieldTest::Compare(comparison, Literal { time: Some(time), .. }),

@@ -222,6 +222,7 @@ impl RequiredColumns {
                 IdKind::Span => &[column::SPAN_ID],
             }),
             Predicate::HasResource => self.add(&[column::RESOURCE]),
+            Predicate::Among(_) => self.add(&[column::RECORD_ID]),
             Predicate::IsRoot => self.add(&[column::PARENT_SPAN_ID]),
             Predicate::HasException => {
                 self.add(&[column::EVENTS, column::EVENT_NAME]);

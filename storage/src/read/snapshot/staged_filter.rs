@@ -196,7 +196,7 @@ fn weight(condition: &Predicate) -> u8 {
             }
         }
         Predicate::HasResource => 2,
-        Predicate::IsRoot | Predicate::HasId(_) => 6,
+        Predicate::IsRoot | Predicate::HasId(_) | Predicate::Among(_) => 6,
         Predicate::HasException => 7,
         Predicate::Text(TextTest::Word(_) | TextTest::Prefix(_) | TextTest::Phrase(_)) => 8,
         Predicate::Text(TextTest::Regex(_)) => 9,

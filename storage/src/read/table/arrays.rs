@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanBuilder, Float64Builder, Int32Array, Int64Array, Int64Builder,
-    ListBuilder, RecordBatch, RecordBatchOptions, StringViewArray, StringViewBuilder,
+    Array, ArrayRef, AsArray, BooleanArray, BooleanBuilder, Float64Builder, Int32Array, Int64Array,
+    Int64Builder, ListBuilder, RecordBatch, RecordBatchOptions, StringViewArray, StringViewBuilder,
     TimestampNanosecondArray, UInt8Array, UInt32Array, new_null_array,
 };
 use arrow::compute::{cast, take};
 use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, SchemaRef};
 
 use super::{RecordColumn, TableColumn, ValueType};
-use crate::model::{RecordsView, ValueKind, attribute_column, column, write_json_map};
-use crate::predicate::{Facet, FacetValues, Field, FieldReader};
+use crate::model::{
+    RecordsView, Scalar, ScalarBuilder, ValueKind, attribute_column, column, write_json_map,
+};
+use crate::predicate::{Facet, FacetValues, Field, FieldReader, Predicate, matching_among};
 
 /// The batch of some rows of a view, ascending.
 pub(crate) fn batch(
@@ -57,7 +59,26 @@ impl Rows<'_, '_> {
                     self.values(&mut FieldReader::new(fields, self.view), *value_type)
                 })
             }
+            TableColumn::Scalar(fields) => self.scalars(fields),
+            TableColumn::Matches(predicate) => self.matches(&predicate.0),
         }
+    }
+
+    fn scalars(&self, fields: &[Field]) -> ArrayRef {
+        let (mut reader, mut values) =
+            (FieldReader::new(fields, self.view), ScalarBuilder::default());
+        for row in self.numbers() {
+            let value = reader.get(row, |value| Some(Scalar::of(*value).into_owned()));
+            values.append(&value.unwrap_or_default());
+        }
+        values.finish()
+    }
+
+    fn matches(&self, predicate: &Predicate) -> ArrayRef {
+        let matching = matching_among(predicate, self.view, self.rows.to_vec(), &|| false);
+        let mut matching = matching.into_iter().flatten().peekable();
+        let truths = self.rows.iter().map(|row| matching.next_if_eq(row).is_some());
+        Arc::new(BooleanArray::from(truths.collect::<Vec<_>>()))
     }
 
     /// These rows of a column of numbers, if no row has its value elsewhere.

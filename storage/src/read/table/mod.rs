@@ -48,7 +48,23 @@ pub enum TableColumn {
     Text(Facet),
     /// The first of these fields that has a value, if it is of this type.
     Value(Vec<Field>, ValueType),
+    /// The first of these fields that has a value, as a [`Scalar`](crate::model::Scalar).
+    Scalar(Vec<Field>),
+    /// Whether the record matches.
+    Matches(ColumnPredicate),
 }
+
+/// The predicate of a column. Two are equal if one is a clone of the other.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ColumnPredicate(pub Arc<Predicate>);
+
+impl PartialEq for ColumnPredicate {
+    fn eq(&self, other: &ColumnPredicate) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for ColumnPredicate {}
 
 /// Types of values that are not text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,7 +136,8 @@ impl TableColumn {
             TableColumn::Text(_) => DataType::Utf8View,
             TableColumn::Value(_, ValueType::Int) => DataType::Int64,
             TableColumn::Value(_, ValueType::Double) => DataType::Float64,
-            TableColumn::Value(_, ValueType::Bool) => DataType::Boolean,
+            TableColumn::Value(_, ValueType::Bool) | TableColumn::Matches(_) => DataType::Boolean,
+            TableColumn::Scalar(_) => DataType::BinaryView,
         }
     }
 
@@ -130,8 +147,11 @@ impl TableColumn {
             TableColumn::Record(record) => {
                 matches!(record, RecordColumn::Time | RecordColumn::ObservedTime)
             }
-            TableColumn::Text(Facet::First(fields)) | TableColumn::Value(fields, _) => {
-                fields.contains(&Field::Time)
+            TableColumn::Text(Facet::First(fields))
+            | TableColumn::Value(fields, _)
+            | TableColumn::Scalar(fields) => fields.contains(&Field::Time),
+            TableColumn::Matches(predicate) => {
+                RequiredColumns::of(&predicate.0).contain(column::TIMESTAMP)
             }
             TableColumn::Text(Facet::Signal) => false,
         }
@@ -145,7 +165,10 @@ impl TableColumn {
             }
             TableColumn::Record(record) => columns.with(record.made_of()),
             TableColumn::Text(facet) => columns.with_facet(facet),
-            TableColumn::Value(fields, _) => columns.with_facet(&Facet::First(fields.clone())),
+            TableColumn::Value(fields, _) | TableColumn::Scalar(fields) => {
+                columns.with_facet(&Facet::First(fields.clone()))
+            }
+            TableColumn::Matches(predicate) => columns.with_predicate(&predicate.0),
         }
     }
 }

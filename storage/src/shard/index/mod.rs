@@ -245,6 +245,7 @@ impl ShardIndex {
             | Predicate::HasId(_)
             | Predicate::HasResource
             | Predicate::IsRoot
+            | Predicate::Among(_)
             | Predicate::HasException => Ok(Candidates::All),
         }
     }

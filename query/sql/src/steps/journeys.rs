@@ -1,0 +1,108 @@
+//! Defines what steps need to know of journeys. The query crate stitches them.
+
+use needle_storage::Coverage;
+use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::predicate::{Predicate, RecordSet};
+
+use crate::error::SqlError;
+
+/// Receives some journeys.
+pub type JourneyVisitor<'a> = dyn FnMut(&[JourneyTree]) -> Result<(), SqlError> + 'a;
+
+/// Stitches the journeys of many records.
+pub trait JourneySource {
+    /// Passes the journeys of the seeds to `visit`, in chunks of bounded size. Each seed that has an
+    /// id is a seed of exactly one of them.
+    fn journeys(
+        &self,
+        seeds: &Seeds,
+        detail: JourneyDetail,
+        visit: &mut JourneyVisitor<'_>,
+    ) -> Result<Coverage, SqlError>;
+
+    /// At least the records whose journey contains one of the seeds; none if it is expensive to
+    /// find them.
+    fn reaching(&self, seeds: &Seeds) -> Result<Option<(RecordSet, Coverage)>, SqlError>;
+}
+
+/// The records whose journeys are wanted.
+#[derive(Clone, Debug)]
+pub struct Seeds {
+    /// Which records match.
+    pub predicate: Predicate,
+    /// The earliest time.
+    pub start: Option<UnixNanos>,
+    /// The time after the latest.
+    pub end: Option<UnixNanos>,
+}
+
+/// How much of a journey is wanted. Each level includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JourneyDetail {
+    /// Its records.
+    Members,
+    /// Its nodes.
+    Tree,
+    /// Its row in a list.
+    Summary,
+}
+
+/// A journey without the contents of its records.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct JourneyTree {
+    /// Its records.
+    pub members: Vec<JourneyMember>,
+    /// Its nodes in pre-order; empty for [`JourneyDetail::Members`].
+    pub nodes: Vec<TreeNode>,
+    /// Whether it is still arriving or lacks parents.
+    pub is_open: bool,
+    /// Only for [`JourneyDetail::Summary`].
+    pub summary: Option<JourneyRow>,
+}
+
+/// A record of a journey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JourneyMember {
+    /// The record.
+    pub record_id: RecordId,
+    /// Its recorded time.
+    pub time: UnixNanos,
+    /// The index of its node; 0 if the journey has no nodes.
+    pub node: u32,
+    /// Whether it is a seed, and this is its journey.
+    pub is_seed: bool,
+    /// Whether it is the span of its node.
+    pub is_span: bool,
+}
+
+/// A node of a journey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TreeNode {
+    /// The index of its parent.
+    pub parent: Option<u32>,
+    /// Whether the parent is inferred.
+    pub is_inferred: bool,
+    /// The time in which none of its children ran.
+    pub self_time_ns: i64,
+}
+
+/// A journey as `/api/v1/journeys` lists it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JourneyRow {
+    /// An id that opens the journey.
+    pub id: String,
+    /// The time of the first record.
+    pub start: UnixNanos,
+    /// From the first to the last record.
+    pub duration_ns: i64,
+    /// Service and operation of the root.
+    pub root: String,
+    /// The services with records.
+    pub services: Vec<String>,
+    /// The number of spans.
+    pub spans: usize,
+    /// The number of logs.
+    pub logs: usize,
+    /// The number of errors.
+    pub errors: usize,
+}
