@@ -39,6 +39,9 @@ mod warnings;
 
 pub use engine::{QueryEngine, QuerySettings};
 pub use error::QueryError;
+pub use language::{
+    Clause, Completion, Description, Mark, MarkKind, ResultKind, Suggestion, Term, describe,
+};
 pub use language::{Query, duration_of};
 pub use needle_storage::{
     ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,

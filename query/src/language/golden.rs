@@ -1,14 +1,14 @@
 //! Checks the parser against `query/golden.json`: a list of queries with their meanings or errors.
-//! The tests of the UI read the same file, so that the UI completes queries and highlights matches
-//! as the server understands them.
+//! An entry also says which words the results highlight (`marks`), and how a condition is added if
+//! writing it at the end would change the meaning (`with`).
 
 use needle_storage::model::{CanonicalId, Signal, words};
 use needle_storage::predicate::{
     Comparison, Field, FieldTest, IdTest, Literal, Predicate, TextTest,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::parse;
+use super::{describe, parse};
 
 /// A predicate as readable text.
 pub(super) fn described(predicate: &Predicate) -> String {
@@ -154,10 +154,17 @@ fn wrong(entry: &Value) -> Option<String> {
     }
     let mut known = Vec::new();
     positive_words(&predicate, &mut known);
-    for mark in entry["marks"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    let description = describe(query, None);
+    if Value::from(description.words.clone()) != *entry.get("marks").unwrap_or(&json!([])) {
+        return Some(format!("{query}: marks {:?}", description.words));
+    }
+    for mark in &description.words {
         if let Some(word) = words(mark).find(|word| !known.contains(&word.to_lowercase())) {
             return Some(format!("{query}: {mark} is marked, but {word} is not searched for"));
         }
+    }
+    if description.clauses[0].has_or != entry["with"].is_string() {
+        return Some(format!("{query}: has_or is {}", description.clauses[0].has_or));
     }
     let narrowed =
         entry["with"].as_str().map_or_else(|| format!("{} added:1", query.trim()), str::to_owned);

@@ -1,8 +1,10 @@
 //! Parses the query language into a [`Query`]. `docs/query-language.md` is its reference.
 
+mod describe;
 mod error;
 mod fields;
 mod lexer;
+mod marks;
 mod meaning;
 mod operators;
 mod parser;
@@ -20,8 +22,10 @@ mod tests;
 
 use needle_storage::predicate::{Facet, Field};
 
+pub use describe::{Clause, Completion, Description, ResultKind, Suggestion, Term, describe};
 pub(crate) use error::{LanguageError, nearest};
 pub(crate) use fields::{NAMES, are_log_durations, has_other_meaning};
+pub use marks::{Mark, MarkKind};
 pub use query::Query;
 pub(crate) use query::in_query;
 pub(crate) use values::LEVELS;

@@ -6,6 +6,7 @@ mod cluster;
 mod compare;
 mod completeness;
 mod delete;
+mod describe;
 mod fields;
 mod flush;
 mod histogram;
@@ -42,6 +43,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(search::search))
         .route(Read, routes!(search::count))
         .route(Read, routes!(aggregate::aggregate))
+        .route(Read, routes!(describe::describe))
         .route(Read, routes!(histogram::histogram))
         .route(Read, routes!(latency::latency))
         .route(Read, routes!(fields::fields))
