@@ -19,6 +19,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use futures::StreamExt as _;
 use needle_ingest::Ingest;
+use needle_storage::model::Tenant;
+use needle_web::Access;
 
 use super::auth_throttle::AuthThrottle;
 use super::connection_limit::Peer;
@@ -272,6 +274,12 @@ async fn identify(State(guard): State<AuthLayer>, mut request: Request, next: Ne
     next.run(request).await
 }
 
+/// The tenant of a request. `None` if the request is not authenticated.
+pub(super) fn tenant_of(request: &Request) -> Option<Tenant> {
+    let AuthResult(caller) = request.extensions().get()?;
+    caller.as_ref().ok().map(|caller| caller.tenant.clone())
+}
+
 /// The scope that a group of routes requires.
 #[derive(Clone)]
 struct RequiredScope {
@@ -306,6 +314,8 @@ async fn required(
         // gets the result.
         return next.run(Request::from_parts(parts, body)).await;
     }
+    let is_admin = caller.scope.allows(TokenScope::Admin);
+    parts.extensions.insert(if is_admin { Access::Admin } else { Access::Read });
     let (denied_as, ended) = (parts.clone(), caller.ended.clone());
     tokio::select! {
         response = next.run(Request::from_parts(parts, body)) => {

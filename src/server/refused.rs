@@ -11,12 +11,15 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use jiff::Timestamp;
+use needle_storage::model::Tenant;
 use needle_web::RefusedSender;
 use parking_lot::Mutex;
 
+use super::auth::tenant_of;
 use super::connection_limit::Peer;
 
-/// Senders that are kept apart; beyond them the one that was refused longest ago is dropped.
+/// Senders that are kept apart for each tenant; beyond them the one that was refused longest ago is
+/// dropped.
 const SENDERS_MAX: usize = 50;
 const PATH_CHARACTERS_MAX: usize = 80;
 /// `UNAUTHENTICATED` of gRPC.
@@ -48,21 +51,29 @@ impl RefusedSenders {
         senders
     }
 
-    fn add(&self, peer: String, listener: &'static str, reason: String, now: Timestamp) {
+    fn add(
+        &self,
+        (tenant, peer): (Option<Tenant>, String),
+        listener: &'static str,
+        reason: String,
+        now: Timestamp,
+    ) {
         let mut senders = self.senders.lock();
         if let Some(known) = senders.iter_mut().find(|known| {
-            (&known.peer, known.listener, &known.reason) == (&peer, listener, &reason)
+            (&known.tenant, &known.peer, known.listener, &known.reason)
+                == (&tenant, &peer, listener, &reason)
         }) {
             known.requests += 1;
             known.last = now;
             return;
         }
-        if senders.len() >= SENDERS_MAX
-            && let Some(oldest) = (0..senders.len()).min_by_key(|index| senders[*index].last)
+        let of_tenant = (0..senders.len()).filter(|index| senders[*index].tenant == tenant);
+        if of_tenant.clone().count() >= SENDERS_MAX
+            && let Some(oldest) = of_tenant.min_by_key(|index| senders[*index].last)
         {
             senders.swap_remove(oldest);
         }
-        senders.push(RefusedSender { peer, listener, reason, requests: 1, last: now });
+        senders.push(RefusedSender { tenant, peer, listener, reason, requests: 1, last: now });
     }
 
     /// What a sender did wrong; none when its request was accepted, or was not about sending.
@@ -127,11 +138,12 @@ async fn observe(
     next: Next,
 ) -> Response {
     let peer = request.extensions().get::<Peer>().copied();
+    let tenant = tenant_of(&request);
     let (path, speaks_grpc) = (request.uri().path().to_owned(), speaks_grpc(request.headers()));
     let response = next.run(request).await;
     if let Some(reason) = refused.reason(listener, &path, speaks_grpc, &response) {
         refused.add(
-            peer.map_or_else(String::new, |peer| peer.to_string()),
+            (tenant, peer.map_or_else(String::new, |peer| peer.to_string())),
             listener,
             reason,
             Timestamp::now(),
@@ -210,7 +222,7 @@ mod tests {
         let refused = refused();
         for second in 0..=SENDERS_MAX as i64 {
             refused.add(
-                format!("10.0.0.{second}"),
+                (None, format!("10.0.0.{second}")),
                 "http",
                 "x".to_owned(),
                 Timestamp::from_second(second).unwrap(),

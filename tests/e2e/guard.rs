@@ -310,3 +310,22 @@ fn the_token_determines_the_tenant_and_headers_do_not() {
     assert_eq!(as_caller(&server, "GET", "/api/v1/count?q=ours", &read).expect(200)["count"], 1);
     assert_eq!(as_caller(&server, "GET", "/api/v1/count?q=ours", &other).expect(200)["count"], 0);
 }
+
+#[test]
+fn a_reader_sees_only_the_refused_senders_of_its_tenant() {
+    let server = Server::start();
+    let [sender, own, other, admin] =
+        [("ingest", "a"), ("read", "a"), ("read", "default"), ("admin", "default")]
+            .map(|(scope, tenant)| token(&server, scope, tenant));
+    assert_eq!(as_caller(&server, "POST", "/v1/secret-path", &sender).status, 404);
+    assert_eq!(send(&server, "ndl_wrong", &json!({"msg": "x"})).status, 401);
+    let reasons = |token: &str| {
+        let status = as_caller(&server, "GET", "/api/v1/status", token).expect(200);
+        let refused = status["refused"].as_array().unwrap().iter();
+        let reasons = refused.map(|sender| sender["reason"].as_str().unwrap().split(':').next());
+        reasons.map(|reason| reason.unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(reasons(&own), ["sends to /v1/secret-path"]);
+    assert_eq!(reasons(&other), [""; 0]);
+    assert_eq!(reasons(&admin), ["has no valid token"]);
+}

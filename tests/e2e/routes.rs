@@ -1,8 +1,11 @@
-//! Lists the routes of the API, and checks that the manual has each of them.
+//! Lists the routes of the API, and checks them against the manual and the OpenAPI description.
 
 use serde_json::Value;
 
+use crate::guard::token;
 use crate::harness::repository;
+use crate::otlp::configured;
+use crate::ui::run_script;
 
 /// The method and the path of each route. The router generates the file.
 pub(crate) fn described() -> Vec<(String, String)> {
@@ -20,4 +23,16 @@ fn the_manual_has_every_route() {
     assert!(!missing.is_empty());
     missing.retain(|(method, path)| !page.contains(&format!("`{method} {path}`")));
     assert!(missing.is_empty(), "docs/http-api.md lacks {missing:?}");
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "the validator is among the packages of the UI")]
+fn the_responses_of_every_route_fit_the_description() {
+    let (_settings, server) = configured("[web]\ntail_heartbeat_ms = 50\n");
+    let [admin, ingest] = ["admin", "ingest"].map(|scope| token(&server, scope, "default"));
+    let url = server.url();
+    run_script(
+        "openapi",
+        &[("NEEDLE_URL", &url), ("ADMIN_TOKEN", &admin), ("INGEST_TOKEN", &ingest)],
+    );
 }

@@ -8,15 +8,20 @@ use crate::harness::{Process, Server, needle, poll, repository, say};
 const BROWSERS: [&str; 3] =
     ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
-/// Runs a script of `web/ui` with these variables. The script itself ends after a few minutes
-/// at the latest.
+/// Runs a script of `web/ui` that needs a browser.
 pub(crate) fn run_in_browser(script: &str, variables: &[(&str, &str)]) {
-    let folder = repository().join("web/ui");
     let browser = BROWSERS.into_iter().find(|path| Path::new(path).exists());
     let browser = browser.expect("`make tools` installs Chromium");
+    run_script(script, &[variables, &[("CHROMIUM", browser)]].concat());
+}
+
+/// Runs a script of `web/ui` with these variables. The script itself ends after a few minutes
+/// at the latest.
+pub(crate) fn run_script(script: &str, variables: &[(&str, &str)]) {
+    let folder = repository().join("web/ui");
     let mut command = Command::new("node");
     command.arg(format!("e2e/{script}.mjs")).current_dir(folder).stdin(Stdio::null());
-    command.env("CHROMIUM", browser).envs(variables.iter().copied());
+    command.envs(variables.iter().copied());
     let output = command.output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));

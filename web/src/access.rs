@@ -1,11 +1,13 @@
 //! Defines the permissions that routes require. A route cannot be added without one.
 
 use axum::Router;
-use utoipa::openapi::OpenApi;
+use utoipa::ToSchema as _;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::security::SecurityRequirement;
+use utoipa::openapi::{Content, OpenApi, Ref, ResponseBuilder};
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
+use crate::error::ErrorBody;
 use crate::state::Web;
 
 /// The permission that a route requires.
@@ -21,6 +23,18 @@ pub enum Access {
 
 /// The name of the security scheme in the OpenAPI description.
 pub(crate) const TOKEN: &str = "token";
+
+/// The errors of every route that requires a permission, unless it describes them itself.
+const COMMON_ERRORS: [(&str, &str); 5] = [
+    ("401", "The token is missing or not valid"),
+    ("403", "The token lacks the scope, or the request comes from another website"),
+    ("429", "Too many wrong tokens; `retry-after` says when to retry"),
+    ("500", "An error of the server or its storage"),
+    ("503", "The server is starting, or cannot read its tokens"),
+];
+
+/// The error of every route that runs a query.
+const TOO_LARGE: (&str, &str) = ("422", "The query exceeds a limit, which the message names");
 
 /// The routes by required permission, and their OpenAPI description.
 pub(crate) struct Routes {
@@ -47,26 +61,48 @@ impl Routes {
         if let Some(scope) = access.scope() {
             for operation in paths.paths.values_mut().flat_map(operations) {
                 operation.security = Some(vec![SecurityRequirement::new(TOKEN, [scope])]);
+                add_common_errors(operation);
             }
         }
-        for (of, group) in &mut self.groups {
-            if *of == access {
-                *group = std::mem::take(group).routes((schemas, paths, method_router));
-                break;
-            }
+        for (_, group) in self.groups.iter_mut().filter(|(of, _)| *of == access) {
+            let route = (Vec::new(), paths.clone(), method_router.clone());
+            *group = std::mem::take(group).routes(route);
         }
+        self.describe((schemas, paths, method_router))
+    }
+
+    /// Describes a route without serving it.
+    ///
+    /// # Panics
+    /// If two different types have the same name. utoipa keeps only the last of them
+    /// (`OpenApiRouter::routes` in utoipa-axum 0.3).
+    pub(crate) fn describe(mut self, (schemas, paths, _): UtoipaMethodRouter<Web>) -> Routes {
+        let known = &mut self.description.components.get_or_insert_default().schemas;
+        for (name, schema) in schemas {
+            assert!(
+                *known.entry(name.clone()).or_insert_with(|| schema.clone()) == schema,
+                "two types of the API have the name {name}: rename one of them"
+            );
+        }
+        self.description.paths.merge(paths);
         self
     }
 
     /// The description of all routes, and the routes by required permission.
     pub(crate) fn split(self) -> (OpenApi, [(Access, Router<Web>); 3]) {
-        let mut description = self.description;
-        let groups = self.groups.map(|(access, group)| {
-            let (router, of_group) = group.split_for_parts();
-            description.merge(of_group);
-            (access, router)
-        });
-        (description, groups)
+        (self.description, self.groups.map(|(access, group)| (access, group.into())))
+    }
+}
+
+fn add_common_errors(operation: &mut Operation) {
+    let responses = &mut operation.responses.responses;
+    // Exactly the routes that run a query can time out.
+    let too_large = responses.contains_key("504").then_some(TOO_LARGE);
+    for (status, description) in COMMON_ERRORS.into_iter().chain(too_large) {
+        let body = Content::new(Some(Ref::from_schema_name(ErrorBody::name())));
+        let response =
+            ResponseBuilder::new().description(description).content("application/json", body);
+        responses.entry(status.to_owned()).or_insert(response.build().into());
     }
 }
 

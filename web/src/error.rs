@@ -95,7 +95,7 @@ pub(crate) struct ErrorBody {
 pub(crate) struct ErrorDetail {
     /// The code for programs: `bad_query`, `bad_parameter`, `not_found`, `method_not_allowed`,
     /// `not_acceptable`, `cross_site`, `too_large`, `unauthenticated`, `forbidden`, `too_often`,
-    /// `stale_cursor`, `timeout`, `storage`, `internal`.
+    /// `stale_cursor`, `timeout`, `storage`, `unavailable`, `internal`.
     pub(crate) code: &'static str,
     /// What is wrong, and what to do about it.
     pub(crate) message: String,

@@ -13,7 +13,8 @@ use crate::{api, assets, middleware};
 
 impl Web {
     /// All routes with their middleware. `guard` adds the authentication layer to the routes that
-    /// require a permission. This layer also adds the tenant to each request.
+    /// require a permission. This layer also adds the tenant to each request, and the [`Access`]
+    /// that its client has.
     pub fn router(&self, guard: impl Fn(Access, Router) -> Router) -> Router {
         let (_, groups) =
             if self.has_queries { api::routes().split() } else { api::monitoring_routes().split() };

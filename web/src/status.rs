@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use needle_query::model::Tenant;
 
 /// Where the server listens, which requests it refused, how much room it has.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +36,8 @@ pub struct Listener {
 /// A sender whose requests were refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefusedSender {
+    /// The tenant of its token. `None` if it has no valid one.
+    pub tenant: Option<Tenant>,
     /// Its address.
     pub peer: String,
     /// The listener that it used.

@@ -54,13 +54,12 @@ impl Modify for Tokens {
         description = "Logs and traces of a request, stitched into one tree, across every service. \
             Times are RFC 3339 or unix nanoseconds in, RFC 3339 with nanoseconds out. Without \
             `start` and `end` everything is searched. Every answer says in `completeness` what was \
-            searched and what was not. Every error has the body ErrorBody.",
+            searched and what was not. Errors have the body ErrorBody, those of an import \
+            ImportError.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
         contact()
     ),
-    paths(v1::logs::import_logs, v1::session::session, v1::session::sign_in, v1::session::sign_out),
     modifiers(&Tokens),
-    components(schemas(v1::tail::TailGap)),
     tags(
         (name = "records", description = "Log records and spans"),
         (name = "fields", description = "Fields and their values"),
@@ -83,32 +82,16 @@ mod tests {
     }
 
     #[test]
-    fn every_route_of_the_contract_is_described() {
-        let description: serde_json::Value = serde_json::from_str(&openapi_json()).unwrap();
-        for (path, method) in [
-            ("/api/v1/search", "get"),
-            ("/api/v1/count", "get"),
-            ("/api/v1/aggregate", "get"),
-            ("/api/v1/sql", "post"),
-            ("/api/v1/histogram", "get"),
-            ("/api/v1/fields", "get"),
-            ("/api/v1/fields/{name}/values", "get"),
-            ("/api/v1/patterns", "get"),
-            ("/api/v1/compare", "get"),
-            ("/api/v1/journeys", "get"),
-            ("/api/v1/journey/{id}", "get"),
-            ("/api/v1/journey/{id}/skeleton", "get"),
-            ("/api/v1/services", "get"),
-            ("/api/v1/tail", "get"),
-            ("/api/v1/logs", "post"),
-            ("/api/v1/records", "delete"),
-            ("/api/v1/admin/flush", "post"),
-            ("/healthz", "get"),
-            ("/readyz", "get"),
-            ("/metrics", "get"),
-        ] {
-            assert!(description["paths"][path][method].is_object(), "{method} {path}");
+    #[should_panic(expected = "two types of the API have the name Session")]
+    fn two_types_with_the_same_name_are_refused() {
+        #[derive(utoipa::ToSchema)]
+        #[expect(dead_code, reason = "only its schema is used")]
+        struct Session {
+            number: u64,
         }
+        #[utoipa::path(get, path = "/other", responses((status = 200, body = Session)))]
+        async fn other() {}
+        routes().route(crate::Access::Read, utoipa_axum::routes!(other));
     }
 
     #[test]

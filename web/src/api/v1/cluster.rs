@@ -14,7 +14,7 @@ use crate::state::Web;
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct ClusterAnswer {
     /// The nodes. Empty on one machine.
-    nodes: Vec<Node>,
+    nodes: Vec<ClusterNode>,
     /// Records that are in no shard yet.
     unflushed_records: u64,
     /// How long the oldest of them waits, in seconds.
@@ -23,7 +23,7 @@ pub(crate) struct ClusterAnswer {
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Node {
+pub(crate) struct ClusterNode {
     /// Its session. A node that starts again gets another.
     session: u64,
     /// Its name.
@@ -64,7 +64,7 @@ fn answer(report: Option<ClusterReport>) -> ClusterAnswer {
     let node = |node: NodeReport| {
         let NodeReport { session, name, roles, version, .. } = node;
         let NodeReport { silent_s, claims, cache_hits, cache_misses, .. } = node;
-        Node { session, name, roles, version, silent_s, claims, cache_hits, cache_misses }
+        ClusterNode { session, name, roles, version, silent_s, claims, cache_hits, cache_misses }
     };
     ClusterAnswer { nodes: nodes.into_iter().map(node).collect(), unflushed_records, unflushed_s }
 }

@@ -1,9 +1,9 @@
 //! Documents `POST /api/v1/logs`. The ingest crate implements the route.
 
+use std::collections::HashMap;
+
 use serde::Deserialize;
 use utoipa::ToSchema;
-
-use crate::error::ErrorBody;
 
 /// Parameters of an import.
 #[derive(Deserialize, utoipa::IntoParams)]
@@ -34,11 +34,31 @@ pub(crate) struct ImportAnswer {
     accepted: usize,
     /// How many of them an equal request had stored before; they are not stored again. Absent if
     /// there are none.
+    #[schema(nullable = false)]
     repeats: Option<usize>,
     /// The lines that were not stored.
     rejected: Vec<RejectedLine>,
+    /// Number of further lines that were not stored. Absent if `rejected` lists all.
+    #[schema(nullable = false)]
+    rejected_more: Option<usize>,
     /// Assumptions about the stored records. Absent if there are none.
+    #[schema(nullable = false)]
     warning: Option<String>,
+    /// How often each of these assumptions was made, by its name. Absent if there are none.
+    #[schema(nullable = false)]
+    notices: Option<HashMap<String, u64>>,
+}
+
+/// Why an import failed: a `google.rpc.Status`, as in OTLP.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes the body; ingest writes it")]
+pub(crate) struct ImportError {
+    /// The status code of gRPC.
+    code: u32,
+    /// What is wrong, and what to do about it.
+    message: String,
+    /// A `google.rpc.RetryInfo` if the client may retry, a `google.rpc.BadRequest` for status 400.
+    details: Vec<HashMap<String, serde_json::Value>>,
 }
 
 /// A line that was not stored.
@@ -74,15 +94,19 @@ pub(crate) struct RejectedLine {
     responses(
         (status = 200, description = "The records are stored, except for the listed lines",
             body = ImportAnswer),
-        (status = 400, description = "No line could be read, or the time zone is unknown",
-            body = ErrorBody),
-        (status = 413, description = "The body is too long", body = ErrorBody),
-        (status = 415, description = "Unknown content type or encoding", body = ErrorBody),
-        (status = 429, description = "Too much data at once; `retry-after` says when to retry",
-            body = ErrorBody),
-        (status = 503, description = "The server cannot store records at the moment; `retry-after` \
-            says when to retry", body = ErrorBody)
+        (status = 400, description = "No line could be read, or a parameter is invalid",
+            body = ImportError),
+        (status = 401, description = "The token is missing or not valid", body = ImportError),
+        (status = 403, description = "The token lacks the scope, or the request comes from \
+            another website", body = ImportError),
+        (status = 408, description = "The body arrived too slowly", body = ImportError),
+        (status = 413, description = "The body is too long", body = ImportError),
+        (status = 415, description = "Unknown content type or encoding", body = ImportError),
+        (status = 429, description = "Too many wrong tokens; `retry-after` says when to retry",
+            body = ImportError),
+        (status = 500, description = "An error of the server", body = ImportError),
+        (status = 503, description = "The server cannot store records at the moment, or the \
+            tenant sends too fast; `retry-after` says when to retry", body = ImportError)
     )
 )]
-#[expect(dead_code, reason = "the route is ingest's")]
-pub(crate) fn import_logs() {}
+pub(crate) async fn import_logs() {}

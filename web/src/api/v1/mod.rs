@@ -14,7 +14,7 @@ mod ids;
 mod journey;
 mod journeys;
 mod latency;
-pub(crate) mod logs;
+mod logs;
 mod parameters;
 mod patterns;
 pub(crate) mod record;
@@ -23,11 +23,11 @@ mod saved;
 mod search;
 mod services;
 mod services_graph;
-pub(crate) mod session;
+mod session;
 mod sql;
 mod status;
 mod table;
-pub(crate) mod tail;
+mod tail;
 mod time;
 mod time_spent;
 mod value;
@@ -65,4 +65,6 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(saved::save, saved::remove))
         .route(Admin, routes!(delete::delete))
         .route(Admin, routes!(flush::flush))
+        .describe(routes!(logs::import_logs))
+        .describe(routes!(session::session, session::sign_in, session::sign_out))
 }

@@ -13,8 +13,10 @@ pub(crate) struct Session {
     /// Whether the request has the cookie of a valid session.
     signed_in: bool,
     /// The scope of the session.
+    #[schema(required)]
     scope: Option<String>,
     /// The tenant of the session.
+    #[schema(required)]
     tenant: Option<String>,
     /// Whether other machines can reach this server without a token or without encryption.
     insecure: bool,
@@ -30,9 +32,9 @@ pub(crate) struct SignIn {
 
 /// Returns the state of the browser's session.
 #[utoipa::path(get, path = "/api/v1/session", tag = "session",
-    responses((status = 200, description = "The state of the session", body = Session)))]
-#[expect(dead_code, reason = "the route is the program's")]
-pub(crate) fn session() {}
+    responses((status = 200, description = "The state of the session", body = Session),
+        (status = 503, description = "The server is starting", body = ErrorBody)))]
+pub(crate) async fn session() {}
 
 /// Starts a session: the browser sends a token once, and then a cookie with each request. Only
 /// pages of this server can use this.
@@ -48,11 +50,12 @@ pub(crate) fn session() {}
         (status = 403, description = "The token cannot read, or the request comes from another \
             website", body = ErrorBody),
         (status = 429, description = "Too many wrong tokens; `retry-after` says when to retry",
+            body = ErrorBody),
+        (status = 503, description = "The server cannot read its tokens or store the session",
             body = ErrorBody)
     )
 )]
-#[expect(dead_code, reason = "the route is the program's")]
-pub(crate) fn sign_in() {}
+pub(crate) async fn sign_in() {}
 
 /// Ends the session.
 #[utoipa::path(
@@ -61,8 +64,9 @@ pub(crate) fn sign_in() {}
     tag = "session",
     responses(
         (status = 200, description = "Signed out", body = Session),
-        (status = 403, description = "The request comes from another website", body = ErrorBody)
+        (status = 403, description = "The request comes from another website", body = ErrorBody),
+        (status = 503, description = "The server cannot remove the session; the browser still \
+            loses its cookie", body = ErrorBody)
     )
 )]
-#[expect(dead_code, reason = "the route is the program's")]
-pub(crate) fn sign_out() {}
+pub(crate) async fn sign_out() {}

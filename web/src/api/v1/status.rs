@@ -1,12 +1,16 @@
 //! `GET /api/v1/status`.
 
+use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use jiff::Timestamp;
+use needle_query::model::Tenant;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::parameters::CurrentTenant;
 use super::response;
+use crate::access::Access;
 use crate::error::ApiError;
 use crate::state::Web;
 use crate::status;
@@ -25,7 +29,8 @@ pub(crate) struct StatusAnswer {
     partial: Vec<String>,
     /// Where the server listens.
     listeners: Vec<Listener>,
-    /// Senders that were refused lately, the latest first.
+    /// Senders of this tenant that were refused lately, the latest first. The scope `admin` also
+    /// sees those without a valid token.
     refused: Vec<RefusedSender>,
     /// The disk of the data folder; null where it cannot be read.
     #[schema(required)]
@@ -89,11 +94,16 @@ pub(crate) struct Retention {
     tag = "operation",
     responses((status = 200, description = "Status", body = StatusAnswer))
 )]
-pub(crate) async fn status(State(web): State<Web>) -> Result<Response, ApiError> {
-    Ok(response::json(move || answer(&web)).await)
+pub(crate) async fn status(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    granted: Option<Extension<Access>>,
+) -> Result<Response, ApiError> {
+    let is_admin = matches!(granted, Some(Extension(Access::Admin)));
+    Ok(response::json(move || answer(&web, &tenant, is_admin)).await)
 }
 
-fn answer(web: &Web) -> StatusAnswer {
+fn answer(web: &Web, tenant: &Tenant, is_admin: bool) -> StatusAnswer {
     let status::ServerStatus {
         version,
         started,
@@ -103,20 +113,19 @@ fn answer(web: &Web) -> StatusAnswer {
         retention_ms: [logs_ms, spans_ms],
     } = web.status();
     let listener = |status::Listener { name, address, tls }| Listener { name, address, tls };
-    let sender = |status::RefusedSender { peer, listener, reason, requests, last }| RefusedSender {
-        peer,
-        listener,
-        reason,
-        requests,
-        last,
+    let sender = |status::RefusedSender { peer, listener, reason, requests, last, .. }| {
+        RefusedSender { peer, listener, reason, requests, last }
     };
+    // A sender without a valid token may be that of any tenant.
+    let is_visible =
+        |sender: &status::RefusedSender| sender.tenant.as_ref().map_or(is_admin, |of| of == tenant);
     StatusAnswer {
         version,
         started,
         not_ready: web.engine().not_ready(),
         partial: web.engine().not_readable(),
         listeners: listeners.into_iter().map(listener).collect(),
-        refused: refused.into_iter().map(sender).collect(),
+        refused: refused.into_iter().filter(is_visible).map(sender).collect(),
         disk: disk.map(|status::DiskSpace { free_bytes, total_bytes }| DiskSpace {
             free_bytes,
             total_bytes,

@@ -18,7 +18,7 @@ pub(crate) struct TableAnswer {
     /// The name and type of each column.
     columns: Vec<TableColumn>,
     /// The rows, with a cell for each column. A cell without a value is null.
-    #[schema(value_type = Vec<Vec<serde_json::Value>>)]
+    #[schema(value_type = Vec<Vec<super::value::AnyValue>>)]
     rows: Rows,
     /// Which data was searched.
     completeness: Completeness,

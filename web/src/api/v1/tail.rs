@@ -38,14 +38,30 @@ pub(crate) struct TailParameters {
 /// Data of a `gap` event: some records were skipped, because the client was too slow or resumed too
 /// late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = Gap)]
 pub(crate) struct TailGap {
     /// Number of skipped records, matching or not.
     skipped: u64,
 }
 
-/// Streams new matching records as server-sent events: `record` (data: Record), `gap` (data: Gap),
-/// `heartbeat`.
+/// A server-sent event: its fields `event` and `data`. The data is JSON.
+#[derive(ToSchema)]
+#[serde(tag = "event", content = "data", rename_all = "lowercase")]
+#[schema(as = TailEvent)]
+#[expect(dead_code, reason = "describes the events; `event` writes them")]
+enum SentEvent {
+    /// A matching record.
+    Record(Box<Record>),
+    /// Records were skipped.
+    Gap(TailGap),
+    /// The tail is alive.
+    Heartbeat(Heartbeat),
+}
+
+/// Data of a `heartbeat` event.
+#[derive(ToSchema)]
+struct Heartbeat {}
+
+/// Streams new matching records as server-sent events.
 #[utoipa::path(
     get,
     path = "/api/v1/tail",
@@ -53,7 +69,7 @@ pub(crate) struct TailGap {
     params(TailParameters, ("last-event-id" = Option<String>, Header, description = "`id:` of the \
         last received event")),
     responses(
-        (status = 200, description = "Events; `id:` is the cursor after each", body = Record,
+        (status = 200, description = "Events; `id:` is the cursor after each", body = SentEvent,
             content_type = "text/event-stream"),
         (status = 400, description = "Bad query or parameter", body = ErrorBody)
     )

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 /// Keys and values in their original order. Bytes are base64 strings. Numbers that JSON does not
 /// support are `"NaN"`, `"Infinity"`, `"-Infinity"`.
 #[derive(Clone, Debug, Default, PartialEq, ToSchema)]
-#[schema(value_type = HashMap<String, serde_json::Value>,
+#[schema(value_type = HashMap<String, AnyValue>,
     example = json!({"http.response.status_code": 502}))]
 pub(crate) struct Attributes(pub(crate) Arc<model::Attributes>);
 

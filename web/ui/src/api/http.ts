@@ -1,5 +1,7 @@
 // Requests to the HTTP API: addresses, exact integers, errors that name what is wrong.
 
+import type { AnswerOf, BodyOf, Method, ParametersOf, PathWith } from "./schema";
+
 /** An answer that is not 2xx, or no answer at all (`status` 0). */
 export class ApiError extends Error {
   readonly status: number;
@@ -73,11 +75,11 @@ export function errorOf(status: number, text: string): ApiError {
   );
 }
 
-export async function get<T>(
-  path: string,
-  parameters: Record<string, string | undefined>,
+export async function get<P extends PathWith<"get">>(
+  path: P,
+  parameters: ParametersOf<"get", P>,
   signal?: AbortSignal,
-): Promise<T> {
+): Promise<AnswerOf<"get", P>> {
   let response: Response;
   let text: string;
   try {
@@ -91,26 +93,38 @@ export async function get<T>(
     throw new ApiError(0, `Can't reach needle at ${location.host}.`);
   }
   if (!response.ok) throw errorOf(response.status, text);
-  return parseJson(text) as T;
+  return parseJson(text) as AnswerOf<"get", P>;
 }
 
-export function address(path: string, parameters: Record<string, string | undefined>): string {
+/** The address of a route with these parameters. */
+export function address<P extends PathWith<"get">>(
+  path: P,
+  parameters: ParametersOf<"get", P>,
+): string {
+  return fill(path, parameters);
+}
+
+/** Puts each parameter at its place in the path, or else into the query string. */
+function fill(template: string, parameters: object): string {
+  let path = template;
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) {
-    if (value !== undefined && value !== "") query.set(name, value);
+    if (template.includes(`{${name}}`)) path = path.replace(`{${name}}`, encodeURIComponent(value));
+    else if (value !== undefined && value !== "") query.set(name, String(value));
   }
   const tail = query.toString();
   return tail ? `${path}?${tail}` : path;
 }
 
 /** Sends JSON; other sites cannot, because the server asks the browser where the page is from. */
-export async function send<T>(
-  method: "POST" | "PUT" | "DELETE",
-  path: string,
-  body?: unknown,
-): Promise<T> {
-  const response = await fetch(path, {
-    method,
+export async function send<M extends Exclude<Method, "get">, P extends PathWith<M>>(
+  method: M,
+  path: P,
+  parameters: ParametersOf<M, P>,
+  body?: BodyOf<M, P>,
+): Promise<AnswerOf<M, P>> {
+  const response = await fetch(fill(path, parameters), {
+    method: method.toUpperCase(),
     headers: body === undefined ? {} : { "content-type": "application/json" },
     body: body === undefined ? null : JSON.stringify(body),
   }).catch(() => {
@@ -118,7 +132,7 @@ export async function send<T>(
   });
   const text = await response.text();
   if (!response.ok) throw errorOf(response.status, text);
-  return parseJson(text) as T;
+  return parseJson(text) as AnswerOf<M, P>;
 }
 
 /** The time range of a request, as the API reads it. */

@@ -3,5 +3,6 @@
 export * from "./http";
 export * from "./journeys";
 export * from "./records";
+export type { Schemas, Value } from "./schema";
 export * from "./server";
 export * from "./services";

@@ -2,59 +2,28 @@
 
 import { errorOf, get, parseJson, send } from "./http";
 import type { Attributes, TableAnswer } from "./records";
+import type { Schemas } from "./schema";
 
-/** How this browser stands with the server. */
-export interface Session {
-  needs_token: boolean;
-  signed_in: boolean;
-  scope: string | null;
-  tenant: string | null;
-  /** Other machines reach the server, and it asks for no token or encrypts nothing. */
-  insecure: boolean;
-}
+export type Session = Schemas["Session"];
+export type ServerStatus = Schemas["StatusAnswer"];
+export type SavedSearch = Schemas["SavedSearch"];
 
 export function session(signal?: AbortSignal): Promise<Session> {
-  return get<Session>("/api/v1/session", {}, signal);
+  return get("/api/v1/session", {}, signal);
 }
 
 /** Shows a token, for a cookie that the browser sends along from then on. */
 export function signIn(token: string): Promise<Session> {
-  return send("POST", "/api/v1/session", { token });
+  return send("post", "/api/v1/session", {}, { token });
 }
 
 export function signOut(): Promise<Session> {
-  return send("DELETE", "/api/v1/session");
+  return send("delete", "/api/v1/session", {});
 }
 
 /** Stores one log record, as the curl line on the welcome page does. */
 export async function sendLog(record: Attributes): Promise<void> {
-  await send("POST", "/api/v1/logs", record);
-}
-
-export interface Listener {
-  name: "otlp-grpc" | "otlp-http" | "http";
-  address: string;
-  tls: boolean;
-}
-
-/** A sender whose requests were refused, and what it did wrong. */
-export interface RefusedSender {
-  peer: string;
-  listener: string;
-  reason: string;
-  requests: number;
-  last: string;
-}
-
-export interface ServerStatus {
-  version: string;
-  started: string;
-  not_ready: string[];
-  partial: string[];
-  listeners: Listener[];
-  refused: RefusedSender[];
-  disk: { free_bytes: number; total_bytes: number } | null;
-  retention: { logs_ms: number | null; spans_ms: number | null };
+  await send("post", "/api/v1/logs", {}, record);
 }
 
 export function status(signal?: AbortSignal): Promise<ServerStatus> {
@@ -73,26 +42,16 @@ export async function metrics(signal?: AbortSignal): Promise<Map<string, number>
   return sums;
 }
 
-export interface SavedSearch {
-  name: string;
-  query: string;
-  /** A page of this UI, with its scope. */
-  link: string;
-  saved: string;
-}
-
-const SAVED = "/api/v1/saved-searches";
-
-export function savedSearches(signal?: AbortSignal): Promise<{ searches: SavedSearch[] }> {
-  return get(SAVED, {}, signal);
+export function savedSearches(signal?: AbortSignal): Promise<Schemas["SavedSearchesAnswer"]> {
+  return get("/api/v1/saved-searches", {}, signal);
 }
 
 export function saveSearch(name: string, query: string, link: string): Promise<SavedSearch> {
-  return send("PUT", `${SAVED}/${encodeURIComponent(name)}`, { query, link });
+  return send("put", "/api/v1/saved-searches/{name}", { name }, { query, link });
 }
 
-export function deleteSearch(name: string): Promise<void> {
-  return send("DELETE", `${SAVED}/${encodeURIComponent(name)}`);
+export async function deleteSearch(name: string): Promise<void> {
+  await send("delete", "/api/v1/saved-searches/{name}", { name });
 }
 
 export async function sql(query: string, signal?: AbortSignal): Promise<TableAnswer> {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { HistogramAnswer } from "../api";
+import { COMPLETE } from "../api/samples";
 import { barsOf, describeCounts, describeTimes, piecesOf } from "./bars";
 
 const SECOND = 1e9;
@@ -20,7 +21,7 @@ function answer(
     total: sum(counts),
     groups: groups.map(([value, list]) => ({ value, total: sum(list), counts: list })),
     other: null,
-    completeness: { state: "complete" },
+    completeness: COMPLETE,
   };
 }
 

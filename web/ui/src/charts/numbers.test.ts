@@ -1,11 +1,12 @@
 import { expect, it } from "vitest";
 import type { TableAnswer } from "../api";
+import { COMPLETE } from "../api/samples";
 import { formatCell, timeSeriesOf, wholeSteps } from "./numbers";
 
 const answer = (columns: [string, string][], rows: TableAnswer["rows"]): TableAnswer => ({
   columns: columns.map(([name, type]) => ({ name, type })),
   rows,
-  completeness: { state: "complete" },
+  completeness: COMPLETE,
 });
 
 it("makes a series of each group, the largest first, with gaps where there is no row", () => {

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import type { JourneySummary, TimeSpentAnswer } from "../api";
+import { COMPLETE } from "../api/samples";
 import {
   baselineQuery,
   choiceOfStep,
@@ -21,7 +22,7 @@ const spent = (ids: number, steps: [string, string, number, number][]): TimeSpen
   })),
   journeys: { ids, of: ids, more: false },
   total_ns: 0,
-  completeness: { state: "complete" },
+  completeness: COMPLETE,
 });
 
 it("compares with the same query without the chosen condition", () => {

@@ -107,15 +107,15 @@ function Ids({ head }: { head: JourneyHead }) {
       {ids.length > IDS_SHOWN && (
         <span title={ids.map((one) => one.id).join("\n")}>and {ids.length - IDS_SHOWN} more</span>
       )}
-      {(head.linked ?? []).slice(0, 3).map((one) => (
+      {head.linked.slice(0, 3).map((one) => (
         <Link
-          key={one.id ?? one.trace_id}
+          key={one.trace_id}
           to="/journey/$id"
-          params={{ id: one.id ?? one.trace_id ?? "" }}
+          params={{ id: one.trace_id }}
           search={{}}
           className="link"
         >
-          {one.incoming ? "linked from" : "links to"} {shortenId(one.id ?? one.trace_id ?? "")}
+          {one.incoming ? "linked from" : "links to"} {shortenId(one.trace_id)}
         </Link>
       ))}
     </span>

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { JourneyNode, LogOrSpan } from "../api";
+import { LOG, NODE } from "../api/samples";
 import { findAlike } from "./alike";
 import { errorRows, findRows, stepThrough } from "./find";
 import { buildModel, errorsIn, rowsOfSubtreeLogs } from "./model";
@@ -19,7 +20,7 @@ const at = (millis: number) => new Date(millis).toISOString();
 
 function log(id: string, millis: number, severity_number = 9): LogOrSpan {
   return {
-    kind: "log",
+    ...LOG,
     record_id: id,
     timestamp: at(millis),
     service: "s",
@@ -36,13 +37,14 @@ function node(
   extra: Partial<JourneyNode> = {},
 ): JourneyNode {
   return {
+    ...NODE,
     node_id: id,
     parent_node_id: parent,
-    depth: 0,
     service: "s",
     name: `op ${id}`,
     start: at(start),
     duration_ns: duration * 1e6,
+    logs_total: extra.logs?.length ?? 0,
     ...extra,
   };
 }

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Journey, JourneyHead, JourneyNode, Skeleton } from "../api";
+import { HEAD, NODE } from "../api/samples";
 import { errorRows, findRows } from "./find";
 import { loadJourney, NodeSource, type LoadedJourney } from "./load";
 import { buildMarks, gapText } from "./marks";
@@ -15,20 +16,11 @@ import {
 import { everyRow, initialCollapse } from "./rows";
 import { buildSkeleton } from "./skeleton";
 
-const START = "2026-11-20T14:00:00.000000000Z";
-const HEAD: JourneyHead = {
-  id: "1",
-  start: START,
-  end: START,
-  duration_ns: 100,
-  services: [],
-  completeness: { state: "complete" },
-};
-
 /** a > (b > c, logs of "till", missing parent m > d) */
 const SKELETON: Skeleton = {
   ...HEAD,
   nodes_total: 6,
+  snapshot: "s",
   columns: {
     node_id: ["a", "b", "c", "inferred-till-1", "missing-m", "d"],
     parent: [-1, 0, 1, 0, 0, 4],
@@ -45,8 +37,8 @@ const SKELETON: Skeleton = {
   critical: [0, 1],
   missing: [4],
   inferred: [
-    { node: 3, reason: "it logs within a", confidence: 0.6 },
-    { node: 5, reason: "same request", confidence: 0.5 },
+    { node: 3, reason: "it logs within a", confidence: 0.6, candidates: [] },
+    { node: 5, reason: "same request", confidence: 0.5, candidates: [] },
   ],
   flags: [],
 };
@@ -99,7 +91,7 @@ describe("marks", () => {
     ...HEAD,
     gaps: [
       { node_id: "b", start: "2026-11-20T14:00:00.000000015Z", duration_ns: 34_000_000 },
-      { node_id: "not loaded", start: START, duration_ns: 9 },
+      { node_id: "not loaded", start: HEAD.start, duration_ns: 9 },
     ],
   };
   const marks = buildMarks(head, buildSkeleton(SKELETON));
@@ -118,10 +110,8 @@ describe("marks", () => {
 });
 
 const node = (id: number, extra: Partial<JourneyNode> = {}): JourneyNode => ({
+  ...NODE,
   node_id: `n${id}`,
-  depth: 0,
-  start: START,
-  duration_ns: 1,
   ...extra,
 });
 

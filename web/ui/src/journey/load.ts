@@ -13,7 +13,8 @@ const LARGE_NODES = 5_000;
 
 export interface LoadedJourney {
   /** What the latest answer says of the whole. */
-  head: JourneyHead;
+  /** Only the head of a skeleton has a snapshot. */
+  head: JourneyHead & { snapshot?: string };
   model: JourneyModel;
   finished: boolean;
 }

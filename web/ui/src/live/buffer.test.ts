@@ -1,9 +1,10 @@
 import { expect, it } from "vitest";
 import type { LogOrSpan } from "../api";
+import { LOG } from "../api/samples";
 import { ITEMS_MAX, LiveBuffer } from "./buffer";
 
 const record = (n: number): LogOrSpan => ({
-  kind: "log",
+  ...LOG,
   record_id: String(n),
   timestamp: new Date(n * 1000).toISOString(),
   body: `line ${n}`,

@@ -1,7 +1,9 @@
 // What could follow where the caret stands: the name of a field, or one of its values.
 
-import type { Field } from "../api";
+import type { Field as StoredField } from "../api";
 import { canFilter, quote } from "./edit";
+
+type Field = Pick<StoredField, "name" | "type" | "count">;
 
 export interface Asked {
   /** The field whose value is being typed; null while its name is. */

@@ -1,11 +1,10 @@
 import { expect, it } from "vitest";
 import type { LogOrSpan } from "../api";
+import { LOG } from "../api/samples";
 import { fieldOf, prefixLength, reasonOf } from "./message";
 
 const log = (body: string, more: Partial<LogOrSpan> = {}): LogOrSpan => ({
-  kind: "log",
-  record_id: "1",
-  timestamp: "2026-01-01T00:00:00Z",
+  ...LOG,
   body,
   ...more,
 });
@@ -22,7 +21,13 @@ it("cuts what other columns show, and nothing else", () => {
 });
 
 it("says why a span failed", () => {
-  const events = [{ name: "exception", attributes: { "exception.message": "declined" } }];
+  const events = [
+    {
+      timestamp: LOG.timestamp,
+      name: "exception",
+      attributes: { "exception.message": "declined" },
+    },
+  ];
   expect(reasonOf({ ...log(""), kind: "span", status: "error", events })).toBe("declined");
   expect(
     reasonOf({ ...log(""), kind: "span", status: "error", status_message: "402", events }),

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import type { GraphAnswer, GraphEdge } from "../api";
+import { COMPLETE } from "../api/samples";
 import { neighbourhood, placesOf, slowEdges } from "./neighbours";
 
 const edge = (caller: string, callee: string, p95Ms = 10): GraphEdge => ({
@@ -10,6 +11,7 @@ const edge = (caller: string, callee: string, p95Ms = 10): GraphEdge => ({
   p50_ns: null,
   p95_ns: p95Ms * 1e6,
   p99_ns: null,
+  percentiles_exact: true,
   kind: "call",
   inferred: false,
   confidence: null,
@@ -25,8 +27,10 @@ const graph = (edges: GraphEdge[]): GraphAnswer => ({
     system: null,
   })),
   edges,
+  missing_parents: 0,
+  unanswered: 0,
   inferred_from: { ids: 0, of: 0, more: false },
-  completeness: { state: "complete" },
+  completeness: COMPLETE,
 });
 
 it("shows the services around one, and says how many are left out", () => {

@@ -61,11 +61,11 @@ export function StatusPage() {
   );
 }
 
-const PROTOCOLS = {
+const PROTOCOLS: Record<string, string> = {
   "otlp-grpc": "OTLP over gRPC",
   "otlp-http": "OTLP over HTTP",
   http: "UI, API, log lines, OTLP over HTTP",
-} as const;
+};
 
 function Listeners({ answer }: { answer: ServerStatus }) {
   return (
@@ -82,7 +82,7 @@ function Listeners({ answer }: { answer: ServerStatus }) {
         <tbody>
           {answer.listeners.map((one) => (
             <tr key={one.name}>
-              <td>{PROTOCOLS[one.name]}</td>
+              <td>{PROTOCOLS[one.name] ?? one.name}</td>
               <td className="font-mono">{one.address}</td>
               <td>{one.tls ? "yes" : "no"}</td>
             </tr>
