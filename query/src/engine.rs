@@ -201,7 +201,7 @@ impl QueryEngine {
         let executor = self.executor.clone();
         self.run("aggregate", tenant, move |context| {
             let mut aggregation = aggregate::parse(&request)?;
-            context.prefer_ids(&mut aggregation.predicate)?;
+            context.resolve_ids(&request.query, &mut aggregation.predicate)?;
             let mut table = aggregate::answer(&aggregation, &context.source(), &executor)?;
             table.notes =
                 context.notes(&request.query, &aggregate::named(&aggregation), table.is_empty());

@@ -16,12 +16,57 @@ pub(crate) fn test_of(kind: IdKind, text: &str) -> Option<IdTest> {
     }
 }
 
-/// A word without trailing punctuation.
-pub(crate) fn without_punctuation(word: &str) -> &str {
-    word.trim_end_matches([',', ';', '.', ':'])
+/// The test for a bare word that is an id if records carry it. A small number is a count or a
+/// status code, even where requests are numbered.
+pub(crate) fn test_of_word(word: &str) -> Option<IdTest> {
+    const NUMBER_DIGITS_MIN: usize = 4;
+    const SPAN_DIGITS: usize = 16;
+    if looks_like_id(word) {
+        return test_of(IdKind::Any, word);
+    }
+    let is_small = word.len() < NUMBER_DIGITS_MIN && word.bytes().all(|b| b.is_ascii_digit());
+    let kind = if word.len() < SPAN_DIGITS { IdKind::Request } else { IdKind::Any };
+    IdTest::exact(kind, word).filter(|_| !is_small && word.contains(char::is_alphanumeric))
 }
 
-/// Whether a bare word in a query is certainly an id, so that the query also searches for the id.
+/// A word without the brackets and punctuation that were copied with it.
+pub fn without_punctuation(word: &str) -> &str {
+    word.trim_matches(['[', ']', '<', '>', '"', '\'', ',', ';', '.', ':', '{', '}', '(', ')', '…'])
+}
+
+/// The trace id if the text is a header with one, or else the text.
+pub(crate) fn without_header(text: &str) -> &str {
+    trace_in_header(without_punctuation(text)).unwrap_or(text)
+}
+
+/// Whether a word has a form that only ids have: 64 or 128 bits in any notation, a header with a
+/// trace id, a ULID, or a prefix and a serial such as `req-7f3a9c1e`.
+pub fn is_certain_id(word: &str) -> bool {
+    const ULID_BYTES: usize = 26;
+    const SERIAL_BYTES_MIN: usize = 8;
+    let word = without_punctuation(word);
+    if !looks_like_id(word) {
+        return false;
+    }
+    let is_opaque = matches!(CanonicalId::of(without_header(word)), Some(CanonicalId::Opaque(_)));
+    if !is_opaque || is_decimal_of_128_bits(word) {
+        return true;
+    }
+    let is_serial = |text: &str| {
+        text.bytes().all(|b| b.is_ascii_alphanumeric())
+            && text.bytes().filter(u8::is_ascii_digit).count() > 2
+    };
+    match word.split_once(['-', '_']) {
+        Some((prefix, serial)) => {
+            prefix.bytes().all(|b| b.is_ascii_alphabetic())
+                && (serial.len() >= SERIAL_BYTES_MIN && is_serial(serial))
+        }
+        // The first character of a ULID is at most 7 (github.com/ulid/spec).
+        None => word.len() == ULID_BYTES && word < "8" && is_serial(word),
+    }
+}
+
+/// Whether a bare word in a query may well be an id, so that the query also searches for the id.
 pub(crate) fn looks_like_id(word: &str) -> bool {
     let word = without_punctuation(word);
     if trace_in_header(word).is_some() {
@@ -36,6 +81,7 @@ pub(crate) fn looks_like_id(word: &str) -> bool {
         // number is just a number.
         Some(CanonicalId::Short(_)) => (has_letter && has_digit) || bytes.len() >= 18,
         // An opaque id: `audit-7`, `01HV3K8...`, `order_4711`; never a path, a version or a host.
+        Some(CanonicalId::Opaque(_)) if is_decimal_of_128_bits(word) => true,
         Some(CanonicalId::Opaque(_)) => {
             has_digit
                 && has_letter
@@ -44,6 +90,11 @@ pub(crate) fn looks_like_id(word: &str) -> bool {
         }
         None => false,
     }
+}
+
+/// Datadog also writes whole trace ids as decimal numbers.
+fn is_decimal_of_128_bits(word: &str) -> bool {
+    word.parse::<u128>().is_ok_and(|number| number > u128::from(u64::MAX))
 }
 
 /// The trace id in the value of `traceparent`, `X-Amzn-Trace-Id`, `X-Cloud-Trace-Context` or `b3`.

@@ -25,6 +25,7 @@ mod neighbor_clocks;
 mod patterns;
 mod peer_names;
 mod prefer_ids;
+mod query_ids;
 mod response;
 mod search;
 mod services;
@@ -39,13 +40,15 @@ mod warnings;
 
 pub use engine::{QueryEngine, QuerySettings};
 pub use error::QueryError;
+pub use ids::{is_certain_id, without_punctuation};
 pub use language::{
     Clause, Completion, Description, Mark, MarkKind, ResultKind, Suggestion, Term, describe,
 };
-pub use language::{Query, duration_of};
+pub use language::{Query, condition_text, duration_of, is_field_name, quoted_text, regex_text};
 pub use needle_storage::{
     ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
     NodeReport, model,
 };
+pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};

@@ -15,17 +15,18 @@ pub(crate) fn prefer_ids(
     snapshot: &Snapshot,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<(), ReadError> {
-    narrow(predicate, &mut |test| {
-        let search = Search {
-            predicate: Predicate::Id(test.clone()),
-            start: None,
-            end: None,
-            ascending: false,
-            after: None,
-            limit: 1,
-        };
-        Ok(!snapshot.search(&search, cancelled)?.records.is_empty())
-    })
+    narrow(predicate, &mut |test| is_carried(Predicate::Id(test.clone()), snapshot, cancelled))
+}
+
+/// Whether a record of any time passes a test of ids.
+pub(crate) fn is_carried(
+    predicate: Predicate,
+    snapshot: &Snapshot,
+    cancelled: &dyn Fn() -> bool,
+) -> Result<bool, ReadError> {
+    let search =
+        Search { predicate, start: None, end: None, ascending: false, after: None, limit: 1 };
+    Ok(!snapshot.search(&search, cancelled)?.records.is_empty())
 }
 
 fn narrow(

@@ -221,6 +221,11 @@ impl TestStore {
         self.runtime.block_on(engine.count(&tenant, request(query))).expect("a count")
     }
 
+    pub(crate) fn query_ids(&self, text: &str) -> Vec<crate::QueryId> {
+        let (engine, tenant) = (self.engine(), Tenant::default());
+        self.runtime.block_on(engine.query_ids(&tenant, text.to_owned())).expect("ids")
+    }
+
     pub(crate) fn append(&self, rows: &[Row], part: u8) {
         for (number, signal) in Signal::ALL.into_iter().enumerate() {
             let body = vec![part, number as u8].into();

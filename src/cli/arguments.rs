@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use needle_query::{Query, QueryError, condition_text};
 
-use super::{pager, query_text, time};
+use super::{pager, time};
 use crate::terminal;
 use crate::terminal::{Color, Output};
 
@@ -211,36 +212,48 @@ impl TimeRange {
 pub(crate) struct SelectionArguments {
     /// Records of this service; repeat it for several services.
     #[arg(long, value_name = "NAME")]
-    service: Vec<String>,
+    pub(super) service: Vec<String>,
     /// Records of this level and above: debug, info, warn, error, fatal.
     #[arg(long, value_name = "LEVEL")]
     level: Option<String>,
 }
 
 impl SelectionArguments {
-    /// The query that the words and these flags make. A note shows a translation of the words,
-    /// unless the command is quiet.
+    /// The query that the arguments and these flags make.
     pub(crate) fn query(&self, words: &[String], is_quiet: bool) -> anyhow::Result<String> {
-        let typed = words.join(" ");
-        let query = query_text::translate(&typed)?;
-        if query != typed.trim() && !is_quiet {
-            terminal::note(&format!("searching for: {query}"));
+        let typed = Query::text_of_arguments(words);
+        match parse_typed(&typed, is_quiet) {
+            Ok(query) => Ok(query.text_with(&self.conditions())),
+            // A newer server may know the syntax.
+            Err(_) if self.conditions().is_empty() => Ok(typed),
+            Err(error) => Err(error),
         }
-        Ok(self.restrict(&query))
     }
 
-    /// The query restricted to the selected services and levels.
-    fn restrict(&self, query: &str) -> String {
+    /// The flags as conditions.
+    pub(crate) fn conditions(&self) -> Vec<String> {
         let services: Vec<String> =
-            self.service.iter().map(|name| query_text::equals("service", name)).collect();
-        let services = match services.len() {
-            0 | 1 => services,
-            _ => vec![format!("({})", services.join(" OR "))],
-        };
+            self.service.iter().map(|name| condition_text("service", name)).collect();
+        let services = (!services.is_empty()).then(|| services.join(" OR "));
         let level = self.level.iter().map(|level| format!("level>={}", level.trim()));
-        let conditions: Vec<String> = services.into_iter().chain(level).collect();
-        query_text::narrowed(query, &conditions)
+        services.into_iter().chain(level).collect()
     }
+}
+
+/// Parses a query with the parser of the server. An error has a caret below the text.
+pub(crate) fn parse_query(text: &str) -> anyhow::Result<Query> {
+    Query::parse(text).map_err(|error| match error {
+        QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
+        error => anyhow!(error),
+    })
+}
+
+/// Parses what the user typed, and shows the translation if the parser made one. Commands send the
+/// translation, which released servers understand, too.
+pub(crate) fn parse_typed(typed: &str, is_quiet: bool) -> anyhow::Result<Query> {
+    let query = parse_query(typed)?;
+    query.translation_note().iter().filter(|_| !is_quiet).for_each(|note| terminal::note(note));
+    Ok(query)
 }
 
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {

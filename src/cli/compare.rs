@@ -23,6 +23,8 @@ pub(crate) struct CompareCommand {
     /// Query that selects the records.
     #[arg(required = true)]
     query: Vec<String>,
+    #[command(flatten)]
+    selection: SelectionArguments,
     /// Query for the records to compare with [default: all others of the same kind].
     #[arg(long, value_name = "QUERY")]
     baseline: Option<String>,
@@ -47,10 +49,12 @@ const VALUES_SHOWN: usize = 3;
 pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     let now = Zoned::now().with_time_zone(command.output.timezone.clone());
     let range = command.time.range(&now)?;
-    let query = SelectionArguments::default().query(&command.query, command.output.quiet)?;
+    let query = command.selection.query(&command.query, command.output.quiet)?;
     let client = Client::new(&command.server)?;
     let baseline = match &command.baseline {
-        Some(baseline) => Some(baseline.clone()),
+        Some(baseline) => {
+            Some(command.selection.query(std::slice::from_ref(baseline), command.output.quiet)?)
+        }
         None => others_of_kind(&client, &query, range)?,
     };
     let mut parameters = range.parameters();

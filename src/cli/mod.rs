@@ -18,14 +18,13 @@ mod folder_report;
 pub(crate) mod fuzzing;
 mod generate;
 mod grep;
-mod ids;
+mod leading_dash;
 mod live_values;
 mod open;
 mod output;
 mod pager;
 mod patterns;
 mod profile;
-mod query_text;
 mod repair;
 mod response_reader;
 mod rows;
@@ -41,7 +40,7 @@ mod trace;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 /// Logs and traces of a request, stitched into one tree, across every service.
 ///
@@ -104,18 +103,16 @@ enum Command {
 
 /// The arguments of a command as clap parsed them, to find out which source set a value.
 pub(crate) fn matches_of(command: &str) -> clap::ArgMatches {
-    let typed = <Needle as clap::CommandFactory>::command().get_matches();
+    let typed = Needle::command().get_matches();
     typed.subcommand_matches(command).cloned().unwrap_or_default()
 }
 
 /// The parsed command line. Arguments that are not UTF-8 can only be file names, which clap reads.
-fn parse_arguments() -> Needle {
+fn parse_arguments() -> anyhow::Result<Needle> {
     let arguments: Option<Vec<String>> =
         std::env::args_os().map(|argument| argument.into_string().ok()).collect();
-    match arguments {
-        Some(arguments) => Needle::parse_from(query_text::without_leading_dash(arguments)),
-        None => Needle::parse(),
-    }
+    let Some(arguments) = arguments else { return Ok(Needle::parse()) };
+    Ok(Needle::parse_from(leading_dash::without_negations(Needle::command, arguments)?))
 }
 
 /// Runs the command and returns its exit code.
@@ -124,7 +121,10 @@ pub fn main() -> ExitCode {
     if is_help_query {
         return crate::exit::code(generate::help_query());
     }
-    let arguments = parse_arguments();
+    let arguments = match parse_arguments() {
+        Ok(arguments) => arguments,
+        Err(error) => return crate::exit::code(Err(error)),
+    };
     profile::set_default(arguments.profile);
     let outcome = match arguments.command {
         Command::Serve(command) => crate::serve::run(&command),
@@ -160,4 +160,34 @@ pub fn main() -> ExitCode {
         Command::LiveValues(command) => live_values::run(&command),
     };
     crate::exit::code(outcome)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dash_before_a_condition_or_a_word_is_no_flag() {
+        let read = |typed: &str| {
+            let arguments = ["needle"].into_iter().chain(typed.split('|')).map(str::to_owned);
+            let read = leading_dash::without_negations(Needle::command, arguments.collect());
+            read.map_or_else(|error| error.to_string(), |read| read[1..].join("|"))
+        };
+        for (typed, arguments) in [
+            ("grep|-service:web|x", "grep|NOT service:web|x"),
+            ("tail|-level:debug|-user.id:7", "tail|NOT level:debug|NOT user.id:7"),
+            ("logs|-\"a b\"", "logs|NOT \"a b\""),
+            ("grep|-health|-error|-info|-slow", "grep|NOT health|NOT error|NOT info|NOT slow"),
+            ("grep|-json", "-json is no flag: write --json, or 'NOT json' to exclude the word"),
+        ] {
+            assert_eq!(read(typed), arguments);
+        }
+        for typed in [
+            "grep|-s14:00|-ehttp://x|-etimeout|-vic|-ojson|-Zutc|-n5|-rn|-h",
+            "grep|-ie|-level:x|--since|-15min|--|-level:x",
+            "trace|-id:5",
+        ] {
+            assert_eq!(read(typed), typed);
+        }
+    }
 }

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::arguments::ServerArguments;
 use super::client::Client;
-use super::query_text::id_within;
+use super::trace::id_within;
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, visible};
 
@@ -26,7 +26,7 @@ pub(crate) struct OpenCommand {
 /// Runs the command.
 pub(crate) fn run(command: &OpenCommand) -> anyhow::Result<ExitStatus> {
     let id = command.id.trim();
-    let page = Client::new(&command.server)?.journey_page(id_within(id).unwrap_or(id));
+    let page = Client::new(&command.server)?.journey_page(id_within(id));
     let mut output = Output::stdout(Color::Never);
     output.line(&visible(&page))?;
     output.flush()?;

@@ -23,6 +23,8 @@ use crate::terminal::TextStyler;
 pub(crate) struct PatternsCommand {
     /// Query that selects the logs [default: all].
     query: Vec<String>,
+    #[command(flatten)]
+    selection: SelectionArguments,
     /// Only patterns first seen after this time: 15m, "yesterday 14:00".
     #[arg(long, value_name = "TIME")]
     new: Option<String>,
@@ -51,8 +53,7 @@ pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
         .transpose()?;
     parameters.extend(new.map(|time| ("since", time.to_string())));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    parameters
-        .push(("q", SelectionArguments::default().query(&command.query, command.output.quiet)?));
+    parameters.push(("q", command.selection.query(&command.query, command.output.quiet)?));
     print(&Client::new(&command.server)?, &parameters, &command.output, command.allow_partial)
 }
 

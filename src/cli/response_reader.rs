@@ -43,7 +43,14 @@ pub(crate) struct IdList {
     pub(crate) ids: Vec<FoundId>,
 }
 
-/// An id that begins with the requested prefix.
+/// The answer of `/api/v1/query`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct QueryDescription {
+    pub(crate) ids: Vec<FoundId>,
+}
+
+/// An id that begins with the requested prefix, or that a query asks for.
 #[derive(Debug, Deserialize)]
 pub(crate) struct FoundId {
     pub(crate) id: String,

@@ -25,7 +25,10 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
     if let Some(epoch) = epoch(text) {
         return epoch;
     }
-    if let Ok(span) = text.parse::<Span>() {
+    // jiff also reads `09:36:08` as a span (`jiff::fmt::friendly`, the "HH:MM:SS" form). Only a
+    // sign or `ago` makes it one here.
+    let is_clock = text.contains(':') && !text.starts_with(['+', '-']) && !text.ends_with("ago");
+    if let Some(span) = text.parse::<Span>().ok().filter(|_| !is_clock) {
         return before(now, text, span);
     }
     if let Some(exact) = exact(text, now) {
@@ -34,7 +37,9 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
     if let Some(year) = year(text) {
         return Ok(year.to_zoned(now.time_zone().clone())?.timestamp());
     }
-    if let Some(time) = text.parse::<Time>().ok().or_else(|| twelve_hour_clock(text)) {
+    // jiff would drop the offset of `06:43:27+05:00`.
+    let clock = text.parse::<Time>().ok().filter(|_| !text.contains(['+', '-', '[']));
+    if let Some(time) = clock.or_else(|| twelve_hour_clock(text)) {
         return last_one(now.with().time(time).build()?, now, 1.day());
     }
     in_words(text, now)
@@ -132,7 +137,8 @@ fn in_words(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
     if first.len() >= 3 && weekdays.iter().any(|day| day.starts_with(&first)) {
         return last_one(zoned, now, 7.days());
     }
-    if text.starts_with(|c: char| c.is_ascii_digit()) && text.contains(':') && !text.contains('-') {
+    let after_hour = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    if after_hour.starts_with(':') && text.matches('-').count() < 2 {
         return last_one(zoned, now, 1.day());
     }
     Ok(zoned.timestamp())
@@ -249,6 +255,15 @@ mod tests {
             ("1d", "2026-11-19T08:30:00Z"),
             ("14:00", "2026-11-19T13:00:00Z"),
             ("09:00", "2026-11-20T08:00:00Z"),
+            ("09:06:08", "2026-11-20T08:06:08Z"),
+            ("9:06:08", "2026-11-20T08:06:08Z"),
+            ("09:36:08.25", "2026-11-19T08:36:08.25Z"),
+            ("09:06:08,123", "2026-11-20T08:06:08.123Z"),
+            ("06:43:27Z", "2026-11-20T06:43:27Z"),
+            ("06:43:27+05:00", "2026-11-20T01:43:27Z"),
+            ("06:43:27-01:00", "2026-11-20T07:43:27Z"),
+            ("yesterday 06:43:27", "2026-11-19T05:43:27Z"),
+            ("-01:00:30", "2026-11-20T07:29:30Z"),
             ("2pm", "2026-11-19T13:00:00Z"),
             ("9:15 AM", "2026-11-20T08:15:00Z"),
             ("12am", "2026-11-19T23:00:00Z"),
@@ -279,7 +294,7 @@ mod tests {
 
     #[test]
     fn an_unreadable_time_is_refused_with_examples() {
-        for text in ["", "soon", "25:99", "2026-13-40", "1:30h", "13pm"] {
+        for text in ["", "soon", "25:99", "2026-13-40", "1:30h", "13pm", "25:00:00"] {
             assert!(utc(text).contains("try 15m"), "{text}: {}", utc(text));
         }
     }

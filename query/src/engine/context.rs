@@ -15,6 +15,7 @@ use crate::error::{QueryError, in_order};
 use crate::graph::Visit;
 use crate::language::Query;
 use crate::prefer_ids::prefer_ids;
+use crate::query_ids::add_carried_words;
 use crate::stitch::{OffsetObservation, RecordVisitor};
 use crate::{graph, journey, journey_search, neighbor_clocks, search, warnings};
 
@@ -82,11 +83,17 @@ impl QueryContext {
         in_order(start, end)?;
         query.expect_records()?;
         let mut predicate = query.filter.clone();
-        self.prefer_ids(&mut predicate)?;
+        self.resolve_ids(query, &mut predicate)?;
         Ok(predicate)
     }
 
-    pub(super) fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), ReadError> {
+    /// Asks the id index what the ids and the bare words in the filter of `query` mean.
+    pub(super) fn resolve_ids(
+        &self,
+        query: &Query,
+        predicate: &mut Predicate,
+    ) -> Result<(), ReadError> {
+        add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())?;
         prefer_ids(predicate, &self.snapshot, &self.cancelled())
     }
 

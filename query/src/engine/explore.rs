@@ -7,6 +7,7 @@ use crate::error::QueryError;
 use crate::graph::{self, GraphScope};
 use crate::id_prefix::Finder;
 use crate::latency;
+use crate::query_ids::{QueryId, ids_of};
 use crate::response::{
     IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, TimeSpentAnswer, TimeSpentRequest,
 };
@@ -43,6 +44,19 @@ impl QueryEngine {
                     finder.add(view, rows);
                 })?;
             Ok(finder.answer(&request, reading.snapshot.time_bounds(), &coverage))
+        })
+        .await
+    }
+
+    /// The ids that the text of a query asks for, and whether records carry them. The text need not
+    /// be a valid query.
+    pub async fn query_ids(
+        &self,
+        tenant: &Tenant,
+        text: String,
+    ) -> Result<Vec<QueryId>, QueryError> {
+        self.run("query_ids", tenant, move |reading| {
+            Ok(ids_of(&text, &reading.snapshot, &reading.cancelled())?)
         })
         .await
     }

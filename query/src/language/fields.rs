@@ -155,6 +155,17 @@ pub(super) fn is_known(name: &str) -> bool {
     }
 }
 
+/// Whether a word is meant as a field where it could also be text or flags: a known name in lower
+/// case, or a key below one, such as `host.arch`.
+pub fn is_field_name(word: &str) -> bool {
+    let first = word.split('.').next().unwrap_or(word);
+    let is_name = word.chars().all(|c| c.is_alphanumeric() || "_.-@".contains(c));
+    is_name
+        && !word.ends_with(['.', '-'])
+        && !first.contains(char::is_uppercase)
+        && (is_known(word) || is_known(first) || word == "app")
+}
+
 /// Whether a name means more than an attribute. Then a search may find nothing although no
 /// attribute with this name is missing.
 pub(crate) fn has_other_meaning(name: &str) -> bool {

@@ -1,11 +1,14 @@
 //! Parses the query language into a [`Query`]. `docs/query-language.md` is its reference.
 
+mod compose;
 mod describe;
 mod error;
 mod fields;
+mod habits;
 mod lexer;
 mod marks;
 mod meaning;
+mod mentions;
 mod operators;
 mod parser;
 mod pipe;
@@ -24,11 +27,14 @@ use needle_storage::predicate::{Facet, Field};
 
 pub use describe::{Clause, Completion, Description, ResultKind, Suggestion, Term, describe};
 pub(crate) use error::{LanguageError, nearest};
+pub use fields::is_field_name;
 pub(crate) use fields::{NAMES, are_log_durations, has_other_meaning};
+pub use habits::{condition_text, quoted_text, regex_text};
 pub use marks::{Mark, MarkKind};
+pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
-pub(crate) use values::LEVELS;
+pub(crate) use values::{LEVELS, lowercase_words};
 
 /// The filter of a query.
 #[cfg(test)]

@@ -4,6 +4,7 @@ use needle_sql::Pipe;
 use needle_storage::predicate::Predicate;
 
 use super::error::LanguageError;
+use super::habits::{self, Translation};
 use super::{parser, pipe};
 use crate::error::QueryError;
 use crate::limits::QUERY_BYTES_MAX;
@@ -11,7 +12,8 @@ use crate::limits::QUERY_BYTES_MAX;
 /// A parsed query. The default matches everything.
 #[derive(Clone, Debug)]
 pub struct Query {
-    text: String,
+    /// All positions refer to the translated text.
+    translation: Translation,
     /// The condition on stored records.
     pub(crate) filter: Predicate,
     /// What follows the filter, without `| patterns`.
@@ -27,7 +29,7 @@ pub struct Query {
 impl Default for Query {
     fn default() -> Query {
         Query {
-            text: String::new(),
+            translation: Translation::default(),
             filter: Predicate::All,
             pipe: None,
             filter_end: 0,
@@ -43,18 +45,24 @@ impl Query {
         Query::read(text).map_err(|error| in_query(error, text))
     }
 
-    pub(super) fn read(text: &str) -> Result<Query, LanguageError> {
-        let (filter, filter_end) = filter_of(text)?;
+    pub(super) fn read(typed: &str) -> Result<Query, LanguageError> {
+        let translation = translated(typed)?;
+        Query::of(&translation).map_err(|error| translation.typed_error(error))
+    }
+
+    fn of(translation: &Translation) -> Result<Query, LanguageError> {
+        let text = translation.translated.as_str();
+        let (filter, filter_end) = parser::Parser::new(text).query()?;
         let patterns_at = patterns_at(text, filter_end);
         let steps_end = patterns_at.unwrap_or(text.len());
         let pipe = (filter_end < steps_end).then(|| pipe::parse(&text[..steps_end], filter_end));
         let query = Query {
-            text: text.to_owned(),
+            translation: translation.clone(),
             filter,
             pipe: pipe.transpose()?,
             filter_end,
             patterns_at,
-            notes: Vec::new(),
+            notes: translation.note().into_iter().chain(translation.hints.clone()).collect(),
         };
         match patterns_at {
             Some(position) if query.makes_table() => Err(LanguageError::new(
@@ -68,12 +76,29 @@ impl Query {
     /// The position of the `|` that ends the filter of a text, whatever follows it. `None` if there
     /// is none, or if the filter is invalid.
     pub fn pipe_position(text: &str) -> Option<usize> {
-        filter_of(text).ok().map(|(_, end)| end).filter(|end| *end < text.len())
+        let translation = translated(text).ok()?;
+        let (_, end) = parser::Parser::new(&translation.translated).query().ok()?;
+        (end < translation.translated.len()).then(|| translation.typed_position(end))
     }
 
     /// The query as it was written.
     pub fn text(&self) -> &str {
-        &self.text
+        &self.translation.typed
+    }
+
+    /// The query as it runs: in needle's syntax, also if it was written in that of another tool.
+    pub fn translated_text(&self) -> &str {
+        &self.translation.translated
+    }
+
+    /// The note that names the query that runs, if it was translated.
+    pub fn translation_note(&self) -> Option<String> {
+        self.translation.note()
+    }
+
+    /// The translated text before the first pipe, and from there on.
+    pub(super) fn parts(&self) -> (&str, &str) {
+        self.translated_text().split_at(self.filter_end)
     }
 
     /// The condition on stored records, which comes before all steps.
@@ -124,18 +149,18 @@ impl Query {
             return Ok(());
         }
         self.expect_records()?;
-        let message = if self.filter_end == self.text.len() {
+        let message = if self.parts().1.is_empty() {
             "there is no pipe: add one that says what to count, as in `| count() by service`"
         } else {
             "this pipe ends in records, not in a table: add a step such as `| fields service, \
              body` or `| count()`, or use /api/v1/search"
         };
-        Err(self.error(self.text.len(), message))
+        Err(self.error(self.translated_text().len(), message))
     }
 
-    /// An error with a caret at a position of the text.
+    /// An error with a caret at a position of the translated text.
     pub(crate) fn error(&self, position: usize, message: &str) -> QueryError {
-        in_query(LanguageError::new(position, message), &self.text)
+        in_query(self.translation.typed_error(LanguageError::new(position, message)), self.text())
     }
 }
 
@@ -148,14 +173,14 @@ pub(crate) fn in_query(error: LanguageError, text: &str) -> QueryError {
     }
 }
 
-/// The filter of a query, and the position where it ends.
-fn filter_of(text: &str) -> Result<(Predicate, usize), LanguageError> {
+/// The text in needle's syntax.
+fn translated(text: &str) -> Result<Translation, LanguageError> {
     if text.len() > QUERY_BYTES_MAX {
         let message =
             format!("the query has {} bytes, more than {QUERY_BYTES_MAX}: shorten it", text.len());
         return Err(LanguageError { message, position: QUERY_BYTES_MAX });
     }
-    parser::Parser::new(text).query()
+    habits::translate(text)
 }
 
 /// The position of a `| patterns` that is the last step. It cannot stand within quotes or a regular

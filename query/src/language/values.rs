@@ -417,7 +417,7 @@ fn bad_regex(error: &regex::Error) -> String {
 }
 
 /// The words of a text, in lower case.
-pub(super) fn lowercase_words(text: &str) -> Vec<String> {
+pub(crate) fn lowercase_words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     words_lowercase(text, |word| words.push(word.to_owned()));
     words

@@ -8,15 +8,18 @@ use super::{GrepCommand, hints, range};
 use crate::exit::ExitStatus;
 
 /// Runs the command.
-pub(super) fn run(command: &GrepCommand, query: &str) -> anyhow::Result<ExitStatus> {
+pub(super) fn run(
+    command: &GrepCommand,
+    client: &Client,
+    query: &str,
+) -> anyhow::Result<ExitStatus> {
     refuse_flags_of_records(command)?;
-    let mut parameters = range(command, query)?.parameters();
+    let mut parameters = range(command)?.parameters();
     parameters.push(("q", query.to_owned()));
-    let client = Client::new(&command.server)?;
     let table: Table = client.ask("/api/v1/aggregate", &parameters)?;
     let table = if command.chart { table.charted() } else { table };
     let status = table.print(&command.output, command.allow_partial)?;
-    hints::print_searched_time(command, query);
+    hints::print_searched_time(command);
     Ok(status)
 }
 
@@ -26,15 +29,13 @@ pub(super) fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<(
         ("--count", command.count),
         ("--ids", command.ids),
         ("--request", command.request),
-        ("--invert-match", command.invert_match),
-        ("--regexp", !command.expressions.is_empty()),
         ("--limit", command.limit.is_some()),
         ("-A, -B and -C", command.context() != (0, 0)),
     ];
     match flags.iter().find(|(_, given)| *given) {
-        Some((flag, _)) => bail!(
-            "{flag} does not work with `| ...`: write the condition or the limit in the query"
-        ),
+        Some((flag, _)) => {
+            bail!("{flag} does not work with `| ...`: use a step such as `| limit 10` instead")
+        }
         None => Ok(()),
     }
 }

@@ -8,7 +8,6 @@ use serde_json::value::RawValue;
 use super::super::arguments::TimeRange;
 use super::super::client::{Client, Search};
 use super::super::output::{LineKind, Printer};
-use super::super::query_text::quoted;
 use super::super::response_reader::Record;
 use super::{Hits, PrintSummary, just_after};
 
@@ -117,9 +116,13 @@ fn neighbours(
 
 /// The records of the same kind, service and instance.
 fn stream_query(record: &Record) -> String {
-    let mut query = format!("kind:{} service:{}", record.kind, quoted(&record.service));
+    let mut query =
+        format!("kind:{} service:{}", record.kind, needle_query::quoted_text(&record.service));
     if let Some(instance) = record.instance() {
-        query.push_str(&format!(" resource.service.instance.id:{}", quoted(instance)));
+        query.push_str(&format!(
+            " resource.service.instance.id:{}",
+            needle_query::quoted_text(instance)
+        ));
     }
     query
 }

@@ -1,17 +1,23 @@
 //! Explains an empty result, and notes what was left out of a search.
 
+use std::io::IsTerminal;
 use std::path::Path;
 
 use jiff::Timestamp;
+use needle_query::{Query, certain_ids, quoted_text};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate};
 
 use super::super::arguments::TimeRange;
 use super::super::client::{Client, Search};
-use super::super::query_text::{pipe_position, quoted};
-use super::super::response_reader::Record;
+use super::super::output::{nearest, shown};
+use super::super::response_reader::{FieldValues, Record};
+use super::super::trace::ids_with_prefix;
 use super::GrepCommand;
 
 /// Words of a query that are counted one by one.
 const COUNTED_WORDS_MAX: usize = 8;
+/// The most frequent services, among which a similar name is looked for.
+const SERVICES_COMPARED_MAX: usize = 1_000;
 
 /// Notes that belong to a search, after its result is printed.
 pub(super) fn print(command: &GrepCommand, client: &Client, search: &Search, is_empty: bool) {
@@ -25,15 +31,15 @@ pub(super) fn print(command: &GrepCommand, client: &Client, search: &Search, is_
         Vec::new()
     };
     if reasons.is_empty() {
-        print_searched_time(command, &search.query);
+        print_searched_time(command);
     }
     reasons.iter().for_each(|reason| command.output.note(reason));
     print_unread_input(command);
 }
 
 /// Says that only the last hour was searched, if no time was given.
-pub(super) fn print_searched_time(command: &GrepCommand, query: &str) {
-    if command.searches_last_hour(query) {
+pub(super) fn print_searched_time(command: &GrepCommand) {
+    if command.searches_last_hour() {
         command.output.note(
             "searched the last hour; --since 1d goes further back, an id searches everything",
         );
@@ -62,13 +68,18 @@ fn explain_nothing(
         && let Some(raw) = client.search(&anytime, Some(1)).next().transpose()?
     {
         let record: Record = serde_json::from_str(raw.get())?;
-        reasons.push(newest_elsewhere(command, search, record.timestamp));
+        reasons.push(newest_elsewhere(command, record.timestamp));
         return Ok(reasons);
+    }
+    let mut causes = unknown_services(client, &search.query)?;
+    causes.extend(begun_ids(client, &search.query));
+    if !causes.is_empty() {
+        return Ok([reasons, causes].concat());
     }
     let words = words(&search.query);
     let mut missing = Vec::new();
     for word in words.iter().take(COUNTED_WORDS_MAX).filter(|_| words.len() > 1) {
-        let query = quoted(word);
+        let query = quoted_text(word);
         if client.count(&Search { query: query.clone(), ..Search::default() })?.count == 0 {
             missing.push(query);
         }
@@ -83,10 +94,79 @@ fn explain_nothing(
     Ok(reasons)
 }
 
-fn newest_elsewhere(command: &GrepCommand, search: &Search, newest: Timestamp) -> String {
+/// Names the services of a query that no record has, each with a similar one.
+fn unknown_services(client: &Client, query: &str) -> anyhow::Result<Vec<String>> {
+    #[derive(serde::Deserialize)]
+    struct Counted {
+        value: String,
+    }
+    let mut unknown = Vec::new();
+    for name in services(Query::parse(query)?.filter()).into_iter().take(COUNTED_WORDS_MAX) {
+        let query = format!("service:{}", quoted_text(name));
+        if client.count(&Search { query, ..Search::default() })?.count == 0 {
+            unknown.push(name.to_owned());
+        }
+    }
+    if unknown.is_empty() {
+        return Ok(unknown);
+    }
+    let limit = [("limit", SERVICES_COMPARED_MAX.to_string())];
+    let known: FieldValues = client.ask("/api/v1/fields/service/values", &limit)?;
+    let known = known.values.iter().map(|raw| serde_json::from_str::<Counted>(raw.get()));
+    let known: Vec<String> = known.flatten().map(|counted| counted.value).collect();
+    let note = |name: &String| match nearest(name, known.iter().map(String::as_str)) {
+        Some(meant) => format!("no record has the service {name}; did you mean {}?", shown(meant)),
+        None => format!("no record has the service {name}: needle services lists them"),
+    };
+    Ok(unknown.iter().map(note).collect())
+}
+
+/// The services that a filter asks for by their whole name.
+fn services(filter: &Predicate) -> Vec<&str> {
+    match filter {
+        Predicate::And(inner) | Predicate::Or(inner) => inner.iter().flat_map(services).collect(),
+        Predicate::Field {
+            field: Field::Service,
+            test: FieldTest::Compare(Comparison::Equal, name),
+        } => vec![&name.text],
+        _ => Vec::new(),
+    }
+}
+
+/// Names the ids that begin with an id of the query, or with its first word that has a digit.
+fn begun_ids(client: &Client, query: &str) -> Vec<String> {
+    let is_part = |word: &&str| {
+        word.contains(|c: char| c.is_ascii_digit())
+            && word.chars().all(|c| c.is_ascii_alphanumeric() || "-_.…".contains(c))
+    };
+    let word = || query.split_whitespace().find(is_part).map(str::to_owned);
+    let Some(prefix) = certain_ids(query).into_iter().next().or_else(word) else {
+        return Vec::new();
+    };
+    let ids = ids_with_prefix(client, &prefix).unwrap_or_default();
+    // A whole id is not the reason why the other conditions find nothing.
+    let longer = ids.iter().filter(|id| id.replace('-', "").len() > prefix.replace('-', "").len());
+    longer
+        .map(|id| format!("{prefix} is the beginning of an id: needle grep id:{}", shown(id)))
+        .collect()
+}
+
+/// Says so if `--stdin` would wait for the keyboard, and refuses a file in the place of a word.
+pub(super) fn before_reading_stdin(command: &GrepCommand) -> anyhow::Result<()> {
+    let is_keyboard = std::io::stdin().is_terminal();
+    match named_file(&command.query) {
+        Some(hint) if is_keyboard => anyhow::bail!(hint),
+        Some(hint) => command.output.note(&hint),
+        None if is_keyboard => command.output.note("reading lines from the terminal; Ctrl-D ends"),
+        None => {}
+    }
+    Ok(())
+}
+
+fn newest_elsewhere(command: &GrepCommand, newest: Timestamp) -> String {
     let zone = &command.output.timezone;
     let minute = newest.to_zoned(zone.clone()).strftime("%Y-%m-%dT%H:%M").to_string();
-    let place = if command.searches_last_hour(&search.query) {
+    let place = if command.searches_last_hour() {
         "nothing found in the last hour"
     } else {
         "nothing found in this time range"
@@ -105,7 +185,7 @@ fn named_file(words: &[String]) -> Option<String> {
 /// The plain words of a query; none if it has anything else, because then the words alone do not
 /// explain the result.
 fn words(query: &str) -> Vec<&str> {
-    let selection = &query[..pipe_position(query).unwrap_or(query.len())];
+    let selection = &query[..Query::pipe_position(query).unwrap_or(query.len())];
     let words: Vec<&str> = selection.split_whitespace().collect();
     let is_word = |word: &&str| word.chars().all(char::is_alphanumeric);
     let is_operator = |word: &&str| matches!(*word, "AND" | "OR" | "NOT");

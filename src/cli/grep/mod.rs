@@ -4,6 +4,7 @@ mod aggregate;
 mod context;
 mod hints;
 pub(crate) mod journeys;
+mod query;
 mod stdin;
 
 use std::collections::BTreeSet;
@@ -19,7 +20,7 @@ use super::arguments::{
 use super::client::{Client, Search};
 use super::output::{LineKind, Printer, commas, shown, verdict};
 use super::response_reader::{Completeness, Record};
-use super::{ids, patterns, tail};
+use super::{patterns, tail};
 use crate::exit::ExitStatus;
 use crate::terminal;
 
@@ -96,6 +97,9 @@ pub(crate) struct GrepCommand {
     output: OutputArguments,
     #[command(flatten)]
     server: ServerArguments,
+    /// Whether the query asks for an id, so that all time is searched.
+    #[arg(skip)]
+    asks_for_id: bool,
 }
 
 impl GrepCommand {
@@ -106,44 +110,42 @@ impl GrepCommand {
     }
 
     /// Whether only the last hour is searched, because neither a time nor an id was given.
-    fn searches_last_hour(&self, query: &str) -> bool {
-        self.time.is_empty() && (self.invert_match || !ids::names_an_id(query))
+    fn searches_last_hour(&self) -> bool {
+        self.time.is_empty() && !self.asks_for_id
     }
 }
 
 /// Runs the command.
 pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
-    if command.ignore_case {
-        command.expressions.iter_mut().for_each(|expression| expression.insert_str(0, "(?i)"));
-    }
     if command.stdin {
         return stdin::run(&command);
     }
-    let query = command.selection.query(&command.query, command.output.quiet)?;
+    let query = query::whole(&command)?;
     if command.follow {
-        let query = whole_query(&query, &command.expressions, command.invert_match);
         return tail::follow(query, command.limit, command.time, command.output, &command.server);
     }
-    search(&command, &query)
+    let client = Client::new(&command.server)?;
+    command.asks_for_id = command.time.is_empty() && query::asks_for_id(&client, &query);
+    search(&command, &client, &query)
 }
 
-fn search(command: &GrepCommand, written: &str) -> anyhow::Result<ExitStatus> {
+fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Result<ExitStatus> {
     let piped = patterns::piped(written);
     if piped.is_none() && needle_query::Query::pipe_position(written).is_some() {
-        return aggregate::run(command, written);
+        return aggregate::run(command, client, written);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");
-    let query = whole_query(piped.unwrap_or(written), &command.expressions, command.invert_match);
-    let range = range(command, &query)?;
+    let query = piped.unwrap_or(written).to_owned();
+    let range = range(command)?;
     if piped.is_some() {
-        return print_patterns(command, query, &range);
+        return print_patterns(command, client, query, &range);
     }
     let search = Search { query, range, newest_first: false };
-    let client = Client::new(&command.server)?;
     if command.count {
-        return count(command, &client, &search);
+        return count(command, client, &search);
     }
-    let names_an_id = ids::names_an_id(&search.query) && !command.invert_match;
+    // A word that is an id only by the index may also be frequent as text.
+    let names_an_id = !needle_query::certain_ids(&search.query).is_empty();
     let limit = command.limit.unwrap_or(if names_an_id { 0 } else { LIMIT_DEFAULT });
     if command.output.quiet {
         let mut pages = client.search(&search, Some(1));
@@ -155,34 +157,33 @@ fn search(command: &GrepCommand, written: &str) -> anyhow::Result<ExitStatus> {
         });
     }
     let mut printer = Printer::paged(&command.output)?;
-    if !command.invert_match {
-        printer.highlight(&search.query);
-    }
+    printer.highlight(&search.query);
     let (before, after) = command.context();
     let outcome = if command.request {
-        let hits = hits(&client, &search, limit)?;
+        let hits = hits(client, &search, limit)?;
         journeys::print(
-            &client,
+            client,
             &mut printer,
             &hits,
             (command.context().0, command.context().1),
             &search,
         )?
     } else if command.ids {
-        print_ids(&client, &mut printer, &search, limit)?
+        print_ids(client, &mut printer, &search, limit)?
     } else if before + after > 0 {
-        let hits = hits(&client, &search, limit)?;
-        context::print(&client, &mut printer, hits, before, after)?
+        let hits = hits(client, &search, limit)?;
+        context::print(client, &mut printer, hits, before, after)?
     } else {
-        print_matches(&client, &mut printer, &search, limit)?
+        print_matches(client, &mut printer, &search, limit)?
     };
     printer.finish(&command.output)?;
-    finish(command, &client, &search, &outcome)
+    finish(command, client, &search, &outcome)
 }
 
 /// `| patterns` at the end of the query.
 fn print_patterns(
     command: &GrepCommand,
+    client: &Client,
     query: String,
     range: &TimeRange,
 ) -> anyhow::Result<ExitStatus> {
@@ -193,12 +194,7 @@ fn print_patterns(
     parameters.push(("q", query));
     parameters
         .extend(command.limit.filter(|limit| *limit > 0).map(|limit| ("limit", limit.to_string())));
-    patterns::print(
-        &Client::new(&command.server)?,
-        &parameters,
-        &command.output,
-        command.allow_partial,
-    )
+    patterns::print(client, &parameters, &command.output, command.allow_partial)
 }
 
 /// The result of printing.
@@ -231,7 +227,7 @@ fn finish(
         // If the count fails, the printed records are still valid.
         let total = client.count(search).map_or("more".to_owned(), |count| commas(count.count));
         let shown = commas(printed.matches as u64);
-        let (hour, further) = if command.searches_last_hour(&search.query) {
+        let (hour, further) = if command.searches_last_hour() {
             (" in the last hour", "--since 1d goes further back")
         } else {
             ("", "--until shows older ones")
@@ -249,42 +245,11 @@ fn finish(
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
 }
 
-/// Combines QUERY, `-e` and `-v` into one query.
-fn whole_query(query: &str, expressions: &[String], invert: bool) -> String {
-    let query = query.trim();
-    let alternatives =
-        expressions.iter().map(|expression| slashed(expression)).collect::<Vec<_>>().join(" OR ");
-    let alternatives =
-        if expressions.len() > 1 { format!("({alternatives})") } else { alternatives };
-    let both = match (query.is_empty() || query == "*", alternatives.is_empty()) {
-        (true, true) => "*".to_owned(),
-        (true, false) => alternatives,
-        (false, true) => query.to_owned(),
-        (false, false) => format!("({query}) {alternatives}"),
-    };
-    if invert { format!("NOT ({both})") } else { both }
-}
-
-/// A regular expression between slashes; those inside are escaped.
-fn slashed(expression: &str) -> String {
-    let mut slashed = String::from("/");
-    let mut escaped = false;
-    for character in expression.chars() {
-        if character == '/' && !escaped {
-            slashed.push('\\');
-        }
-        escaped = character == '\\' && !escaped;
-        slashed.push(character);
-    }
-    slashed.push('/');
-    slashed
-}
-
 /// The range of the flags; without them the last hour, unless the query names an id.
-fn range(command: &GrepCommand, query: &str) -> anyhow::Result<TimeRange> {
+fn range(command: &GrepCommand) -> anyhow::Result<TimeRange> {
     let now = Zoned::now().with_time_zone(command.output.timezone.clone());
     let mut range = command.time.range(&now)?;
-    if command.searches_last_hour(query) {
+    if command.searches_last_hour() {
         range.start = Some(now.checked_sub(1.hour())?.timestamp());
     }
     Ok(range)
@@ -395,26 +360,4 @@ fn print_ids(
 /// A bound of a search, moved by one nanosecond so that the moment itself is inside.
 fn just_after(time: Timestamp) -> Timestamp {
     time.checked_add(1.nanosecond()).unwrap_or(Timestamp::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn query_expressions_and_inversion_become_one_query() {
-        let strings =
-            |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
-        for (query, expressions, invert, whole) in [
-            ("", vec![], false, "*"),
-            ("a OR b", vec![], false, "a OR b"),
-            ("", vec!["x+"], false, "/x+/"),
-            ("a OR b", vec!["x", "y"], false, "(a OR b) (/x/ OR /y/)"),
-            ("a b", vec![], true, "NOT (a b)"),
-            ("", vec!["GET /api"], true, "NOT (/GET \\/api/)"),
-            ("", vec!["a\\/b\\\\/"], false, "/a\\/b\\\\\\//"),
-        ] {
-            assert_eq!(whole_query(query, &strings(&expressions), invert), whole);
-        }
-    }
 }

@@ -16,7 +16,7 @@ use needle_storage::model::CanonicalId;
 
 use super::super::output::{LineKind, Printer};
 use super::super::send::{self, Pace, Reader};
-use super::{GrepCommand, whole_query};
+use super::{GrepCommand, hints, query};
 use crate::exit::ExitStatus;
 use crate::terminal::{visible, visible_lines};
 
@@ -33,7 +33,8 @@ const PACE: Pace = Pace {
 
 /// Runs the search.
 pub(crate) fn run(command: &GrepCommand) -> anyhow::Result<ExitStatus> {
-    let written = command.selection.query(&command.query, command.output.quiet)?;
+    hints::before_reading_stdin(command)?;
+    let written = query::whole(command)?;
     if needle_query::Query::pipe_position(&written).is_some() {
         return summary::run(command, &written);
     }
@@ -47,15 +48,12 @@ pub(crate) fn run(command: &GrepCommand) -> anyhow::Result<ExitStatus> {
 /// Searches what `input` holds. Returns whether something was found.
 fn search(
     command: &GrepCommand,
-    written: &str,
+    query: &str,
     input: Reader,
     printer: &mut Printer,
 ) -> anyhow::Result<bool> {
-    let query = whole_query(written, &command.expressions, command.invert_match);
-    if !command.invert_match {
-        printer.highlight(&query);
-    }
-    let reader = RecordReader::new(command, &query, printer.prints_lines())?;
+    printer.highlight(query);
+    let reader = RecordReader::new(command, query, printer.prints_lines())?;
     if command.request {
         return requests::print(command, reader, input, printer);
     }

@@ -60,14 +60,17 @@ impl FieldCheck {
             .collect()
     }
 
-    /// The known name with the fewest changed letters, if it is similar enough.
     fn nearest(&self, name: &str) -> Option<&str> {
-        let changes =
-            |known: &str| strsim::damerau_levenshtein(&name.to_lowercase(), &known.to_lowercase());
-        let known = ALIASES.into_iter().chain(self.known.iter().map(String::as_str));
-        let (changed, nearest) = known.map(|known| (changes(known), known)).min()?;
-        (changed * 2 < name.len().max(nearest.len())).then_some(nearest)
+        nearest(name, ALIASES.into_iter().chain(self.known.iter().map(String::as_str)))
     }
+}
+
+/// The name with the fewest changed letters, if it is similar enough.
+pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let changes =
+        |known: &str| strsim::damerau_levenshtein(&name.to_lowercase(), &known.to_lowercase());
+    let (changed, nearest) = known.map(|known| (changes(known), known)).min()?;
+    (changed * 2 < name.len().max(nearest.len())).then_some(nearest)
 }
 
 #[cfg(test)]

@@ -11,7 +11,6 @@ use jiff::tz::TimeZone;
 use regex::Regex;
 use serde_json::Value;
 
-use super::super::ids::looks_like_an_id;
 use super::super::response_reader::{Record, plain};
 use super::super::time::human_duration;
 use crate::terminal::{TextStyler, fit, visible, width};
@@ -248,7 +247,9 @@ fn without_known_ids(text: String, record: &Record) -> String {
     let words = || text[start + 1..end].split_whitespace();
     let is_own = |word: &str| record.request_ids.iter().any(|id| id.eq_ignore_ascii_case(word));
     let is_filler = |word: &str| matches!(word, "-" | "None" | "default");
-    if !words().any(is_own) || !words().all(|word| is_filler(word) || looks_like_an_id(word)) {
+    if !words().any(is_own)
+        || !words().all(|word| is_filler(word) || needle_query::is_certain_id(word))
+    {
         return text;
     }
     format!("{}{}", &text[..start], text[end + 1..].trim_start_matches(' '))

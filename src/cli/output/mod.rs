@@ -3,6 +3,7 @@
 mod csv;
 mod field_check;
 mod fields;
+mod highlight;
 mod human;
 mod logfmt;
 
@@ -10,7 +11,6 @@ use jiff::tz::TimeZone;
 use serde_json::value::RawValue;
 
 use super::arguments::{Format, OutputArguments};
-use super::query_text;
 use super::response_reader::Record;
 use crate::exit::ExitStatus;
 use crate::terminal;
@@ -19,6 +19,7 @@ use crate::terminal::{Output, TextStyler, continued, visible, visible_json, visi
 use field_check::FieldCheck;
 
 pub(crate) use csv::{header as csv_header, line as csv_line, row as csv_row};
+pub(crate) use field_check::nearest;
 pub(crate) use human::{HIT, RecordFormatter, clock, level_style, paint_service};
 pub(crate) use logfmt::join as logfmt_pairs;
 
@@ -69,7 +70,7 @@ impl Printer {
 
     /// Highlights the words that `query` searches for.
     pub(crate) fn highlight(&mut self, query: &str) {
-        self.formatter.highlight = query_text::searched_text(query);
+        self.formatter.highlight = highlight::searched_text(query);
     }
 
     /// To somewhere else.

@@ -12,9 +12,7 @@ use serde_json::{Map, Value};
 use super::arguments::{Format, OutputArguments, ServerArguments};
 use super::client::{Client, Search};
 use super::grep::journeys::{Columns, entries, entry_line};
-use super::ids::names_an_id;
 use super::output::{LineKind, Printer, plural, shown, verdict};
-use super::query_text;
 use super::response_reader::{Completeness, IdList, Journey};
 use crate::exit::ExitStatus;
 use crate::terminal;
@@ -190,11 +188,11 @@ fn find(
         let found = client.journey(id, options)?;
         Ok(found.map(|(journey, pages)| FoundJourney { id: id.to_owned(), journey, pages }))
     };
-    let id = query_text::id_within(typed).unwrap_or(typed);
+    let id = id_within(typed);
     if let Some(found) = journey(id)? {
         return Ok(Some(found));
     }
-    let id = query_text::without_brackets(id);
+    let id = needle_query::without_punctuation(id);
     if id != typed
         && !id.is_empty()
         && let Some(found) = journey(id)?
@@ -217,16 +215,21 @@ fn find(
     Ok(None)
 }
 
+/// The id in a word that was copied with what stands around it, as `[req-...`; or else the word.
+pub(super) fn id_within(word: &str) -> &str {
+    if needle_query::is_certain_id(word) { needle_query::without_punctuation(word) } else { word }
+}
+
 /// Says that no record has the id. Offers the text search if records mention it.
 fn explain_unknown_id(command: &TraceCommand, client: &Client, id: &str) -> anyhow::Result<()> {
-    let phrase = query_text::quoted(id);
+    let phrase = needle_query::quoted_text(id);
     let search = Search { query: phrase.clone(), ..Search::default() };
     let mentions = client.count(&search)?.count;
     let note = if mentions == 0 {
         format!("no record has the id {id}")
     } else {
         // Without --since, a text that does not look like an id is searched in the last hour only.
-        let range = if names_an_id(&phrase) { "" } else { " --since 2000-01-01" };
+        let range = if needle_query::is_certain_id(id) { "" } else { " --since 2000-01-01" };
         let records = plural(mentions, "record");
         format!(
             "no record has the id {id}, but the text of {records} contains it: \
@@ -239,7 +242,7 @@ fn explain_unknown_id(command: &TraceCommand, client: &Client, id: &str) -> anyh
 
 /// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix, for
 /// example because it is too short.
-fn ids_with_prefix(client: &Client, prefix: &str) -> Option<Vec<String>> {
+pub(super) fn ids_with_prefix(client: &Client, prefix: &str) -> Option<Vec<String>> {
     let list: IdList = client.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
     Some(list.ids.into_iter().map(|found| found.id).collect())
 }

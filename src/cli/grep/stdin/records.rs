@@ -2,10 +2,9 @@
 
 use std::ops::ControlFlow;
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use jiff::{Timestamp, Zoned};
 use needle_ingest::{IngestSettings, Previewer};
-use needle_query::{Query, QueryError};
 use needle_storage::model::{
     LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, ValueKind,
 };
@@ -14,6 +13,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use serde_json::value::RawValue;
 
 use super::super::super::arguments::TimeRange;
+use super::super::super::arguments::parse_query;
 use super::super::super::send::{LineBody, LineOptions, Reader, for_each_body};
 use super::super::GrepCommand;
 use super::PACE;
@@ -51,10 +51,8 @@ impl RecordReader {
         prints_lines: bool,
     ) -> anyhow::Result<RecordReader> {
         let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-        let query = Query::parse(query).map_err(|error| match error {
-            QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
-            error => anyhow!(error),
-        })?;
+        let query = parse_query(query)?;
+        query.notes().iter().for_each(|text| command.output.note(text));
         Ok(RecordReader {
             predicate: query.filter().clone(),
             range: command.time.range(&now)?,

@@ -26,8 +26,8 @@ use super::super::super::patterns;
 use super::super::super::response_reader::Patterns;
 use super::super::super::send::{self, LineBody, LineOptions, Pace, for_each_body};
 use super::super::super::table::Table;
+use super::super::GrepCommand;
 use super::super::aggregate::refuse_flags_of_records;
-use super::super::{GrepCommand, whole_query};
 use crate::exit::ExitStatus;
 
 /// Nothing is printed before the end of the input, so that its lines are read in large bodies.
@@ -60,8 +60,7 @@ pub(super) fn run(command: &GrepCommand, query: &str) -> anyhow::Result<ExitStat
         let table = if command.chart { table.charted() } else { table };
         return table.print(&command.output, command.allow_partial);
     };
-    let selection = whole_query(selection, &command.expressions, command.invert_match);
-    parameters.push(("q", selection));
+    parameters.push(("q", selection.to_owned()));
     parameters
         .extend(command.limit.filter(|limit| *limit > 0).map(|limit| ("limit", limit.to_string())));
     let found: Patterns = server.get("/api/v1/patterns", &parameters)?;

@@ -24,7 +24,7 @@ const LOG: &str = "\
 
 fn try_grep(arguments: &[&str], input: Reader) -> anyhow::Result<(bool, String)> {
     let command = Arguments::parse_from([&["needle", "--stdin"], arguments].concat()).grep;
-    let written = command.selection.query(&command.query, command.output.quiet)?;
+    let written = query::whole(&command)?;
     let (output, printed) = Output::memory();
     let mut printer = Printer::to(output, &command.output);
     let found = search(&command, &written, input, &mut printer)?;

@@ -1,13 +1,15 @@
 //! Implements `GET /api/v1/query`.
 
+use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::parameters::{Parameters, number};
+use super::parameters::{CurrentTenant, Parameters, number};
 use super::response;
 use crate::error::{ApiError, ErrorBody};
+use crate::state::Web;
 
 /// The query to describe.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -46,6 +48,21 @@ pub(crate) struct QueryDescription {
     /// What can stand at `position`; null without it, and within a word or a phrase.
     #[schema(required)]
     completion: Option<QueryCompletion>,
+    /// The ids that the filter asks for, also if the query has an error. A client searches all time
+    /// for them. Null with `position`, so that a completion does not wait for the id index.
+    #[schema(required)]
+    ids: Option<Vec<QueryId>>,
+}
+
+/// An id in a query.
+#[derive(Debug, Serialize, ToSchema)]
+struct QueryId {
+    /// The id, without the header or the punctuation around it.
+    id: String,
+    /// Whether its field or its form says that it is an id. Otherwise only the index does.
+    certain: bool,
+    /// Whether a record of any time carries it.
+    carried: bool,
 }
 
 /// A part of a query.
@@ -155,10 +172,13 @@ struct QuerySuggestion {
     params(DescribeParameters),
     responses(
         (status = 200, description = "Also for a wrong query", body = QueryDescription),
-        (status = 400, description = "Bad parameter", body = ErrorBody)
+        (status = 400, description = "Bad parameter", body = ErrorBody),
+        (status = 504, description = "No answer in time", body = ErrorBody)
     )
 )]
 pub(crate) async fn describe(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
     Parameters(parameters): Parameters<DescribeParameters>,
 ) -> Result<Response, ApiError> {
     let text = parameters.q.unwrap_or_default();
@@ -167,7 +187,18 @@ pub(crate) async fn describe(
         let hint = "it is within a character: count the bytes of whole characters".to_owned();
         return Err(ApiError::Parameter { name: "position", value: caret.to_string(), hint });
     }
-    Ok(response::json(move || QueryDescription::from(query::describe(&text, caret))).await)
+    let ids = match caret {
+        Some(_) => None,
+        None => Some(web.within(None, web.engine().query_ids(&tenant, text.clone())).await?),
+    };
+    let id = |query::QueryId { id, is_certain, is_carried }| QueryId {
+        id,
+        certain: is_certain,
+        carried: is_carried,
+    };
+    let ids = ids.map(|ids| ids.into_iter().map(id).collect());
+    Ok(response::json(move || QueryDescription { ids, ..query::describe(&text, caret).into() })
+        .await)
 }
 
 impl From<query::Description> for QueryDescription {
@@ -191,6 +222,7 @@ impl From<query::Description> for QueryDescription {
             clauses: found.clauses.into_iter().map(QueryClause::from).collect(),
             words: found.words,
             completion: found.completion.map(QueryCompletion::from),
+            ids: None,
         }
     }
 }
