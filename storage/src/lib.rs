@@ -41,11 +41,11 @@ pub use metadata::{
 pub use model::field_stats::FieldCounts;
 pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
-    ColumnScan, ComparedField, ComparedPlace, Coverage, ExcludedRecords, FieldComparison,
-    FoundRecords, FoundTemplates, Group, HeaderProjection, Histogram, HistogramCounts,
-    IntegerStats, MatchesByPredicate, ReadError, RecordSets, RecordsSince, Search,
-    SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion, TemplateScan,
-    TimeBuckets,
+    ColumnScan, ComparedField, ComparedPlace, Coverage, Derivation, DerivedRow, DerivedRowVisitor,
+    ExcludedRecords, FieldComparison, FoundRecords, FoundTemplates, Group, HeaderProjection,
+    Histogram, HistogramCounts, IntegerStats, MatchesByPredicate, ReadError, ReadFields,
+    RecordSets, RecordsSince, Search, SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart,
+    SnapshotVersion, TemplateScan, TimeBuckets,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

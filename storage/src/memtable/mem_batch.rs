@@ -14,7 +14,9 @@ use arrow::error::ArrowError;
 use super::word_filter::WordFilter;
 use crate::model::field_stats::FieldCounts;
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
-use crate::model::{IdHash, IdTerm, RecordId, RecordsView, Signal, Tenant, UnixNanos};
+use crate::model::{
+    IdHash, IdTerm, Record, RecordId, RecordsView, Signal, Tenant, UnixNanos, record_batches,
+};
 use crate::predicate::Predicate;
 use crate::wal::{DecodedRequest, Frame, SharedDecoder};
 
@@ -72,6 +74,14 @@ impl MemBatch {
             words: OnceLock::new(),
             was_searched: AtomicBool::new(false),
         }
+    }
+
+    /// Batches of records that have their ids already, and are part of no store.
+    pub(crate) fn of_records(records: &[Record]) -> impl Iterator<Item = MemBatch> + use<> {
+        record_batches(records).into_iter().map(|(signal, records)| {
+            let decoded = DecodedRequest { signal, records, has_own_timestamps: true };
+            MemBatch::new(Tenant::default(), decoded)
+        })
     }
 
     /// The records of a frame of the log, numbered from `first`; none if it has none. A panic of

@@ -6,10 +6,12 @@ pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;
 mod record;
+mod record_batches;
 mod record_fields;
 mod scalar;
 mod schema;
 mod scripts;
+mod set_field;
 mod severity;
 mod time;
 mod tokenizer;
@@ -28,8 +30,10 @@ pub(crate) use ids::{IdField, IdHash};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
 };
+pub(crate) use record_batches::record_batches;
 pub use scalar::{Number, Scalar, ScalarBuilder};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
+pub(crate) use set_field::column_of_set_field;
 pub use severity::Severity;
 pub use time::UnixNanos;
 pub(crate) use tokenizer::{

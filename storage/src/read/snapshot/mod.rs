@@ -3,6 +3,7 @@
 mod by_sequence;
 mod column_scan;
 mod compare;
+mod derived;
 mod fields;
 mod histogram;
 mod parts;
@@ -13,6 +14,7 @@ mod templates;
 #[cfg(test)]
 mod tests;
 mod top_k;
+mod unstored;
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -33,6 +35,7 @@ use column_scan::{RowVisitor, TimeBounded};
 pub use compare::{
     ComparedField, ComparedPlace, FieldComparison, RecordSets, SelectedAndBaseline, SkipReason,
 };
+pub use derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
 use fields::Fields;
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
@@ -169,6 +172,8 @@ pub struct Snapshot {
     opened_at: RecordId,
     /// During the replay of the log: earlier records are readable only below this id.
     replayed: Option<RecordId>,
+    /// What scans read instead of the stored records.
+    derivation: Option<Arc<dyn Derivation>>,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -232,6 +237,7 @@ impl Snapshot {
             is_outdated: state.outdated.is_some(),
             opened_at: state.opened_at,
             replayed: state.replay.map(|progress| progress.readable),
+            derivation: None,
             _catalog_version: state.catalog_version.clone(),
         }
     }
@@ -286,6 +292,17 @@ impl Snapshot {
         search: &Search,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<FoundRecords, ReadError> {
+        let (hits, more, mut coverage) = self.nearest(search, cancelled)?;
+        let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
+        Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
+    }
+
+    /// The places of the matches of a search, and whether there are more.
+    fn nearest(
+        &self,
+        search: &Search,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Vec<PendingHit>, bool, Coverage), ReadError> {
         let mut nearest = TopK::new(search);
         let shards = self.shards_that_may_match(&search.predicate);
         let mut coverage = self.without_searching(&shards);
@@ -320,8 +337,7 @@ impl Snapshot {
             }
         }
         let (hits, more) = nearest.finish();
-        let (records, cut) = self.fetch_page(&hits, &mut coverage, cancelled)?;
-        Ok(FoundRecords { records, more: more || cut, coverage })
+        Ok((hits, more, coverage))
     }
 
     /// Batches in memory and these shards, sorted by their first record in the requested order. The
@@ -346,13 +362,13 @@ impl Snapshot {
         sources
     }
 
-    /// The records of the first hits, up to `page_bytes_max`, and whether more remain.
+    /// The records of the first hits, up to `page_bytes_max`, and the number of these hits.
     fn fetch_page(
         &self,
         hits: &[PendingHit],
         coverage: &mut Coverage,
         cancelled: &dyn Fn() -> bool,
-    ) -> Result<(Vec<Record>, bool), ReadError> {
+    ) -> Result<(Vec<Record>, usize), ReadError> {
         let bytes_max = self.cache.page_bytes_max;
         let (mut records, mut bytes, mut fetched, mut at_once) = (Vec::new(), 0, 0, FIRST_RECORDS);
         while fetched < hits.len() && bytes < bytes_max {
@@ -369,7 +385,7 @@ impl Snapshot {
             at_once = (bytes_max.saturating_sub(bytes) / (bytes / fetched).max(1) / 2)
                 .clamp(1, RECORDS_AT_ONCE);
         }
-        Ok((records, fetched < hits.len()))
+        Ok((records, fetched))
     }
 
     /// Every record that has one of the ids and is not among `known`, oldest first.
@@ -607,6 +623,19 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         sink: &mut dyn RowSink,
     ) -> Result<Coverage, ReadError> {
+        match self.derivation.as_deref() {
+            Some(rows) => self.sweep_derived(rows, predicate, &columns, cancelled, sink),
+            None => self.sweep_stored(predicate, columns, cancelled, sink),
+        }
+    }
+
+    fn sweep_stored(
+        &self,
+        predicate: &Predicate,
+        columns: RequiredColumns,
+        cancelled: &dyn Fn() -> bool,
+        sink: &mut dyn RowSink,
+    ) -> Result<Coverage, ReadError> {
         for batch in &self.batches {
             if cancelled() {
                 return Err(ReadError::Cancelled);
@@ -684,6 +713,15 @@ impl Coverage {
     /// The number of unreadable shards. (Other failures concern the log.)
     pub fn shards_failed(&self) -> usize {
         self.failures.iter().filter(|failure| failure.starts_with(SHARD_FAILURE)).count()
+    }
+
+    /// Adds the failures of another read that are not known yet.
+    pub fn add_failures(&mut self, failures: Vec<String>) {
+        for failure in failures {
+            if !self.failures.contains(&failure) {
+                self.failures.push(failure);
+            }
+        }
     }
 
     fn note(

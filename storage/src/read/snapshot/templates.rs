@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use crate::memtable::{MemBatch, Tombstones};
 use crate::model::{RecordsView, Signal, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns};
 use crate::read::templates::{
@@ -11,7 +12,7 @@ use crate::read::templates::{
 use crate::shard::{Projection, ShardMeta};
 
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
-use super::{Coverage, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
+use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
 /// The parameters of a count of log templates.
@@ -59,20 +60,42 @@ impl Snapshot {
             gathered: TemplateCounts::default(),
             services: Services::default(),
         };
-        for (number, batch) in
-            self.batches.iter().enumerate().filter(|(_, batch)| batch.signal == Signal::Logs)
-        {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            let mut sink =
-                SourceTemplateCollector::new(&mut counting, RecordSource::Memory(number), None);
-            if sink.wants(batch.time_min, batch.time_max) {
-                scan::live(batch, &self.tombstones, &wanted.predicate, cancelled, &mut sink)?;
-            }
-            sink.finish();
+        let coverage = match self.derivation.as_deref() {
+            Some(derivation) => self.derived_templates(derivation, &mut counting, cancelled)?,
+            None => self.stored_templates(&mut counting, cancelled)?,
+        };
+        let (templates, overflow) = counting.gathered.finish();
+        Ok(FoundTemplates { templates, services: counting.services.names, overflow, coverage })
+    }
+
+    /// The places in the counts tell the records apart, but nothing can be read there.
+    fn derived_templates(
+        &self,
+        derivation: &dyn Derivation,
+        counting: &mut TemplateCollector<'_>,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Coverage, ReadError> {
+        let columns = RequiredColumns::of(&counting.wanted.predicate)
+            .with(&TEMPLATE_COLUMNS)
+            .with(&[column::BODY]);
+        let mut batches = 0;
+        self.for_each_chunk(derivation, &columns, &mut |rows| {
+            self.derive(rows, &columns, cancelled, &mut |batch| {
+                batches += 1;
+                counting.add_batch(batch, batches, &Tombstones::default(), cancelled)
+            })
+        })
+    }
+
+    fn stored_templates(
+        &self,
+        counting: &mut TemplateCollector<'_>,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Coverage, ReadError> {
+        for (number, batch) in self.batches.iter().enumerate() {
+            counting.add_batch(batch, number, &self.tombstones, cancelled)?;
         }
-        let searched = self.shards_that_may_match(&wanted.predicate);
+        let searched = self.shards_that_may_match(&counting.wanted.predicate);
         let mut coverage = self.without_searching(&searched);
         for number in searched {
             if cancelled() {
@@ -81,11 +104,10 @@ impl Snapshot {
             let shard = &self.shards[number];
             coverage.shards_searched += 1;
             if shard.signal == Signal::Logs && counting.overlaps(shard.time_min, shard.time_max) {
-                coverage.note(shard, self.templates_of_shard(number, &mut counting, cancelled))?;
+                coverage.note(shard, self.templates_of_shard(number, counting, cancelled))?;
             }
         }
-        let (templates, overflow) = counting.gathered.finish();
-        Ok(FoundTemplates { templates, services: counting.services.names, overflow, coverage })
+        Ok(coverage)
     }
 
     fn templates_of_shard(
@@ -155,6 +177,25 @@ struct TemplateCollector<'w> {
 }
 
 impl TemplateCollector<'_> {
+    fn add_batch(
+        &mut self,
+        batch: &MemBatch,
+        number: usize,
+        tombstones: &Tombstones,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(), ReadError> {
+        if cancelled() {
+            return Err(ReadError::Cancelled);
+        }
+        if batch.signal == Signal::Logs && self.overlaps(batch.time_min, batch.time_max) {
+            let predicate = &self.wanted.predicate;
+            let mut sink = SourceTemplateCollector::new(self, RecordSource::Memory(number), None);
+            scan::live(batch, tombstones, predicate, cancelled, &mut sink)?;
+            sink.finish();
+        }
+        Ok(())
+    }
+
     fn overlaps(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         overlaps((time_min, time_max), self.wanted.start.unwrap_or(UnixNanos::MIN), self.wanted.end)
     }

@@ -1,0 +1,51 @@
+//! Makes a snapshot of records that are in no store, so that queries can run on them.
+
+use std::sync::{Arc, LazyLock};
+
+use object_store::ObjectStore;
+use object_store::memory::InMemory;
+
+use super::Snapshot;
+use crate::id_index::MeteredIdIndex;
+use crate::memtable::MemBatch;
+use crate::metrics::Metrics;
+use crate::model::{Record, RecordId};
+use crate::read::shard_cache::ShardCache;
+use crate::settings::StoreSettings;
+
+/// Has neither records nor shards, so that its cache and its index stay empty.
+static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
+    let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+    let id_index = MeteredIdIndex::open(objects.clone(), Metrics::default());
+    Snapshot {
+        batches: Vec::new(),
+        shards: Arc::default(),
+        next_record: RecordId(0),
+        cache: Arc::new(ShardCache::new(objects, &StoreSettings::default())),
+        id_index: Arc::new(id_index.expect("an empty folder in memory can be listed")),
+        tombstones: Arc::default(),
+        damaged: Vec::new(),
+        unreadable: Vec::new(),
+        is_outdated: false,
+        opened_at: RecordId(0),
+        replayed: None,
+        derivation: None,
+        _catalog_version: Arc::default(),
+    }
+});
+
+/// The records of one batch. A scan can be cancelled between batches.
+const BATCH_RECORDS: usize = 4_096;
+
+impl Snapshot {
+    /// A snapshot of these records. Each needs a record id of its own.
+    pub fn of_records(records: &[Record]) -> Snapshot {
+        let last = records.iter().map(|record| record.common().record_id.0).max();
+        let batches = records.chunks(BATCH_RECORDS).flat_map(MemBatch::of_records);
+        Snapshot {
+            batches: batches.map(Arc::new).collect(),
+            next_record: RecordId(last.map_or(0, |last| last.saturating_add(1))),
+            ..EMPTY.clone()
+        }
+    }
+}
