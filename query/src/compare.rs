@@ -7,7 +7,7 @@
 
 use needle_storage::predicate::{Field, Predicate};
 use needle_storage::{
-    ComparedField, ComparedPlace, FieldComparison, RecordSets, SelectedAndBaseline, SkipReason,
+    ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason,
 };
 
 use crate::error::QueryError;
@@ -29,7 +29,6 @@ const UNIQUE_VALUES_MIN: usize = 10;
 
 /// The comparison that a request describes.
 pub(crate) struct ComparePlan {
-    pub(crate) comparison: RecordSets,
     limit: usize,
     /// Fields that occur in the queries.
     queried: Vec<Field>,
@@ -37,13 +36,9 @@ pub(crate) struct ComparePlan {
 }
 
 impl ComparePlan {
-    pub(crate) fn of(
-        request: &CompareRequest,
-        selected: Predicate,
-        baseline: Option<Predicate>,
-    ) -> Result<ComparePlan, QueryError> {
-        let (start, end) = (request.start, request.end);
-        if matches!(selected, Predicate::All) {
+    pub(crate) fn of(request: &CompareRequest) -> Result<ComparePlan, QueryError> {
+        request.query.expect_records()?;
+        if matches!(request.query.filter, Predicate::All) && !request.query.has_steps() {
             return Err(QueryError::Parameter(
                 "q selects every record: use a query that selects the records to compare with the \
                  rest"
@@ -51,17 +46,10 @@ impl ComparePlan {
             ));
         }
         let limit = at_most("limit", request.limit.unwrap_or(COMPARE_FIELDS), COMPARE_FIELDS_MAX)?;
-        let mut plan = ComparePlan {
-            comparison: RecordSets { selected, baseline, start, end },
-            limit,
-            queried: Vec::new(),
-            queries_signal: false,
-        };
-        let comparison = plan.comparison.clone();
-        [Some(comparison.selected), comparison.baseline]
-            .iter()
-            .flatten()
-            .for_each(|predicate| plan.note(predicate));
+        let mut plan = ComparePlan { limit, queried: Vec::new(), queries_signal: false };
+        for query in std::iter::once(&request.query).chain(&request.baseline) {
+            plan.note(&query.tested_fields());
+        }
         Ok(plan)
     }
 
@@ -140,6 +128,7 @@ impl ComparePlan {
             baseline_total,
             skipped,
             more,
+            notes: Vec::new(),
             completeness: completeness(&coverage),
         }
     }
@@ -262,11 +251,6 @@ mod tests {
         CompareRequest { query: crate::Query::parse(query).unwrap(), ..CompareRequest::default() }
     }
 
-    fn plan_of(request: &CompareRequest) -> Result<ComparePlan, QueryError> {
-        let baseline = request.baseline.clone().map(|query| query.filter);
-        ComparePlan::of(request, request.query.filter.clone(), baseline)
-    }
-
     #[test]
     fn the_interval_matches_the_example_of_the_paper() {
         // Newcombe's example (a), 56/70 and 48/80, at 95 %: 0.0524 to 0.3339. The interval here is
@@ -325,7 +309,7 @@ mod tests {
             (attribute("code"), field([9, 9], &[], Some(SkipReason::Ids))),
             (ComparedPlace::Resource("zone".to_owned()), field([50, 0], &[("x", [50, 0])], None)),
         ]);
-        let plan = plan_of(&request("status:error")).expect("a plan");
+        let plan = ComparePlan::of(&request("status:error")).expect("a plan");
         let answer = plan.answer(FieldComparison {
             fields,
             records: [100, 900],
@@ -366,7 +350,7 @@ mod tests {
 
     #[test]
     fn the_fields_of_both_queries_are_skipped() {
-        let plan = plan_of(&CompareRequest {
+        let plan = ComparePlan::of(&CompareRequest {
             baseline: Some(request("-env:a kind:span").query),
             ..request("(level:warn OR x) http.route:/a")
         });
@@ -383,7 +367,7 @@ mod tests {
     #[test]
     fn invalid_parameters_are_rejected() {
         let refused = |request: CompareRequest| {
-            plan_of(&request).map(|_| ()).expect_err("refused").to_string()
+            ComparePlan::of(&request).map(|_| ()).expect_err("refused").to_string()
         };
         assert!(refused(request("*")).contains("selects every record"));
         assert!(refused(CompareRequest { limit: Some(0), ..request("a") }).contains("1 or more"));

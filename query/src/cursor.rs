@@ -33,6 +33,31 @@ pub(crate) fn to_record(order: Order, cursor: &str) -> Result<(UnixNanos, Record
     Ok((UnixNanos(number(&digits[..16])?), RecordId(number(&digits[16..])?)))
 }
 
+/// The end of a page of the rows that steps have made of records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RowPosition {
+    /// The last record.
+    pub(crate) place: (UnixNanos, RecordId),
+    /// How many of its rows the pages so far have, if it has more.
+    pub(crate) rows: Option<usize>,
+}
+
+/// The cursor behind the last row of a page.
+pub(crate) fn of_row(order: Order, RowPosition { place, rows }: RowPosition) -> String {
+    let record = of_record(order, place);
+    rows.map_or_else(|| record.clone(), |rows| format!("{record}.{rows}"))
+}
+
+/// Decodes a cursor of [`of_row`].
+pub(crate) fn to_row(order: Order, cursor: &str) -> Result<RowPosition, QueryError> {
+    let Some((record, rows)) = cursor.split_once('.') else {
+        return Ok(RowPosition { place: to_record(order, cursor)?, rows: None });
+    };
+    let rows = number(rows, 10).and_then(|rows| u32::try_from(rows).ok());
+    let rows = rows.ok_or_else(|| unreadable(cursor))?;
+    Ok(RowPosition { place: to_record(order, record)?, rows: Some(rows as usize) })
+}
+
 fn letter(order: Order) -> char {
     match order {
         Order::Ascending => 'a',

@@ -2,9 +2,14 @@
 //! when the client disconnects.
 
 mod context;
+mod counts;
 mod explore;
 mod journeys;
+mod pages;
+mod report;
+mod selection;
 mod tails;
+mod unstored;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,11 +33,11 @@ use crate::response::{
 };
 use crate::services::ServiceStats;
 use crate::table::Table;
-use crate::{
-    aggregate, compare, fields, graph, histogram, neighbor_clocks, patterns, search, services, sql,
-};
+use crate::{aggregate, fields, graph, histogram, neighbor_clocks, search, services, sql};
 use context::QueryContext;
+use report::Answer;
 use tails::TailDispatchers;
+pub use unstored::{StepRows, StepRunner};
 
 /// Settings of the query engine.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -137,20 +142,20 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<SearchAnswer, QueryError> {
-        self.run("search", tenant, move |context| {
-            let predicate = context.select(&request.query, request.start, request.end)?;
-            let wanted = search::plan(&request, predicate)?;
-            let mut answer = search::answer(
-                context.snapshot.search(&wanted, &context.cancelled())?,
-                request.order,
-            );
+        self.answer("search", tenant, move |context| {
+            let selection = context.select(&request.query, request.start, request.end)?;
+            let mut answer = if selection.query.steps.is_empty() {
+                let wanted = search::plan(&request, selection.filter.clone())?;
+                let found = context.snapshot.search(&wanted, &context.cancelled())?;
+                search::answer(found, request.order)
+            } else {
+                selection.page(&request)?
+            };
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
-                answer.notes =
-                    context.notes(&request.query, &wanted.predicate, answer.records.is_empty());
-            } else if request.cursor.is_none() {
-                answer.notes.clone_from(&request.query.notes);
+                let is_empty = answer.records.is_empty();
+                answer.notes.extend(context.notes(&request.query, &selection.filter, is_empty));
             }
             Ok(answer)
         })
@@ -163,15 +168,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<CountAnswer, QueryError> {
-        self.run("count", tenant, move |context| {
-            let predicate = context.select(&request.query, request.start, request.end)?;
-            let (count, coverage) = context.snapshot.count(
-                &predicate,
-                request.start,
-                request.end,
-                &context.cancelled(),
-            )?;
-            let notes = context.notes(&request.query, &predicate, count == 0);
+        self.answer("count", tenant, move |context| {
+            let selection = context.select(&request.query, request.start, request.end)?;
+            let (count, coverage) = selection.count()?;
+            let notes = context.notes(&request.query, &selection.filter, count == 0);
             Ok(CountAnswer { count, notes, completeness: search::completeness(&coverage) })
         })
         .await
@@ -183,11 +183,12 @@ impl QueryEngine {
         tenant: &Tenant,
         request: HistogramRequest,
     ) -> Result<HistogramAnswer, QueryError> {
-        self.run("histogram", tenant, move |context| {
+        self.answer("histogram", tenant, move |context| {
             let bounds = context.snapshot.time_bounds();
-            let predicate = context.select(&request.query, request.start, request.end)?;
+            let (snapshot, predicate) =
+                context.select(&request.query, request.start, request.end)?.derived();
             let plan = histogram::HistogramPlan::of(&request, predicate, bounds)?;
-            Ok(plan.answer(context.snapshot.histogram(&plan.histogram, &context.cancelled())?))
+            Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
         .await
     }
@@ -225,14 +226,11 @@ impl QueryEngine {
         tenant: &Tenant,
         request: FieldsRequest,
     ) -> Result<FieldsAnswer, QueryError> {
-        self.run("fields", tenant, move |context| {
-            let predicate = context.select(&request.query, request.start, request.end)?;
-            let (counts, coverage) = context.snapshot.fields(
-                &predicate,
-                request.start,
-                request.end,
-                &context.cancelled(),
-            )?;
+        self.answer("fields", tenant, move |context| {
+            let (snapshot, predicate) =
+                context.select(&request.query, request.start, request.end)?.derived();
+            let (counts, coverage) =
+                snapshot.fields(&predicate, request.start, request.end, &context.cancelled())?;
             Ok(fields::answer(counts, &coverage))
         })
         .await
@@ -244,10 +242,11 @@ impl QueryEngine {
         tenant: &Tenant,
         request: FieldValuesRequest,
     ) -> Result<FieldValuesAnswer, QueryError> {
-        self.run("field_values", tenant, move |context| {
-            let predicate = context.select(&request.of.query, request.of.start, request.of.end)?;
+        self.answer("field_values", tenant, move |context| {
+            let FieldsRequest { query, start, end } = &request.of;
+            let (snapshot, predicate) = context.select(query, *start, *end)?.derived();
             let plan = fields::ValuesPlan::of(&request, predicate)?;
-            Ok(plan.answer(context.snapshot.histogram(&plan.histogram, &context.cancelled())?))
+            Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
         .await
     }
@@ -258,16 +257,7 @@ impl QueryEngine {
         tenant: &Tenant,
         request: PatternsRequest,
     ) -> Result<PatternsAnswer, QueryError> {
-        self.run("patterns", tenant, move |context| {
-            let bounds = context.snapshot.time_bounds();
-            let query = request.query.without_patterns();
-            let predicate = context.select(&query, request.start, request.end)?;
-            let plan = patterns::PatternsPlan::of(&request, predicate, bounds)?;
-            let found =
-                plan.answer(context.snapshot.count_templates(&plan.wanted, &context.cancelled())?);
-            Ok(found.with_samples(|places| context.snapshot.records_at(places))?)
-        })
-        .await
+        self.answer("patterns", tenant, move |context| counts::patterns(context, &request)).await
     }
 
     /// Finds the field values whose frequency differs between matching records and others.
@@ -276,14 +266,7 @@ impl QueryEngine {
         tenant: &Tenant,
         request: CompareRequest,
     ) -> Result<CompareAnswer, QueryError> {
-        self.run("compare", tenant, move |context| {
-            let select = |query| context.select(query, request.start, request.end);
-            let selected = select(&request.query)?;
-            let baseline = request.baseline.as_ref().map(select).transpose()?;
-            let plan = compare::ComparePlan::of(&request, selected, baseline)?;
-            Ok(plan.answer(context.snapshot.compare(&plan.comparison, &context.cancelled())?))
-        })
-        .await
+        self.answer("compare", tenant, move |context| counts::compare(context, &request)).await
     }
 
     /// Lists the services with records between two times.
@@ -311,10 +294,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: GraphRequest,
     ) -> Result<GraphAnswer, QueryError> {
-        self.run("graph", tenant, move |context| {
-            let predicate = context.select(&request.query, request.start, request.end)?;
+        self.answer("graph", tenant, move |context| {
+            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             Ok(graph::answer(
-                &context,
+                context,
                 &GraphScope { predicate, start: request.start, end: request.end },
                 now(),
             )?)
@@ -365,6 +348,16 @@ impl QueryEngine {
         self.store.not_readable()
     }
 
+    /// Runs a query that selects records, and adds the report of the selection to its answer.
+    async fn answer<T: Answer>(
+        &self,
+        kind: &'static str,
+        tenant: &Tenant,
+        query: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, QueryError> {
+        self.run(kind, tenant, move |context| context.report.complete(query(&context))).await
+    }
+
     /// Runs a query on a blocking thread as soon as a permit is free. The query is cancelled when
     /// the returned future is dropped, and its permit is released when its thread has stopped.
     async fn run<T: Send + 'static>(
@@ -376,6 +369,7 @@ impl QueryEngine {
         let began = Instant::now();
         let (store, tenant, offset_cache) =
             (self.store.clone(), tenant.clone(), self.offset_cache.clone());
+        let executor = self.executor.clone();
         let cancel_on_drop = CancelOnDrop::default();
         let cancelled = cancel_on_drop.0.clone();
         let permit =
@@ -384,7 +378,8 @@ impl QueryEngine {
         let task = tokio::task::spawn_blocking(move || {
             store.catch_up();
             let snapshot = Arc::new(store.snapshot(&tenant));
-            let context = QueryContext::new(snapshot, cancelled.clone(), tenant, offset_cache);
+            let context =
+                QueryContext::new(snapshot, cancelled.clone(), tenant, offset_cache, executor);
             let answer = query(context);
             if cancelled.load(Ordering::Relaxed) && answer.is_err() {
                 metrics.answered(kind, "withdrawn", began.elapsed().as_secs_f64());

@@ -80,7 +80,12 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
             .then(one.place.cmp(&other.place))
             .then_with(|| one.name.cmp(&other.name))
     });
-    FieldsAnswer { fields, more: counts.more, completeness: completeness(coverage) }
+    FieldsAnswer {
+        fields,
+        more: counts.more,
+        notes: Vec::new(),
+        completeness: completeness(coverage),
+    }
 }
 
 /// The name of a column in queries.
@@ -148,7 +153,7 @@ impl ValuesPlan {
         predicate: Predicate,
     ) -> Result<ValuesPlan, QueryError> {
         let (start, end) = (request.of.start, request.of.end);
-        let by = Some(facet(&request.name)?);
+        let by = Some(facet(&request.of.query, &request.name)?);
         let limit = at_most("limit", request.limit.unwrap_or(VALUES), VALUES_MAX)?;
         let histogram =
             Histogram { predicate, start, end, buckets: TimeBuckets::ONE, integers: None, by };
@@ -175,6 +180,7 @@ impl ValuesPlan {
             other: cut.iter().map(|(_, count)| count).sum::<u64>() + unlike + beyond,
             without,
             exact: counts.overflow.is_empty(),
+            notes: Vec::new(),
             completeness: completeness(&counts.coverage),
         }
     }
@@ -238,7 +244,11 @@ mod tests {
         assert_eq!(named, expected);
         assert_eq!(answer.fields[1].types, [("int", 3), ("string", 2)]);
         for field in &answer.fields {
-            assert!(facet(&field.name).is_ok(), "{} is not a valid field name", field.name);
+            assert!(
+                facet(&crate::Query::default(), &field.name).is_ok(),
+                "{} is not a valid field name",
+                field.name
+            );
         }
     }
 

@@ -6,7 +6,7 @@ use needle_storage::predicate::{Facet, Predicate};
 use needle_storage::{Group, Histogram, HistogramCounts, TimeBuckets};
 
 use crate::error::QueryError;
-use crate::language;
+use crate::language::{self, Query};
 use crate::limits::{HISTOGRAM_BUCKETS, HISTOGRAM_BUCKETS_MAX, VALUES, VALUES_MAX};
 use crate::response::{HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
 use crate::search::completeness;
@@ -68,7 +68,7 @@ impl HistogramPlan {
             start: request.start,
             end: request.end,
             buckets: buckets.unwrap_or(TimeBuckets::ONE),
-            by: request.by.as_deref().map(facet).transpose()?,
+            by: request.by.as_deref().map(|name| facet(&request.query, name)).transpose()?,
             integers: None,
         };
         Ok(HistogramPlan { histogram, layout: buckets.is_some(), values_max })
@@ -94,6 +94,7 @@ impl HistogramPlan {
             counts: all,
             groups,
             other,
+            notes: Vec::new(),
             completeness,
         }
     }
@@ -110,8 +111,8 @@ pub(crate) fn buckets(
 }
 
 /// The facet for the field of this name. Records are grouped by its values.
-pub(crate) fn facet(name: &str) -> Result<Facet, QueryError> {
-    language::facet(name).map_err(QueryError::Parameter)
+pub(crate) fn facet(query: &Query, name: &str) -> Result<Facet, QueryError> {
+    query.facet_after_steps(name, language::facet(name)).map_err(QueryError::Parameter)
 }
 
 /// Checks that a number is between 1 and `max`.

@@ -60,7 +60,7 @@ pub(crate) fn find(
             page.without_id
         ));
     }
-    Ok(JourneysAnswer { journeys: page.journeys, next_cursor, completeness })
+    Ok(JourneysAnswer { journeys: page.journeys, next_cursor, notes: Vec::new(), completeness })
 }
 
 struct SearchPage<'a, R> {

@@ -72,6 +72,7 @@ impl Plan {
             interval_ns: width_ns,
             buckets: count,
             bands: tally.bands(),
+            notes: Vec::new(),
             completeness,
         }
     }

@@ -38,13 +38,15 @@ mod tail;
 mod test_store;
 mod warnings;
 
-pub use engine::{QueryEngine, QuerySettings};
+pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner};
 pub use error::QueryError;
 pub use ids::{is_certain_id, without_punctuation};
 pub use language::{
     Clause, Completion, Description, Mark, MarkKind, ResultKind, Suggestion, Term, describe,
 };
-pub use language::{Query, condition_text, duration_of, is_field_name, quoted_text, regex_text};
+pub use language::{
+    Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
+};
 pub use needle_storage::{
     ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
     NodeReport, model,

@@ -11,9 +11,7 @@ use crate::response::{Completeness, CompletenessState, Order, SearchAnswer, Sear
 
 /// The search that a request describes.
 pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Search, QueryError> {
-    if request.limit == 0 {
-        return Err(QueryError::Parameter("limit is 0: use at least 1".to_owned()));
-    }
+    let limit = limit_of(request)?;
     let after =
         request.cursor.as_deref().map(|text| cursor::to_record(request.order, text)).transpose()?;
     Ok(Search {
@@ -22,8 +20,16 @@ pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Sear
         end: request.end,
         ascending: request.order == Order::Ascending,
         after,
-        limit: request.limit.min(SEARCH_LIMIT_MAX),
+        limit,
     })
+}
+
+/// The number of records on a page.
+pub(crate) fn limit_of(request: &SearchRequest) -> Result<usize, QueryError> {
+    if request.limit == 0 {
+        return Err(QueryError::Parameter("limit is 0: use at least 1".to_owned()));
+    }
+    Ok(request.limit.min(SEARCH_LIMIT_MAX))
 }
 
 /// Searches among the records that were accepted before `until`.

@@ -78,7 +78,7 @@ pub(crate) fn find(
         }
     }
     journeys.sort_by_key(|journey| Reverse(journey.duration_ns));
-    Ok(JourneysAnswer { journeys, next_cursor, completeness })
+    Ok(JourneysAnswer { journeys, next_cursor, notes: Vec::new(), completeness })
 }
 
 /// From the first to the last record of a journey.

@@ -4,14 +4,14 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use needle_sql::QuerySource;
-use needle_storage::model::{IdTerm, Record, RecordId, Tenant, UnixNanos, column};
+use needle_sql::{Executor, QuerySource};
+use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
     ColumnScan, Coverage, ExcludedRecords, FoundRecords, ReadError, RecordPlace, Search, Snapshot,
 };
 
-use crate::error::{QueryError, in_order};
+use super::report::Report;
 use crate::graph::Visit;
 use crate::language::Query;
 use crate::prefer_ids::prefer_ids;
@@ -28,6 +28,8 @@ pub(super) struct QueryContext {
     cancelled_flag: Arc<AtomicBool>,
     tenant: Tenant,
     offset_cache: neighbor_clocks::OffsetCache,
+    pub(super) executor: Executor,
+    pub(super) report: Report,
 }
 
 impl QueryContext {
@@ -36,9 +38,10 @@ impl QueryContext {
         cancelled_flag: Arc<AtomicBool>,
         tenant: Tenant,
         offset_cache: neighbor_clocks::OffsetCache,
+        executor: Executor,
     ) -> QueryContext {
-        let until = snapshot.next_record_id();
-        QueryContext { snapshot, until, cancelled_flag, tenant, offset_cache }
+        let (until, report) = (snapshot.next_record_id(), Report::default());
+        QueryContext { snapshot, until, cancelled_flag, tenant, offset_cache, executor, report }
     }
 
     /// The same view for the readers of journeys, without the records from `until` on.
@@ -71,20 +74,6 @@ impl QueryContext {
 
     pub(super) fn cancelled(&self) -> impl Fn() -> bool {
         || self.cancelled_flag.load(Ordering::Relaxed)
-    }
-
-    /// The records of a query in a time range. Every route that reads records begins here.
-    pub(super) fn select(
-        &self,
-        query: &Query,
-        start: Option<UnixNanos>,
-        end: Option<UnixNanos>,
-    ) -> Result<Predicate, QueryError> {
-        in_order(start, end)?;
-        query.expect_records()?;
-        let mut predicate = query.filter.clone();
-        self.resolve_ids(query, &mut predicate)?;
-        Ok(predicate)
     }
 
     /// Asks the id index what the ids and the bare words in the filter of `query` mean.

@@ -20,15 +20,15 @@ impl QueryEngine {
         tenant: &Tenant,
         request: LatencyRequest,
     ) -> Result<LatencyAnswer, QueryError> {
-        self.run("latency", tenant, move |reading| {
-            let predicate = reading.select(&request.query, request.start, request.end)?;
+        self.answer("latency", tenant, move |reading| {
+            let (snapshot, predicate) =
+                reading.select(&request.query, request.start, request.end)?.derived();
             let plan = latency::Plan::of(&request, predicate, reading.snapshot.time_bounds())?;
             let mut tally = plan.tally();
-            let coverage = reading.snapshot.scan_columns(
-                &plan.look(),
-                &reading.cancelled(),
-                &mut |view, rows| tally.add(view, rows),
-            )?;
+            let coverage =
+                snapshot.scan_columns(&plan.look(), &reading.cancelled(), &mut |view, rows| {
+                    tally.add(view, rows);
+                })?;
             Ok(plan.answer(tally, &coverage))
         })
         .await
@@ -67,11 +67,11 @@ impl QueryEngine {
         tenant: &Tenant,
         request: TimeSpentRequest,
     ) -> Result<TimeSpentAnswer, QueryError> {
-        self.run("time_spent", tenant, move |reading| {
-            let predicate = reading.select(&request.query, request.start, request.end)?;
+        self.answer("time_spent", tenant, move |reading| {
+            let predicate = reading.select(&request.query, request.start, request.end)?.stored()?;
             let wanted = GraphScope { predicate, start: request.start, end: request.end };
             let options = StitchOptions { inferred: true, corrected: false, now: now() };
-            Ok(graph::time_spent(&reading, &wanted, request.limit, options)?)
+            Ok(graph::time_spent(reading, &wanted, request.limit, options)?)
         })
         .await
     }

@@ -86,7 +86,7 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, request| {
-            let predicate = context.select(&request.query, request.start, request.end)?;
+            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
             Ok(journey_search::find(context, &wanted, now())?)
@@ -102,7 +102,7 @@ impl QueryEngine {
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, mut request| {
             let after = request.cursor.take();
-            let predicate = context.select(&request.query, request.start, request.end)?;
+            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             let wanted = search::plan(&request, predicate)?;
             slowest::find(context, &wanted, after.as_deref(), now())
         })
@@ -116,7 +116,7 @@ impl QueryEngine {
         request: SearchRequest,
         find: fn(&QueryContext, SearchRequest) -> Result<JourneysAnswer, QueryError>,
     ) -> Result<JourneysAnswer, QueryError> {
-        self.run("journeys", tenant, move |context| {
+        self.answer("journeys", tenant, move |context| {
             let (until, position) = request.cursor.as_deref().map(cursor::to_list).unzip();
             let until = until.flatten().unwrap_or(context.snapshot.next_record_id());
             let cursor = position.map(str::to_owned);

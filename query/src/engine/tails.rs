@@ -4,18 +4,18 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use needle_storage::model::{Record, RecordId, Tenant};
 use needle_storage::predicate::Predicate;
 use needle_storage::{MatchesByPredicate, ReadError, RecordsSince, Search, Store};
 use parking_lot::Mutex;
 
-use super::QueryEngine;
+use super::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::limits::TAIL_BACKFILL_MAX;
 use crate::prefer_ids::prefer_ids;
-use crate::response::TailEvent;
+use crate::response::{SearchRequest, TailEvent};
 use crate::tail::{self, TailDispatcher, TailRequest};
 
 /// The dispatcher of each tenant that has open tails.
@@ -50,9 +50,52 @@ impl QueryEngine {
         // present. But a node that could not catch up does not know the end.
         let end = if present.is_outdated() { RecordId(u64::MAX) } else { present.next_record_id() };
         let cursor = cursor.map(|cursor| cursor.min(end));
-        let (query, predicate) = (query.text().trim().to_owned(), query.filter);
-        let request = TailRequest { query, predicate, cursor, backfill, heartbeat };
-        Ok(tail::follow(self.tail_dispatcher(tenant), request))
+        let (text, predicate) = (query.text().trim().to_owned(), query.filter.clone());
+        let mut request = TailRequest { query: text, predicate, cursor, backfill, heartbeat };
+        if !query.has_steps() {
+            return Ok(tail::follow(self.tail_dispatcher(tenant), request).left_stream());
+        }
+        let mut older = Vec::new();
+        if cursor.is_none() && backfill > 0 {
+            let (until, records) = self.newest_rows(tenant, query.clone(), backfill).await?;
+            let event = |record: Record| TailEvent::Record {
+                record: Arc::new(record.into()),
+                cursor: until,
+            };
+            older.extend(records.into_iter().rev().map(event));
+            request.cursor = Some(until);
+        }
+        let runner = StepRunner::sharing(query, self.executor.clone());
+        let steps = move |records: &[Record]| Ok(runner.run(records, Predicate::All)?.rows);
+        let events = tail::follow(self.tail_dispatcher(tenant), request);
+        let events = tail::with_steps(events, Arc::new(steps), heartbeat);
+        Ok(futures::stream::iter(older).chain(events).right_stream())
+    }
+
+    /// The id of the next record, and the newest rows that the steps make of those before it.
+    async fn newest_rows(
+        &self,
+        tenant: &Tenant,
+        query: Query,
+        limit: usize,
+    ) -> Result<(RecordId, Vec<Record>), QueryError> {
+        self.run("tail", tenant, move |context| {
+            let selection = context.select(&query, None, None)?;
+            let (mut request, mut newest) = (SearchRequest::default(), Vec::new());
+            while newest.len() < limit {
+                request.limit = limit - newest.len();
+                let page = selection.page(&request)?;
+                newest.extend(page.records);
+                let Some(cursor) = page.next_cursor else { break };
+                request.cursor = Some(cursor);
+            }
+            // The caller reverses them, and the rows of one record keep the order of its list.
+            let is_same =
+                |one: &Record, other: &Record| one.common().record_id == other.common().record_id;
+            newest.chunk_by_mut(is_same).for_each(<[Record]>::reverse);
+            Ok((context.snapshot.next_record_id(), newest))
+        })
+        .await
     }
 
     /// The dispatcher of a tenant's tails. It is created for the first tail and dropped with the

@@ -91,6 +91,7 @@ pub(crate) fn answer(
         missing_parents,
         unanswered,
         inferred_from,
+        notes: Vec::new(),
         completeness,
     })
 }

@@ -48,6 +48,7 @@ pub(crate) fn answer(
         steps: steps.into_answer(),
         journeys,
         total_ns,
+        notes: Vec::new(),
         completeness: completeness(&coverage),
     })
 }

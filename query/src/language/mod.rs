@@ -2,6 +2,7 @@
 
 mod compose;
 mod describe;
+mod effects;
 mod error;
 mod fields;
 mod habits;
@@ -15,6 +16,7 @@ mod pipe;
 mod query;
 mod token;
 mod values;
+mod zone;
 
 #[cfg(test)]
 mod golden;
@@ -35,6 +37,7 @@ pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
 pub(crate) use values::{LEVELS, lowercase_words};
+pub use zone::zone_of;
 
 /// The filter of a query.
 #[cfg(test)]

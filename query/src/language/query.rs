@@ -18,6 +18,8 @@ pub struct Query {
     pub(crate) filter: Predicate,
     /// What follows the filter, without `| patterns`.
     pub(crate) pipe: Option<Pipe>,
+    /// The steps of a pipe that ends in records.
+    pub(crate) steps: Vec<needle_sql::steps::Step>,
     /// The position of the first `|`, or the length of the text.
     filter_end: usize,
     /// The position of the `|` of a `| patterns` at the end.
@@ -32,6 +34,7 @@ impl Default for Query {
             translation: Translation::default(),
             filter: Predicate::All,
             pipe: None,
+            steps: Vec::new(),
             filter_end: 0,
             patterns_at: None,
             notes: Vec::new(),
@@ -60,6 +63,7 @@ impl Query {
             translation: translation.clone(),
             filter,
             pipe: pipe.transpose()?,
+            steps: Vec::new(),
             filter_end,
             patterns_at,
             notes: translation.note().into_iter().chain(translation.hints.clone()).collect(),

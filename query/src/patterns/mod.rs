@@ -6,11 +6,11 @@ mod templates;
 #[cfg(test)]
 mod tests;
 
-use needle_storage::model::{Record, Severity, Signal, UnixNanos};
+use needle_storage::model::{Record, RecordId, Severity, Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
-    Coverage, FoundTemplates, ReadError, RecordPlace, TemplateScan, TemplateStats, TimeBuckets,
-    readable,
+    Coverage, FoundTemplates, LogTemplate, RecentRecord, RecordPlace, TemplateScan, TemplateStats,
+    TimeBuckets, readable,
 };
 
 use crate::error::QueryError;
@@ -72,13 +72,10 @@ impl PatternsPlan {
             completeness: completeness(&found.coverage),
             ..PatternsAnswer::default()
         };
-        let places = templates
-            .iter()
-            .map(|template| template.counts.newest.iter().map(|(_, _, place)| *place).collect())
-            .collect();
+        let samples = templates.iter().map(|it| samples_of(it, &found.templates)).collect();
         let patterns =
             templates.into_iter().map(|template| self.pattern(template, &found.services)).collect();
-        FoundPatterns { answer: PatternsAnswer { patterns, ..answer }, places }
+        FoundPatterns { answer: PatternsAnswer { patterns, ..answer }, samples }
     }
 
     fn is_new(&self, counts: &TemplateStats) -> bool {
@@ -115,19 +112,42 @@ impl PatternsPlan {
 /// Patterns whose sample records were not read yet.
 pub(crate) struct FoundPatterns {
     answer: PatternsAnswer,
-    /// Positions of the sample records of each pattern.
-    places: Vec<Vec<RecordPlace>>,
+    /// The samples of each pattern.
+    samples: Vec<Vec<Sample>>,
+}
+
+/// One of the newest records of a pattern.
+pub(crate) struct Sample {
+    pub(crate) time: UnixNanos,
+    pub(crate) record_id: RecordId,
+    pub(crate) place: RecordPlace,
+    /// Its body with masks.
+    pub(crate) template: String,
+}
+
+fn samples_of(template: &Template, shapes: &[LogTemplate]) -> Vec<Sample> {
+    let sample = |newest: &RecentRecord| {
+        let mut shapes = template.shapes.iter().map(|shape| &shapes[*shape]);
+        let template = shapes.find(|shape| shape.counts.newest.contains(newest))?.text.clone();
+        Some(Sample { time: newest.0, record_id: newest.1, place: newest.2, template })
+    };
+    template.counts.newest.iter().filter_map(sample).collect()
 }
 
 impl FoundPatterns {
+    /// The samples of all patterns.
+    pub(crate) fn samples(&self) -> impl Iterator<Item = &Sample> {
+        self.samples.iter().flatten()
+    }
+
     /// Adds the sample records. If some cannot be read, the response is marked as partial.
     pub(crate) fn with_samples(
         self,
-        read: impl Fn(&[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError>,
-    ) -> Result<PatternsAnswer, ReadError> {
-        let FoundPatterns { mut answer, places } = self;
-        for (pattern, places) in answer.patterns.iter_mut().zip(places) {
-            let (samples, coverage) = read(&places)?;
+        read: impl Fn(&[Sample]) -> Result<(Vec<Record>, Coverage), QueryError>,
+    ) -> Result<PatternsAnswer, QueryError> {
+        let FoundPatterns { mut answer, samples } = self;
+        for (pattern, samples) in answer.patterns.iter_mut().zip(samples) {
+            let (samples, coverage) = read(&samples)?;
             pattern.samples = samples;
             let unknown: Vec<String> = coverage
                 .failures

@@ -30,6 +30,8 @@ pub struct LatencyAnswer {
     /// By duration, the shortest first; without a gap between the first and the last that has
     /// spans.
     pub bands: Vec<LatencyBand>,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// What was searched.
     pub completeness: Completeness,
 }
@@ -119,6 +121,8 @@ pub struct TimeSpentAnswer {
     pub journeys: InferredFrom,
     /// The durations of these journeys together, nanoseconds.
     pub total_ns: i64,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// What was searched.
     pub completeness: Completeness,
 }

@@ -23,6 +23,8 @@ pub struct FieldsAnswer {
     pub fields: Vec<FieldSummary>,
     /// Whether some attribute keys are missing because there are too many.
     pub more: bool,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -82,6 +84,8 @@ pub struct FieldValuesAnswer {
     /// Whether these are certainly the most frequent values. If there are too many different
     /// values, this is uncertain.
     pub exact: bool,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -121,6 +125,8 @@ pub struct PatternsAnswer {
     pub start: Option<UnixNanos>,
     /// Width of a bucket in nanoseconds.
     pub interval_ns: u64,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -178,6 +184,8 @@ pub struct CompareAnswer {
     pub skipped: Vec<SkippedField>,
     /// Whether some fields are missing because there are too many.
     pub more: bool,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

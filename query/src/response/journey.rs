@@ -314,6 +314,8 @@ pub struct JourneysAnswer {
     pub journeys: Vec<JourneySummary>,
     /// The cursor for the next page, or `None` on the last one.
     pub next_cursor: Option<String>,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -103,6 +103,8 @@ pub struct AggregateRequest {
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
     pub end: Option<UnixNanos>,
+    /// The zone of `every` without `in`; UTC by default.
+    pub zone: Option<jiff::tz::TimeZone>,
 }
 
 /// Parameters for a histogram.
@@ -137,6 +139,8 @@ pub struct HistogramAnswer {
     pub groups: Vec<HistogramGroup>,
     /// The records that are in no group.
     pub other: Option<OtherValues>,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

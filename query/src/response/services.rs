@@ -70,6 +70,8 @@ pub struct GraphAnswer {
     pub unanswered: u64,
     /// The sample of journeys that inferred calls were found in.
     pub inferred_from: InferredFrom,
+    /// Remarks on the query and on the result of its steps.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

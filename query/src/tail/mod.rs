@@ -5,6 +5,7 @@
 //! from the store until it has caught up.
 
 mod dispatcher;
+mod steps;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use crate::limits::{TAIL_BATCH_RECORDS, TAIL_BEHIND_RECORDS_MAX, TAIL_ROUND_MIN_
 use crate::response::TailEvent;
 pub(crate) use dispatcher::TailDispatcher;
 use dispatcher::{NextMatch, TailSubscription, behind};
+pub(crate) use steps::with_steps;
 
 /// What tails read from. The methods block.
 pub(crate) trait TailSource: Send + Sync + 'static {

@@ -48,6 +48,28 @@ pub struct FieldComparison {
     pub coverage: Coverage,
 }
 
+impl FieldComparison {
+    /// The comparison of the selected records of two comparisons that have no baseline.
+    pub fn of_both(mut selected: FieldComparison, baseline: FieldComparison) -> FieldComparison {
+        selected.records[1] = baseline.records[0];
+        selected.more |= baseline.more;
+        selected.coverage.add_failures(baseline.coverage.failures);
+        for (place, other) in baseline.fields {
+            let field = selected.fields.entry(place).or_default();
+            field.present[1] = other.present[0];
+            field.skip_reason = field.skip_reason.max(other.skip_reason);
+            field.bytes += other.bytes;
+            for (value, [count, _]) in other.values {
+                field.values.entry(value).or_default()[1] = count;
+            }
+            if field.skip_reason.is_some() {
+                field.values.clear();
+            }
+        }
+        selected
+    }
+}
+
 /// The location of a field.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ComparedPlace {

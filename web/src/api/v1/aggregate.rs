@@ -6,7 +6,7 @@ use axum::response::Response;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, time_range};
+use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, time_range};
 use super::table::{self, ResponseFormat, TableAnswer};
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
@@ -23,6 +23,9 @@ pub(crate) struct AggregateParameters {
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
     end: Option<String>,
+    /// The zone in which the buckets of `every` without `in` begin: a name such as `Europe/Berlin`,
+    /// or an offset such as `+01:00`. UTC by default.
+    timezone: Option<String>,
 }
 
 /// Aggregates matching records: counts, rates, sums, averages and percentiles, by fields and over
@@ -63,7 +66,10 @@ pub(crate) async fn aggregate(
     let form = ResponseFormat::of(&headers)?;
     let query = web.parse("aggregate", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
-    let request = query::AggregateRequest { query, start, end };
+    let zone = non_empty(parameters.timezone).map(|value| {
+        query::zone_of(&value).map_err(|hint| ApiError::Parameter { name: "timezone", value, hint })
+    });
+    let request = query::AggregateRequest { query, start, end, zone: zone.transpose()? };
     let answer = web.within(timeout, web.engine().aggregate(&tenant, request)).await?;
     table::answer(answer, form).await
 }

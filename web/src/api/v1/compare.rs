@@ -48,6 +48,9 @@ pub(crate) struct CompareAnswer {
     skipped: Vec<SkippedField>,
     /// Whether some fields are missing because there are too many.
     more: bool,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -139,6 +142,7 @@ impl From<query::CompareAnswer> for CompareAnswer {
             selected_total,
             baseline_total,
             more,
+            notes,
             completeness,
         } = answer;
         let skipped = skipped
@@ -151,6 +155,7 @@ impl From<query::CompareAnswer> for CompareAnswer {
             baseline_total,
             skipped: skipped.collect(),
             more,
+            notes,
             completeness: completeness.into(),
         }
     }

@@ -51,6 +51,9 @@ pub(crate) struct FieldsAnswer {
     fields: Vec<Field>,
     /// Whether some attribute keys are missing because there are too many.
     more: bool,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -111,6 +114,9 @@ pub(crate) struct FieldValuesAnswer {
     /// Whether these are certainly the most frequent values. If there are too many different
     /// values, a frequent one can be missing if it first occurs late.
     exact: bool,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -206,10 +212,11 @@ impl FieldValuesParameters {
 
 impl From<query::FieldsAnswer> for FieldsAnswer {
     fn from(answer: query::FieldsAnswer) -> FieldsAnswer {
-        let query::FieldsAnswer { fields, more, completeness } = answer;
+        let query::FieldsAnswer { fields, more, notes, completeness } = answer;
         FieldsAnswer {
             fields: fields.into_iter().map(Field::from).collect(),
             more,
+            notes,
             completeness: completeness.into(),
         }
     }
@@ -243,12 +250,14 @@ impl From<query::FieldPlace> for FieldScope {
 
 impl From<query::FieldValuesAnswer> for FieldValuesAnswer {
     fn from(answer: query::FieldValuesAnswer) -> FieldValuesAnswer {
-        let query::FieldValuesAnswer { values, other, without, exact, completeness } = answer;
+        let query::FieldValuesAnswer { values, other, without, exact, notes, completeness } =
+            answer;
         FieldValuesAnswer {
             values: values.into_iter().map(|(value, count)| FieldValue { value, count }).collect(),
             other,
             without,
             exact,
+            notes,
             completeness: completeness.into(),
         }
     }

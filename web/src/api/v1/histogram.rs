@@ -58,6 +58,9 @@ pub(crate) struct HistogramAnswer {
     /// With `by`: the records that are in no group, or null if there are none.
     #[schema(required)]
     other: Option<OtherValues>,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -137,8 +140,15 @@ impl HistogramParameters {
 
 impl From<query::HistogramAnswer> for HistogramAnswer {
     fn from(answer: query::HistogramAnswer) -> HistogramAnswer {
-        let query::HistogramAnswer { start, interval_ns, counts, groups, other, completeness } =
-            answer;
+        let query::HistogramAnswer {
+            start,
+            interval_ns,
+            counts,
+            groups,
+            other,
+            notes,
+            completeness,
+        } = answer;
         let first = start.unwrap_or_default();
         let start =
             |bucket: usize| first.0.saturating_add(interval_ns.saturating_mul(bucket as u64));
@@ -154,6 +164,7 @@ impl From<query::HistogramAnswer> for HistogramAnswer {
             interval_ns,
             groups: groups.into_iter().map(HistogramGroup::from).collect(),
             other: other.map(OtherValues::from),
+            notes,
             completeness: completeness.into(),
         }
     }

@@ -59,6 +59,9 @@ pub(crate) struct JourneysAnswer {
     /// `cursor` for the next page, or null on the last one.
     #[schema(required)]
     next_cursor: Option<String>,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -150,10 +153,11 @@ impl JourneysParameters {
 
 impl From<query::JourneysAnswer> for JourneysAnswer {
     fn from(answer: query::JourneysAnswer) -> JourneysAnswer {
-        let query::JourneysAnswer { journeys, next_cursor, completeness } = answer;
+        let query::JourneysAnswer { journeys, next_cursor, notes, completeness } = answer;
         JourneysAnswer {
             journeys: journeys.into_iter().map(JourneySummary::from).collect(),
             next_cursor,
+            notes,
             completeness: completeness.into(),
         }
     }

@@ -42,6 +42,9 @@ pub(crate) struct LatencyAnswer {
     buckets: usize,
     /// By duration, the shortest first, without gaps. A band ends at 1.4 times its beginning.
     bands: Vec<LatencyBand>,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// What was searched.
     completeness: Completeness,
 }
@@ -86,7 +89,8 @@ pub(crate) async fn latency(
 
 impl From<query::LatencyAnswer> for LatencyAnswer {
     fn from(answer: query::LatencyAnswer) -> LatencyAnswer {
-        let query::LatencyAnswer { start, interval_ns, buckets, bands, completeness } = answer;
+        let query::LatencyAnswer { start, interval_ns, buckets, bands, notes, completeness } =
+            answer;
         let band = |query::LatencyBand { from_ns, to_ns, counts, errors }| LatencyBand {
             from_ns,
             to_ns,
@@ -98,6 +102,7 @@ impl From<query::LatencyAnswer> for LatencyAnswer {
             interval_ns,
             buckets,
             bands: bands.into_iter().map(band).collect(),
+            notes,
             completeness: completeness.into(),
         }
     }

@@ -58,6 +58,9 @@ pub(crate) struct PatternsAnswer {
     buckets_start: Option<Rfc3339Time>,
     /// Width of a bucket in nanoseconds. Buckets start at multiples of it since 1970, UTC.
     interval_ns: u64,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -144,6 +147,7 @@ impl From<query::PatternsAnswer> for PatternsAnswer {
             overflow,
             start,
             interval_ns,
+            notes,
             completeness,
         } = answer;
         PatternsAnswer {
@@ -154,6 +158,7 @@ impl From<query::PatternsAnswer> for PatternsAnswer {
             beyond: overflow,
             buckets_start: start.map(Rfc3339Time::from),
             interval_ns,
+            notes,
             completeness: completeness.into(),
         }
     }

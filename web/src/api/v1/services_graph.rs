@@ -42,6 +42,9 @@ pub(crate) struct GraphAnswer {
     unanswered: u64,
     /// The sample of journeys in which inferred calls were counted.
     inferred_from: InferredFrom,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -154,6 +157,7 @@ impl From<query::GraphAnswer> for GraphAnswer {
             missing_parents,
             unanswered,
             inferred_from,
+            notes,
             completeness,
         } = answer;
         GraphAnswer {
@@ -162,6 +166,7 @@ impl From<query::GraphAnswer> for GraphAnswer {
             missing_parents,
             unanswered,
             inferred_from: inferred_from.into(),
+            notes,
             completeness: completeness.into(),
         }
     }

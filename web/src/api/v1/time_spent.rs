@@ -40,6 +40,9 @@ pub(crate) struct TimeSpentAnswer {
     journeys: InferredFrom,
     /// The durations of these journeys together. The steps add up to it.
     total_ns: i64,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// What was searched.
     completeness: Completeness,
 }
@@ -88,11 +91,12 @@ pub(crate) async fn time_spent(
 
 impl From<query::TimeSpentAnswer> for TimeSpentAnswer {
     fn from(answer: query::TimeSpentAnswer) -> TimeSpentAnswer {
-        let query::TimeSpentAnswer { steps, journeys, total_ns, completeness } = answer;
+        let query::TimeSpentAnswer { steps, journeys, total_ns, notes, completeness } = answer;
         TimeSpentAnswer {
             steps: steps.into_iter().map(TimeSpentStep::from).collect(),
             journeys: journeys.into(),
             total_ns,
+            notes,
             completeness: completeness.into(),
         }
     }

@@ -1,0 +1,101 @@
+//! Finds the patterns and the differences of the records of queries, which may have steps.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use needle_sql::steps::RecordPage;
+use needle_storage::model::{Record, RecordId, Value};
+use needle_storage::predicate::{Predicate, RecordSet};
+use needle_storage::{Coverage, FieldComparison, RecordPlace, RecordSets, template_of};
+
+use super::context::QueryContext;
+use super::selection::{Selection, derived_row};
+use crate::compare::ComparePlan;
+use crate::error::QueryError;
+use crate::patterns::{PatternsPlan, Sample};
+use crate::response::{CompareAnswer, CompareRequest, PatternsAnswer, PatternsRequest};
+
+pub(super) fn patterns(
+    context: &QueryContext,
+    request: &PatternsRequest,
+) -> Result<PatternsAnswer, QueryError> {
+    let selection =
+        context.select(&request.query.without_patterns(), request.start, request.end)?;
+    let (bounds, cancelled) = (context.snapshot.time_bounds(), context.cancelled());
+    if !selection.query.sets_fields() {
+        let plan = PatternsPlan::of(request, selection.stored()?, bounds)?;
+        let found = plan.answer(context.snapshot.count_templates(&plan.wanted, &cancelled)?);
+        return found.with_samples(|samples| {
+            let places: Vec<RecordPlace> = samples.iter().map(|sample| sample.place).collect();
+            Ok(context.snapshot.records_at(&places)?)
+        });
+    }
+    let (snapshot, predicate) = selection.clone().derived();
+    let plan = PatternsPlan::of(request, predicate, bounds)?;
+    let found = plan.answer(snapshot.count_templates(&plan.wanted, &cancelled)?);
+    let rows = sample_rows(selection, found.samples())?;
+    found.with_samples(|samples| {
+        let rows: Vec<_> = samples.iter().filter_map(|it| rows.get(&it.place)).cloned().collect();
+        let (found, _) = context.snapshot.records_of_rows(&rows, &cancelled)?;
+        Ok::<(Vec<Record>, Coverage), _>((found.records, found.coverage))
+    })
+}
+
+/// Runs the steps again for the rows of the samples. Of the rows of a record, a sample is one whose
+/// body has its template.
+fn sample_rows<'s>(
+    mut selection: Selection,
+    samples: impl Iterator<Item = &'s Sample>,
+) -> Result<HashMap<RecordPlace, needle_storage::DerivedRow>, QueryError> {
+    let mut wanted: HashMap<RecordId, Vec<&Sample>> = HashMap::new();
+    samples.for_each(|sample| wanted.entry(sample.record_id).or_default().push(sample));
+    if selection.query.is_row_by_row() {
+        let records: RecordSet = wanted.iter().map(|(id, same)| (*id, same[0].time)).collect();
+        selection.filter = Predicate::Among(Arc::new(records));
+    }
+    let mut found = HashMap::new();
+    selection.run(RecordPage::All, &mut |rows| {
+        for row in rows {
+            let Some(samples) = wanted.get(&row.record_id) else { continue };
+            let body = row.fields.iter().find(|(name, _)| name == "body");
+            let template = body.map(|(_, body): &(_, Value)| template_of(&body.text()));
+            let is_it = |sample: &&&Sample| {
+                !found.contains_key(&sample.place)
+                    && template.as_ref().is_none_or(|template| *template == sample.template)
+            };
+            if let Some(sample) = samples.iter().find(is_it) {
+                found.insert(sample.place, derived_row(row));
+            }
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+/// Without a baseline, the stored records are compared: the others have not passed the steps, and
+/// would differ in every field that these set.
+pub(super) fn compare(
+    context: &QueryContext,
+    request: &CompareRequest,
+) -> Result<CompareAnswer, QueryError> {
+    let plan = ComparePlan::of(request)?;
+    let (start, end, cancelled) = (request.start, request.end, context.cancelled());
+    let selected = context.select(&request.query, start, end)?;
+    let baseline = request.baseline.as_ref().map(|query| context.select(query, start, end));
+    let alone = |selection: Selection| {
+        let (snapshot, selected) = selection.derived();
+        let baseline = Some(Predicate::Not(Box::new(Predicate::All)));
+        snapshot.compare(&RecordSets { selected, baseline, start, end }, &cancelled)
+    };
+    let compared = match baseline.transpose()? {
+        Some(baseline) if selected.query.sets_fields() || baseline.query.sets_fields() => {
+            FieldComparison::of_both(alone(selected)?, alone(baseline)?)
+        }
+        baseline => {
+            let baseline = baseline.map(Selection::stored).transpose()?;
+            let sets = RecordSets { selected: selected.stored()?, baseline, start, end };
+            context.snapshot.compare(&sets, &cancelled)?
+        }
+    };
+    Ok(plan.answer(compared))
+}

@@ -1,0 +1,160 @@
+//! Finds a page of the records of a query with steps.
+
+use needle_sql::steps::RecordPage;
+use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::{DerivedRow, Search};
+
+use super::selection::Selection;
+use crate::cursor::{self, RowPosition};
+use crate::error::QueryError;
+use crate::response::{Order, SearchAnswer, SearchRequest};
+use crate::search::{self, completeness};
+
+/// The length of the first slice of time, and how much longer each further one is. Few slices cover
+/// years, and each costs a plan.
+const FIRST_SLICE_NS: u64 = 1_000_000_000;
+const SLICE_GROWTH: u64 = 8;
+
+/// A position in the order of records.
+type Place = (UnixNanos, RecordId);
+
+impl Selection {
+    /// The page that a request describes.
+    pub(super) fn page(&self, request: &SearchRequest) -> Result<SearchAnswer, QueryError> {
+        let (limit, is_sorted) = (search::limit_of(request)?, self.query.sorts());
+        if is_sorted && request.cursor.is_some() {
+            return Err(QueryError::Parameter(
+                "records after `sort` have no cursor: leave it out, and raise `limit`".to_owned(),
+            ));
+        }
+        let from = request.cursor.as_deref().map(|text| cursor::to_row(request.order, text));
+        let from = from.transpose()?;
+        let rows = self.rows_from(from, request.order, limit + 1)?;
+        let page = &rows[..rows.len().min(limit)];
+        let (found, taken) =
+            self.context.snapshot.records_of_rows(page, &self.context.cancelled())?;
+        let mut answer = SearchAnswer {
+            records: found.records,
+            completeness: completeness(&found.coverage),
+            ..SearchAnswer::default()
+        };
+        match rows.get(taken) {
+            Some(_) if is_sorted => answer.notes.push(format!(
+                "more than these {taken} records match, but records after `sort` have no next \
+                 page: raise the limit, or end the query with `| fields ...` for a whole table"
+            )),
+            Some(next) => {
+                let position = position_after(&rows[..taken], next, from);
+                answer.next_cursor = position.map(|at| cursor::of_row(request.order, at));
+            }
+            None => {}
+        }
+        Ok(answer)
+    }
+
+    /// The first `count` rows after a position.
+    fn rows_from(
+        &self,
+        from: Option<RowPosition>,
+        order: Order,
+        count: usize,
+    ) -> Result<Vec<DerivedRow>, QueryError> {
+        let ascending = order == Order::Ascending;
+        let (after, seen) = match from {
+            Some(RowPosition { place, rows: Some(seen) }) => (before(place, ascending), seen),
+            whole => (whole.map(|position| position.place), 0),
+        };
+        let limit = count.saturating_add(seen);
+        let mut rows = if self.query.is_row_by_row() {
+            self.rows_by_slices(after, ascending, limit)?
+        } else {
+            self.collect(RecordPage::First { limit, ascending, after })?
+        };
+        let is_seen = |row: &&DerivedRow| from.is_some_and(|at| at.place == place_of(row));
+        rows.drain(..rows.iter().take(seen).take_while(is_seen).count());
+        rows.truncate(count);
+        Ok(rows)
+    }
+
+    /// Runs the steps on growing slices of time until they have made enough rows. Each slice begins
+    /// with the next record that matches the filter, so times without records cost nothing.
+    fn rows_by_slices(
+        &self,
+        after: Option<Place>,
+        ascending: bool,
+        limit: usize,
+    ) -> Result<Vec<DerivedRow>, QueryError> {
+        let (predicate, start, end) = (self.filter.clone(), self.start, self.end);
+        let mut rest = Search { predicate, start, end, ascending, after, limit: 1 };
+        let (mut slice, mut length_ns, mut rows) = (self.clone(), FIRST_SLICE_NS, Vec::new());
+        while rows.len() < limit {
+            let next = self.context.snapshot.search(&rest, &self.context.cancelled())?;
+            let is_readable = next.coverage.failures.is_empty();
+            self.context.report.add_failures(next.coverage.failures);
+            (slice.start, slice.end) = (rest.start, rest.end);
+            let is_last = match next.records.first().map(|record| record.common().time) {
+                Some(time) => cut(&mut slice, &mut rest, time, length_ns),
+                // The next match is in a shard that cannot be read, and others may follow it.
+                None if next.more && !is_readable => true,
+                None => break,
+            };
+            let page = RecordPage::First { limit: limit - rows.len(), ascending, after };
+            rows.extend(slice.collect(page)?);
+            if is_last {
+                break;
+            }
+            length_ns = length_ns.saturating_mul(SLICE_GROWTH);
+        }
+        Ok(rows)
+    }
+}
+
+/// Moves the time range from `time` on, in the order of the search, from the rest to the slice.
+/// Returns whether the slice has all of the rest.
+fn cut(slice: &mut Selection, rest: &mut Search, time: UnixNanos, length_ns: u64) -> bool {
+    let border = if rest.ascending {
+        slice.start = Some(time);
+        let border = time.0.checked_add(length_ns).map(UnixNanos);
+        border.filter(|border| rest.end.is_none_or(|end| *border < end))
+    } else {
+        slice.end = time.0.checked_add(1).map(UnixNanos);
+        let border = time.0.checked_sub(length_ns).map(UnixNanos);
+        border.filter(|border| rest.start.is_none_or(|start| *border > start))
+    };
+    match border {
+        Some(_) if rest.ascending => (slice.end, rest.start) = (border, border),
+        Some(_) => (slice.start, rest.end) = (border, border),
+        None => {}
+    }
+    border.is_none()
+}
+
+fn place_of(row: &DerivedRow) -> Place {
+    (row.time, row.record_id)
+}
+
+/// The position after which a record comes first; none if nothing can come before it.
+fn before((time, RecordId(id)): Place, ascending: bool) -> Option<Place> {
+    if !ascending {
+        return Some((time, RecordId(id.saturating_add(1))));
+    }
+    match id.checked_sub(1) {
+        Some(id) => Some((time, RecordId(id))),
+        None => time.0.checked_sub(1).map(|time| (UnixNanos(time), RecordId(u64::MAX))),
+    }
+}
+
+/// The position behind a page that began at `from`. `expand` makes several rows of a record, and
+/// the page can end between them.
+fn position_after(
+    page: &[DerivedRow],
+    next: &DerivedRow,
+    from: Option<RowPosition>,
+) -> Option<RowPosition> {
+    let place = place_of(page.last()?);
+    let rows = (place_of(next) == place).then(|| {
+        let earlier = from.filter(|from| from.place == place).and_then(|from| from.rows);
+        earlier.unwrap_or(0) + page.iter().rev().take_while(|row| place_of(row) == place).count()
+    });
+    Some(RowPosition { place, rows })
+}

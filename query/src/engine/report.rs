@@ -1,0 +1,99 @@
+//! Collects what the parser and the steps of a query have to say, and adds it to the answer.
+
+use std::sync::Arc;
+
+use needle_sql::MemoryCharge;
+use needle_storage::{Coverage, ReadError};
+use parking_lot::Mutex;
+
+use crate::error::QueryError;
+use crate::response::{
+    CompareAnswer, Completeness, CompletenessState, CountAnswer, FieldValuesAnswer, FieldsAnswer,
+    GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer, SearchAnswer,
+    TimeSpentAnswer,
+};
+
+/// The report of one query. Its clones share it.
+#[derive(Clone, Default)]
+pub(super) struct Report(Arc<Mutex<Entries>>);
+
+#[derive(Default)]
+struct Entries {
+    notes: Vec<String>,
+    coverage: Coverage,
+    /// Why the steps have stopped a scan.
+    error: Option<QueryError>,
+    charges: Vec<MemoryCharge>,
+}
+
+impl Report {
+    pub(super) fn add_notes(&self, notes: Vec<String>) {
+        add_new(&mut self.0.lock().notes, notes);
+    }
+
+    pub(super) fn take_notes(&self) -> Vec<String> {
+        std::mem::take(&mut self.0.lock().notes)
+    }
+
+    pub(super) fn add_failures(&self, failures: Vec<String>) {
+        self.0.lock().coverage.add_failures(failures);
+    }
+
+    /// Keeps memory charged until the query ends.
+    pub(super) fn keep(&self, charge: MemoryCharge) {
+        self.0.lock().charges.push(charge);
+    }
+
+    /// The error that stops a scan. The query then fails with `error`.
+    pub(super) fn stop(&self, error: QueryError) -> ReadError {
+        self.0.lock().error = Some(error);
+        ReadError::Cancelled
+    }
+
+    /// The answer with the notes and failures of the report.
+    pub(super) fn complete<T: Answer>(
+        &self,
+        answer: Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
+        let Entries { mut notes, mut coverage, error, .. } = std::mem::take(&mut *self.0.lock());
+        let mut answer = error.map_or(answer, Err)?;
+        let (own_notes, completeness) = answer.remarks();
+        add_new(&mut notes, std::mem::take(own_notes));
+        *own_notes = notes;
+        coverage.failures.retain(|failure| !completeness.reasons.contains(failure));
+        if !coverage.failures.is_empty() {
+            completeness.state = CompletenessState::Partial;
+            completeness.shards_failed += coverage.shards_failed();
+            completeness.reasons.extend(coverage.failures);
+        }
+        Ok(answer)
+    }
+}
+
+fn add_new(known: &mut Vec<String>, notes: Vec<String>) {
+    for note in notes {
+        if !known.contains(&note) {
+            known.push(note);
+        }
+    }
+}
+
+/// The answer of a route that takes a query.
+pub(super) trait Answer: Send + 'static {
+    /// Its notes and its completeness.
+    fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness);
+}
+
+macro_rules! answers {
+    ($($answer:ty),*) => {$(
+        impl Answer for $answer {
+            fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
+                (&mut self.notes, &mut self.completeness)
+            }
+        }
+    )*};
+}
+
+answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
+answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
+answers!(JourneysAnswer);

@@ -1,0 +1,170 @@
+//! Gives a route the records of a query: those that match its filter and pass its steps.
+//!
+//! A route that follows ids reads *stored* records, which a predicate selects. A route that counts
+//! reads *derived* records, which have the fields that the steps set.
+
+use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
+
+use needle_sql::steps::{Inputs, Pipeline, RecordPage, RecordRow};
+use needle_sql::{MemoryCharge, SqlError};
+use needle_storage::model::UnixNanos;
+use needle_storage::predicate::{Predicate, RecordSet};
+use needle_storage::{
+    Coverage, Derivation, DerivedRow, DerivedRowVisitor, ReadError, ReadFields, Snapshot,
+};
+
+use super::context::QueryContext;
+use crate::error::{QueryError, in_order};
+use crate::language::Query;
+use crate::sql::query_error;
+
+/// The records of a query in a time range.
+#[derive(Clone)]
+pub(super) struct Selection {
+    pub(super) context: QueryContext,
+    pub(super) query: Query,
+    /// The filter of the query, narrowed to the ids that records carry.
+    pub(super) filter: Predicate,
+    pub(super) start: Option<UnixNanos>,
+    pub(super) end: Option<UnixNanos>,
+}
+
+impl QueryContext {
+    /// The records of a query in a time range. Every route that reads records begins here.
+    pub(super) fn select(
+        &self,
+        query: &Query,
+        start: Option<UnixNanos>,
+        end: Option<UnixNanos>,
+    ) -> Result<Selection, QueryError> {
+        in_order(start, end)?;
+        query.expect_records()?;
+        let mut filter = query.filter.clone();
+        self.resolve_ids(query, &mut filter)?;
+        self.report.add_notes(query.notes.clone());
+        Ok(Selection { context: self.clone(), query: query.clone(), filter, start, end })
+    }
+}
+
+impl Selection {
+    /// The predicate that selects the stored records.
+    pub(super) fn stored(self) -> Result<Predicate, QueryError> {
+        if self.query.steps.is_empty() {
+            return Ok(self.filter);
+        }
+        let (charge, mut records) = (MemoryCharge::new(&self.context.executor), Vec::new());
+        self.run(RecordPage::Ids, &mut |rows| {
+            // The list and the set exist at the same time.
+            charge.grow(rows.len() * 2 * RecordSet::RECORD_BYTES)?;
+            records.extend(rows.iter().map(|row| (row.record_id, row.time)));
+            Ok(())
+        })?;
+        self.context.report.keep(charge);
+        let among = Predicate::Among(Arc::new(records.into_iter().collect()));
+        // The filter is true of all of them, but with it a scan uses the indexes.
+        Ok(Predicate::And(vec![self.filter, among]))
+    }
+
+    /// The snapshot and the predicate with which a scan reads the derived records.
+    pub(super) fn derived(self) -> (Arc<Snapshot>, Predicate) {
+        let snapshot = self.context.snapshot.clone();
+        if self.query.steps.is_empty() {
+            return (snapshot, self.filter);
+        }
+        (Arc::new(snapshot.derived(Arc::new(self))), Predicate::All)
+    }
+
+    /// The number of rows.
+    pub(super) fn count(&self) -> Result<(u64, Coverage), QueryError> {
+        let (snapshot, cancelled) = (&self.context.snapshot, self.context.cancelled());
+        if self.query.steps.is_empty() {
+            return Ok(snapshot.count(&self.filter, self.start, self.end, &cancelled)?);
+        }
+        let mut count = 0;
+        self.run(RecordPage::Ids, &mut |rows| {
+            count += rows.len() as u64;
+            Ok(())
+        })?;
+        Ok((count, snapshot.coverage_of_parts()))
+    }
+
+    /// The rows of a page of the result.
+    pub(super) fn collect(&self, page: RecordPage) -> Result<Vec<DerivedRow>, QueryError> {
+        let mut all = Vec::new();
+        self.run(page, &mut |rows| {
+            all.extend(rows.into_iter().map(derived_row));
+            Ok(())
+        })?;
+        Ok(all)
+    }
+
+    /// Runs the steps. Their notes and what they could not read go into the report.
+    pub(super) fn run(
+        &self,
+        page: RecordPage,
+        take: &mut dyn FnMut(Vec<RecordRow>) -> Result<(), SqlError>,
+    ) -> Result<(), QueryError> {
+        let Selection { context, query, filter, start, end } = self;
+        let (steps, source) = (&query.steps, context.source());
+        let pipeline =
+            Pipeline { filter: filter.clone(), steps, start: *start, end: *end, zone: None };
+        let inputs = Inputs { source: &source, executor: &context.executor, journeys: &Unstitched };
+        let notes = pipeline.records(inputs, page, take);
+        context.report.add_notes(notes.map_err(|error| query_error(error, query.text()))?);
+        context.report.add_failures(source.coverage().failures);
+        Ok(())
+    }
+}
+
+impl Derivation for Selection {
+    fn rows(
+        &self,
+        read: ReadFields<'_>,
+        take: &mut DerivedRowVisitor<'_>,
+    ) -> Result<(), ReadError> {
+        let needs_fields = match self.query.set_names() {
+            Some(names) => names.iter().any(|name| read.has(name)),
+            None => !read.is_empty(),
+        };
+        let page = if needs_fields { RecordPage::All } else { RecordPage::Ids };
+        // The steps run within a runtime, where the reads of `take` must not block.
+        let (sender, receiver) = sync_channel(1);
+        std::thread::scope(|scope| {
+            let steps = scope.spawn(move || {
+                self.run(page, &mut |rows| {
+                    let rows: Vec<DerivedRow> = rows.into_iter().map(derived_row).collect();
+                    sender.send(rows).map_err(|_| ReadError::Cancelled.into())
+                })
+            });
+            let taken = receiver.into_iter().try_for_each(take);
+            let ran = steps.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            taken?;
+            ran.map_err(|error| self.context.report.stop(error))
+        })
+    }
+}
+
+pub(super) fn derived_row(RecordRow { record_id, time, fields }: RecordRow) -> DerivedRow {
+    DerivedRow { record_id, time, fields }
+}
+
+struct Unstitched;
+
+impl needle_sql::steps::JourneySource for Unstitched {
+    fn journeys(
+        &self,
+        _: &needle_sql::steps::Seeds,
+        _: needle_sql::steps::JourneyDetail,
+        _: &mut needle_sql::steps::JourneyVisitor<'_>,
+    ) -> Result<Coverage, SqlError> {
+        Err(SqlError::Invalid { message: "relations are not supported".to_owned(), position: None })
+    }
+
+    fn reaching(
+        &self,
+        _: &needle_sql::steps::Seeds,
+    ) -> Result<Option<(RecordSet, Coverage)>, SqlError> {
+        Ok(None)
+    }
+}

@@ -1,0 +1,89 @@
+//! Tells what the steps of a query do to its records, so that a route can choose how to read them.
+
+use needle_sql::steps::{Expression, Part, Step, TextFormat};
+use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
+
+use super::query::Query;
+
+impl Query {
+    /// Whether steps follow the filter.
+    pub fn has_steps(&self) -> bool {
+        !self.steps.is_empty()
+    }
+
+    /// Whether the result for a record depends on that record alone.
+    pub fn is_row_by_row(&self) -> bool {
+        self.steps.iter().all(Step::is_row_by_row)
+    }
+
+    /// Whether a step decides the order of the rows.
+    pub fn sorts(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Sort(_)))
+    }
+
+    /// Whether a step adds or replaces fields.
+    pub fn sets_fields(&self) -> bool {
+        self.set_names().is_none_or(|names| !names.is_empty())
+    }
+
+    /// The names of the fields that the steps set; `None` if the text of a record decides them.
+    pub fn set_names(&self) -> Option<Vec<&str>> {
+        let takes_any_name = |step: &Step| {
+            matches!(step, Step::Parse { format: TextFormat::Json | TextFormat::Logfmt, .. })
+        };
+        (!self.steps.iter().any(takes_any_name)).then(|| self.written_names())
+    }
+
+    /// The names of the fields that the query itself gives to its steps.
+    pub fn written_names(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for step in &self.steps {
+            match step {
+                Step::Set(output) | Step::Expand(output) => names.push(output.name.as_str()),
+                Step::Parse { format: TextFormat::Regex(_, groups), .. } => {
+                    names.extend(groups.iter().flatten().map(String::as_str));
+                }
+                _ => {}
+            }
+        }
+        names
+    }
+
+    /// The facet of a name after the steps, given what the name means for stored records.
+    pub(crate) fn facet_after_steps(
+        &self,
+        name: &str,
+        stored: Result<Facet, String>,
+    ) -> Result<Facet, String> {
+        let set = Field::Attribute(vec![name.to_owned()]);
+        let is_written = self.written_names().contains(&name);
+        match stored {
+            Ok(Facet::First(fields)) if is_written || self.set_names().is_none() => {
+                Ok(Facet::First(std::iter::once(set).chain(fields).collect()))
+            }
+            _ if is_written => Ok(Facet::First(vec![set])),
+            stored => stored,
+        }
+    }
+
+    /// A predicate that names every stored field by which the query selects records.
+    pub(crate) fn tested_fields(&self) -> Predicate {
+        let exists =
+            |field: &Field| Predicate::Field { field: field.clone(), test: FieldTest::Exists };
+        let mut tests = vec![self.filter.clone()];
+        for step in self.steps.iter().filter(|step| matches!(step, Step::Where(_))) {
+            step.visit(&mut |part| {
+                match part {
+                    Part::Predicate(predicate) => tests.push(predicate.clone()),
+                    Part::Value(Expression::Stored(field)) => {
+                        tests.extend(field.numbers.iter().map(exists));
+                    }
+                    Part::Value(Expression::Related(_)) => return false,
+                    Part::Value(_) => {}
+                }
+                true
+            });
+        }
+        Predicate::And(tests)
+    }
+}
