@@ -5,7 +5,7 @@
 //! the interval contains 0 (Newcombe, Statistics in Medicine 17 (1998), 873-890, method 10). So a
 //! large difference among few records does not come before a smaller one among many.
 
-use needle_storage::predicate::{Field, Predicate};
+use needle_storage::predicate::{Field, Predicate, duration_keys};
 use needle_storage::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason,
 };
@@ -13,6 +13,7 @@ use needle_storage::{
 use crate::error::QueryError;
 use crate::fields::{attribute_name, column_name, resource_name};
 use crate::histogram::at_most;
+use crate::language::is_on_status_of_logs;
 use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
 use crate::response::{
     CompareAnswer, CompareRequest, FieldDifference, SkippedField, ValueDifference,
@@ -56,6 +57,8 @@ impl ComparePlan {
     /// Collects the fields of a query. It is no surprise that their values differ.
     fn note(&mut self, predicate: &Predicate) {
         match predicate {
+            // The status codes of spans say why they failed.
+            _ if is_on_status_of_logs(predicate) => {}
             Predicate::And(inner) | Predicate::Or(inner) => {
                 inner.iter().for_each(|predicate| self.note(predicate));
             }
@@ -83,6 +86,7 @@ impl ComparePlan {
                 Field::Any(keys) | Field::Anywhere(keys) | Field::Attribute(keys) => {
                     keys.contains(key)
                 }
+                Field::Duration => duration_keys().any(|stated| stated == key),
                 _ => false,
             }),
             ComparedPlace::Resource(key) => self.queried.iter().any(|field| match field {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::{RecordField, ValueKind};
 use needle_storage::predicate::Predicate;
-use needle_storage::predicate::{Facet, Field};
 use needle_storage::{Coverage, FieldCounts, Histogram, HistogramCounts, TimeBuckets};
 
 use crate::error::QueryError;
@@ -63,7 +62,7 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
     for (place, prefix, known) in parts {
         for (key, kinds) in known {
             let is_free = |name: &str| fields.iter().all(|field| field.name != name);
-            let own = key.starts_with(prefix) || (is_bare(key) && is_free(key));
+            let own = key.starts_with(prefix) || (language::is_attribute(key) && is_free(key));
             let name = if own { key.clone() } else { format!("{prefix}{key}") };
             let summary = summary(name, place, kinds);
             // The event names of logs and of spans are one field.
@@ -95,18 +94,16 @@ pub(crate) fn column_name(column: &str) -> Option<&'static str> {
 
 /// The name of a record attribute in queries.
 pub(crate) fn attribute_name(key: &str) -> String {
-    if is_bare(key) { key.to_owned() } else { format!("attr.{key}") }
+    if language::is_attribute(key) { key.to_owned() } else { format!("attr.{key}") }
 }
 
 /// The name of a resource attribute in queries.
 pub(crate) fn resource_name(key: &str, is_attribute_too: bool) -> String {
-    if is_bare(key) && !is_attribute_too { key.to_owned() } else { format!("resource.{key}") }
-}
-
-/// Whether a query finds an attribute by its key alone.
-fn is_bare(key: &str) -> bool {
-    let Ok(Facet::First(fields)) = language::facet(key) else { return false };
-    matches!(fields.as_slice(), [Field::Anywhere(keys)] if keys[0] == key)
+    if language::is_attribute(key) && !is_attribute_too {
+        key.to_owned()
+    } else {
+        format!("resource.{key}")
+    }
 }
 
 /// Adds the counts of another field with the same name.
@@ -190,6 +187,7 @@ impl ValuesPlan {
 mod tests {
     use needle_storage::Group;
     use needle_storage::model::column;
+    use needle_storage::predicate::{Facet, Field};
 
     use super::*;
 

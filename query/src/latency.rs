@@ -1,12 +1,13 @@
-//! How long spans took over time: the numbers of a heat map.
+//! Counts how long records took over time: the numbers of a heat map. Logs count if they state a
+//! duration.
 //!
 //! Durations fall into bands, two for each power of two, so that a band's end is 1.4 times its
 //! beginning.
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::{RecordsView, Signal, StatusCode, UnixNanos, column};
-use needle_storage::predicate::Predicate;
+use needle_storage::model::{RecordsView, Severity, Signal, StatusCode, UnixNanos, column};
+use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
 use needle_storage::{ColumnScan, Coverage, TimeBuckets};
 
 use crate::error::QueryError;
@@ -14,10 +15,12 @@ use crate::histogram;
 use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
 use crate::search::completeness;
 
-const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::DURATION, column::STATUS_CODE];
+const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::STATUS_CODE, column::SEVERITY_NUMBER];
+static HAS_DURATION: Predicate =
+    Predicate::Field { field: Field::Duration, test: FieldTest::Exists };
 const BANDS_PER_POWER: f64 = 2.0;
 
-/// Which spans are read, and how their times are divided.
+/// Which records are read, and how their times are divided.
 pub(crate) struct Plan {
     pub(crate) predicate: Predicate,
     start: Option<UnixNanos>,
@@ -32,7 +35,7 @@ impl Plan {
         bounds: Option<(UnixNanos, UnixNanos)>,
     ) -> Result<Plan, QueryError> {
         let LatencyRequest { start, end, buckets, .. } = request;
-        let predicate = Predicate::And(vec![Predicate::Signal(Signal::Spans), predicate]);
+        let predicate = Predicate::And(vec![HAS_DURATION.clone(), predicate]);
         let divided = HistogramRequest {
             start: *start,
             end: *end,
@@ -54,7 +57,7 @@ impl Plan {
             end: self.end,
             columns: &COLUMNS,
             attributes: &[],
-            also: None,
+            also: Some(&HAS_DURATION),
         }
     }
 
@@ -78,24 +81,28 @@ impl Plan {
     }
 }
 
-/// Counts spans by time and duration.
+/// Counts records by time and duration.
 pub(crate) struct Tally {
     buckets: TimeBuckets,
-    /// Spans and failed ones by bucket of time.
+    /// Records and failed ones by bucket of time.
     bands: BTreeMap<i32, [Vec<u64>; 2]>,
 }
 
 impl Tally {
     pub(crate) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         let TimeBuckets { first, width_ns, count } = self.buckets;
+        let durations = DurationReader::new(view);
         for row in rows.iter().map(|row| *row as usize) {
             let bucket = (view.time(row).0.saturating_sub(first.0) / width_ns.max(1)) as usize;
-            let band = band_of(view.duration_ns(row).unwrap_or(0));
+            let band = band_of(durations.get(row).unwrap_or(0));
             let [counts, errors] =
                 self.bands.entry(band).or_insert_with(|| [vec![0; count], vec![0; count]]);
             let bucket = bucket.min(count - 1);
             counts[bucket] += 1;
-            errors[bucket] += u64::from(view.status(row) == Some(StatusCode::ERROR));
+            errors[bucket] += u64::from(match view.signal {
+                Signal::Spans => view.status(row) == Some(StatusCode::ERROR),
+                Signal::Logs => view.severity(row) >= Severity::ERROR,
+            });
         }
     }
 

@@ -21,6 +21,8 @@ mod language;
 mod latency;
 mod limits;
 mod metrics;
+#[cfg(test)]
+mod name_tests;
 mod neighbor_clocks;
 mod patterns;
 mod peer_names;

@@ -21,6 +21,9 @@ use crate::table::{Cell, Table};
 pub(crate) const START: u64 = 1_772_334_000_000_000_000;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 
+/// The logs of this service have no resource, like those that are sent as JSON.
+pub(crate) const WITHOUT_RESOURCE: &str = "script";
+
 /// The values of a record.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
@@ -126,7 +129,8 @@ fn decoded(rows: &[Row], signal: Signal) -> DecodedRequest {
                 ..SpanRow::default()
             });
         } else {
-            logs.set_resource(Some(&resource), Some(row.service));
+            let resource = Some(resource.as_str()).filter(|_| row.service != WITHOUT_RESOURCE);
+            logs.set_resource(resource, Some(row.service));
             row.attributes.iter().for_each(|(key, value)| logs.attributes().push(key, value));
             let body = Some((ValueKind::String, row.text));
             logs.append(&LogRow {

@@ -7,7 +7,7 @@ use needle_storage::FieldCounts;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
-use crate::language::{LEVELS, NAMES, are_log_durations, has_other_meaning, nearest};
+use crate::language::{LEVELS, NAMES, has_other_meaning, nearest};
 
 /// The warnings for a query whose result `is_empty` or not. `known` returns the existing fields:
 /// first only those that are cheap to read, and all of them before a field is reported as missing.
@@ -66,17 +66,15 @@ fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predic
     }
 }
 
-/// The attribute keys of a field. `event.name` and the durations of logs are alternatives of other
-/// fields and do not count.
+/// The attribute keys of a field. `event.name` is the alternative of another field and does not
+/// count.
 fn keys(field: &Field) -> Option<&[String]> {
     match field {
         Field::Any(keys)
         | Field::Anywhere(keys)
         | Field::Attribute(keys)
         | Field::Resource(keys)
-        | Field::Within(_, keys) => {
-            Some(keys.as_slice()).filter(|keys| keys[0] != "event.name" && !are_log_durations(keys))
-        }
+        | Field::Within(_, keys) => Some(keys.as_slice()).filter(|keys| keys[0] != "event.name"),
         _ => None,
     }
 }

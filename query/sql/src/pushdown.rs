@@ -153,7 +153,10 @@ fn time(operator: Operator, literal: &ScalarValue) -> Option<PushedFilter> {
 
 fn comparison(column: &NamedColumn, operator: Operator, literal: &ScalarValue) -> TranslatedFilter {
     match &column.column {
-        TableColumn::Scalar(_) | TableColumn::Matches(_) => None,
+        TableColumn::Scalar(_)
+        | TableColumn::Id(_)
+        | TableColumn::Identity(_)
+        | TableColumn::Matches(_) => None,
         TableColumn::Record(record) => record_comparison(*record, operator, literal),
         TableColumn::Text(Facet::First(fields)) if fields.as_slice() == [Field::Service] => {
             service(operator, text(literal)?)

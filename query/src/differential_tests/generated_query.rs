@@ -188,10 +188,14 @@ impl GeneratedQuery {
             Time(order, time) => accepts(order, row.time.cmp(time)),
             Duration(order, text) => {
                 let wanted_ns = typed(text).1.unwrap_or(0.0);
-                let of_span =
-                    row.span && accepts(order, (row.duration_ns as f64).total_cmp(&wanted_ns));
-                let took = value_of(row, "took_ms");
-                of_span || took.is_some_and(|value| compared(value, "took_ms", order, text))
+                let own_ns = match value_of(row, "took_ms") {
+                    _ if row.span => Some(row.duration_ns as f64),
+                    Some(Value::Int(millis)) => Some(*millis as f64 * 1e6),
+                    Some(Value::Double(millis)) => Some(millis * 1e6).filter(|ns| ns.is_finite()),
+                    Some(Value::String(own)) => typed(own).0.map(|ms| ms * 1e6).or(typed(own).1),
+                    _ => None,
+                };
+                own_ns.is_some_and(|own_ns| accepts(order, own_ns.total_cmp(&wanted_ns)))
             }
             Attribute(key, order, literal) => {
                 value_of(row, key).is_some_and(|value| compared(value, key, order, literal))
@@ -323,7 +327,7 @@ fn compared(value: &Value, key: &str, order: &str, literal: &str) -> bool {
     match value {
         Value::Int(own) => by_number(*own as f64),
         Value::Double(own) => by_number(*own),
-        Value::Bool(own) => accepts(order, own.to_string().as_str().cmp(literal)),
+        Value::Bool(own) => order == ":" && own.to_string() == literal,
         Value::Array(values) => values.iter().any(|value| compared(value, key, order, literal)),
         Value::String(own) if order == ":" => own == literal,
         Value::String(own) => {

@@ -1,9 +1,9 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
 use needle_sql::steps::StoredField;
-use needle_storage::model::Within;
-use needle_storage::predicate::{Facet, Field, IdKind};
-use needle_storage::{RecordColumn, TableColumn};
+use needle_storage::TableColumn;
+use needle_storage::model::{Signal, Within};
+use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 
 /// What `name:` refers to.
 #[derive(Clone, Debug, PartialEq)]
@@ -228,23 +228,74 @@ pub(super) fn target(name: &str) -> Target {
     }
 }
 
-/// How the steps after a pipe read a name from stored records.
-#[allow(dead_code)]
-pub(super) fn stored(name: &str) -> Result<StoredField, String> {
-    let text = |fields| TableColumn::Text(Facet::First(fields));
-    let id = |column| (TableColumn::Record(column), Vec::new());
-    let (values, numbers) = match target(name) {
-        Target::Fields(fields) => (text(fields.clone()), fields),
-        Target::Kind => (TableColumn::Text(Facet::Signal), Vec::new()),
-        Target::Status => (text(vec![Field::Status]), vec![Field::Anywhere(status_code_keys())]),
-        Target::Id(IdKind::Trace) => id(RecordColumn::TraceId),
-        Target::Id(IdKind::Span) => id(RecordColumn::SpanId),
-        Target::Id(IdKind::Request | IdKind::Any) => id(RecordColumn::RequestId),
+/// The places of the value that groups, functions, facets and SQL read under a name: the first one
+/// that a record has. A condition on the name tests the same places, and one match is enough.
+pub(crate) fn places(name: &str) -> Result<Vec<Field>, String> {
+    let attribute = own_attribute(name);
+    let places: Vec<Field> = match target(name) {
+        Target::Fields(fields) if [Field::Time, Field::Duration].contains(&fields[0]) => fields,
+        Target::Fields(fields) => fields.into_iter().chain(attribute).collect(),
+        Target::Status => vec![Field::Status, Field::Anywhere(status_code_keys())],
+        // Every record is a log or a span, and nearly every one has some id.
+        Target::Kind => attribute.into_iter().chain([Field::Signal]).collect(),
+        Target::Id(IdKind::Any) => {
+            attribute.into_iter().chain([Field::Id(IdKind::Any, None)]).collect()
+        }
+        Target::Id(kind) if may_be_no_id(name) => {
+            std::iter::once(Field::Id(kind, None)).chain(attribute).collect()
+        }
+        Target::Id(kind) => vec![Field::Id(kind, Some(name.to_owned()))],
         Target::Has | Target::Is => {
             return Err(format!("`{name}` is a test, not a field: use it in a condition"));
         }
     };
+    let moved = json_log_field(name).map(|field| Field::OfPlainLog(Box::new(field)));
+    Ok(places.into_iter().chain(moved).collect())
+}
+
+/// How the steps after a pipe read a name from stored records.
+pub(super) fn stored(name: &str) -> Result<StoredField, String> {
+    let places = places(name)?;
+    let numbers = match places.as_slice() {
+        [Field::Id(..), ..] => Vec::new(),
+        [Field::Severity, ..] => vec![Field::Severity],
+        // A span has a status and a status code.
+        [Field::Status, codes @ ..] => codes.to_vec(),
+        [attribute, Field::Signal | Field::Id(..)] => vec![attribute.clone()],
+        all => all.to_vec(),
+    };
+    let values = match target(name) {
+        Target::Id(_) => TableColumn::Id(places),
+        _ => TableColumn::Text(Facet::First(places)),
+    };
     Ok(StoredField { name: name.to_owned(), values, numbers })
+}
+
+/// The facet for a field name. Records are grouped by its values.
+pub(crate) fn facet(name: &str) -> Result<Facet, String> {
+    let places = places(name)?;
+    match places.as_slice() {
+        [Field::Time] => Err(format!(
+            "`{name}` has a different value on nearly every record: use a histogram to count over \
+             time"
+        )),
+        [Field::Id(..)] => Err(format!(
+            "`{name}` has a different value on nearly every record: count by a field with fewer \
+             values, such as service or level"
+        )),
+        _ => Ok(Facet::First(places)),
+    }
+}
+
+/// Whether a name of an id is also a common name of other values, as in `request:"GET /cart"`.
+pub(super) fn may_be_no_id(name: &str) -> bool {
+    ["id", "trace", "request", "span"].iter().any(|short| short.eq_ignore_ascii_case(name))
+}
+
+/// Whether a name means the attribute with this key in the first place.
+pub(crate) fn is_attribute(name: &str) -> bool {
+    matches!(target(name), Target::Fields(fields)
+        if matches!(fields.as_slice(), [Field::Anywhere(keys)] if keys[0] == name))
 }
 
 /// The fields of scopes, events and links that are not attributes.
@@ -327,30 +378,12 @@ const STATUS_CODES: [&str; 9] = [
     "http.status",
 ];
 
-/// Attributes of logs that `duration` also searches. Those of a line have the unit of its first
-/// key; text such as `12.5ms` has its own.
-///
-/// nginx writes `$request_time` in seconds (ngx_http_log_module), as do the metrics of the semantic
-/// conventions; pino-http writes `responseTime` in milliseconds.
-pub(super) const LOG_DURATIONS: [&[&str]; 3] = [
-    &["elapsed", "latency", "took"],
-    &[
-        "duration_ms",
-        "durationMs",
-        "elapsed_ms",
-        "elapsedMs",
-        "latency_ms",
-        "latencyMs",
-        "took_ms",
-        "response_time_ms",
-        "responseTime",
-    ],
-    &["duration_s", "duration_seconds", "request_time", "http.server.request.duration"],
-];
-
-/// Whether a field has these keys only because `duration` also searches them.
-pub(crate) fn are_log_durations(keys: &[String]) -> bool {
-    LOG_DURATIONS.iter().any(|names| *names == keys)
+/// Whether a condition is the part of `status:error` that searches the status codes of logs.
+pub(crate) fn is_on_status_of_logs(predicate: &Predicate) -> bool {
+    matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [
+        Predicate::Signal(Signal::Logs),
+        Predicate::Field { field: Field::Anywhere(keys), .. },
+    ] if *keys == STATUS_CODES))
 }
 
 #[cfg(test)]

@@ -39,6 +39,8 @@ fn text(test: &TextTest) -> String {
         TextTest::Word(word) => format!("word {word}"),
         TextTest::Prefix(prefix) => format!("word {prefix}..."),
         TextTest::Phrase(words) => format!("words {}", words.join(" ")),
+        TextTest::PhrasePrefix(words) => format!("words {}...", words.join(" ")),
+        TextTest::Stars(regex) => format!("stars {regex}"),
         TextTest::Regex(regex) => format!("regex {regex}"),
     }
 }
@@ -113,7 +115,9 @@ fn positive_words(predicate: &Predicate, found: &mut Vec<String>) {
             inner.iter().for_each(|inner| positive_words(inner, found));
         }
         Predicate::Text(TextTest::Word(word) | TextTest::Prefix(word)) => found.push(word.clone()),
-        Predicate::Text(TextTest::Phrase(words)) => found.extend(words.iter().cloned()),
+        Predicate::Text(TextTest::Phrase(words) | TextTest::PhrasePrefix(words)) => {
+            found.extend(words.iter().cloned());
+        }
         _ => {}
     }
 }

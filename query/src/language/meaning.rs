@@ -44,12 +44,9 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     let mut places: Vec<Predicate> = field.into_iter().collect();
     let is_text = matches!(&target, Target::Fields(fields) if fields == &[Field::Body]);
     places.extend(attribute.map(|field| on_attribute(field, operand, is_text)).transpose()?);
-    if matches!(&target, Target::Fields(fields) if fields == &[Field::Duration]) {
-        let of_logs = fields::LOG_DURATIONS.iter().map(|keys| {
-            let keys = keys.iter().map(|key| (*key).to_owned()).collect();
-            field_predicate(&Field::Attribute(keys), operand)
-        });
-        places.extend(of_logs.collect::<Result<Vec<_>, _>>()?);
+    if target == Target::Status {
+        let code = field_predicate(&Field::Anywhere(fields::status_code_keys()), operand)?;
+        places.push(Predicate::And(vec![Predicate::Signal(Signal::Logs), code]));
     }
     // Ingest keeps a value as an attribute if it is not a valid time. So an invalid time in the
     // query is no error here.
@@ -141,8 +138,7 @@ fn equal_or_not(
 /// with the same name: `request:"GET /cart"`.
 fn id(kind: IdKind, name: &str, operand: &Operand) -> Result<Option<Predicate>, LanguageError> {
     let text = operand.as_written();
-    let may_be_other =
-        ["id", "trace", "request", "span"].contains(&name.to_ascii_lowercase().as_str());
+    let may_be_other = fields::may_be_no_id(name);
     if operand.is_any() {
         return equal_or_not(operand, "an id", Predicate::HasId(kind)).map(Some);
     }

@@ -2,8 +2,8 @@
 //! result.
 
 use needle_sql::{Aggregate, Direction, Function, GroupKey, Pipe};
-use needle_storage::predicate::{Facet, Field, IdKind};
-use needle_storage::{RecordColumn, TableColumn};
+use needle_storage::TableColumn;
+use needle_storage::predicate::Field;
 
 use super::error::{LanguageError, suggestion};
 use super::fields::{self, Target};
@@ -433,15 +433,7 @@ fn measure(
 
 /// The column to group by for a field name.
 fn group_column(name: &str, position: usize) -> Result<TableColumn, LanguageError> {
-    Ok(match fields::target(name) {
-        Target::Fields(fields) => TableColumn::Text(Facet::First(fields)),
-        Target::Kind => TableColumn::Text(Facet::Signal),
-        Target::Status => TableColumn::Text(Facet::First(vec![Field::Status])),
-        Target::Id(IdKind::Trace) => TableColumn::Record(RecordColumn::TraceId),
-        Target::Id(IdKind::Span) => TableColumn::Record(RecordColumn::SpanId),
-        Target::Id(IdKind::Request | IdKind::Any) => TableColumn::Record(RecordColumn::RequestId),
-        Target::Has | Target::Is => return Err(not_a_field(name, position)),
-    })
+    fields::stored(name).map(|field| field.values).map_err(|_| not_a_field(name, position))
 }
 
 /// The fields that a column is read from.

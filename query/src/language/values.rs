@@ -458,20 +458,18 @@ pub(super) fn bare_predicate(
         }));
     }
     if stars == [text.len() - 1] && ends_with_word(&text[..text.len() - 1]) {
-        let mut words = lowercase_words(&text[..text.len() - 1]);
-        let prefix = words.pop().expect("it ends with a letter or digit");
-        let prefix = Predicate::Text(TextTest::Prefix(prefix));
-        return Ok(Some(match phrase(words) {
-            Some(before) => Predicate::And(vec![Predicate::Text(before), prefix]),
-            None => prefix,
-        }));
+        let words = lowercase_words(&text[..text.len() - 1]);
+        return Ok(Some(Predicate::Text(match words.as_slice() {
+            [prefix] => TextTest::Prefix(prefix.clone()),
+            _ => TextTest::PhrasePrefix(words),
+        })));
     }
     let inside = pieces(text, stars);
     if inside.iter().all(String::is_empty) {
         return Ok(Some(Predicate::All));
     }
     compile(&inside.join(r"\S*"), true, position)
-        .map(|regex| Some(Predicate::Text(TextTest::Regex(regex))))
+        .map(|regex| Some(Predicate::Text(TextTest::Stars(regex))))
 }
 
 fn phrase(mut words: Vec<String>) -> Option<TextTest> {

@@ -20,14 +20,17 @@ fn collect(predicate: &Predicate, patterns: &mut Vec<String>) {
         Predicate::Text(test) => patterns.push(match test {
             TextTest::Word(word) => in_any_form(word),
             TextTest::Prefix(word) => format!(r"{}\w*", in_any_form(word)),
-            TextTest::Phrase(words) => {
-                let words: Vec<String> = words.iter().map(|word| in_any_form(word)).collect();
-                words.join("[[:punct:][:space:]]*")
-            }
-            TextTest::Regex(regex) => format!("(?:{regex})"),
+            TextTest::Phrase(words) => phrase(words),
+            TextTest::PhrasePrefix(words) => format!(r"{}\w*", phrase(words)),
+            TextTest::Regex(regex) | TextTest::Stars(regex) => format!("(?:{regex})"),
         }),
         _ => {}
     }
+}
+
+fn phrase(words: &[String]) -> String {
+    let words: Vec<String> = words.iter().map(|word| in_any_form(word)).collect();
+    words.join("[[:punct:][:space:]]*")
 }
 
 /// A word in any case, composed or decomposed.

@@ -29,6 +29,14 @@ impl Signal {
         }
     }
 
+    /// `log` or `span`: the kind of one record.
+    pub(crate) fn of_record(self) -> &'static str {
+        match self {
+            Signal::Logs => "log",
+            Signal::Spans => "span",
+        }
+    }
+
     /// The column with the time by which records are sorted.
     pub(crate) fn time_column(self) -> &'static str {
         match self {

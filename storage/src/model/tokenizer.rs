@@ -87,16 +87,25 @@ impl SplitText {
 
     /// Whether it has these lower-case words in sequence.
     pub(crate) fn has_phrase(&self, words: &[impl AsRef<str>]) -> bool {
+        self.has_sequence(words, is_edge)
+    }
+
+    /// The same, but the last word may go on in the text.
+    pub(crate) fn has_phrase_prefix(&self, words: &[impl AsRef<str>]) -> bool {
+        self.has_sequence(words, |_, _| true)
+    }
+
+    fn has_sequence(&self, words: &[impl AsRef<str>], may_end: fn(&str, usize) -> bool) -> bool {
         let Some(first) = words.first() else { return true };
         self.forms().any(|form| {
             starts(form, first.as_ref()).any(|start| {
                 let end = words.iter().try_fold(start, |at, word| {
-                    let rest = &form[at..];
+                    let rest = is_edge(form, at).then(|| &form[at..])?;
                     let rest =
                         rest.strip_prefix(' ').unwrap_or(rest).strip_prefix(word.as_ref())?;
-                    Some(form.len() - rest.len()).filter(|end| is_edge(form, *end))
+                    Some(form.len() - rest.len())
                 });
-                end.is_some()
+                end.is_some_and(|end| may_end(form, end))
             })
         })
     }

@@ -124,6 +124,16 @@ impl<'a> ColumnValue<'a> {
         }
     }
 
+    /// Whether groups and functions take it for no value: null and NaN. Ingest stores the `NaN`
+    /// of a JSON line as text.
+    pub(crate) fn is_null(&self) -> bool {
+        match self {
+            ColumnValue::Text(kind, text) => *kind == ValueKind::Empty || *text == "NaN",
+            ColumnValue::Double(number) => number.is_nan(),
+            ColumnValue::Int(_) | ColumnValue::Bool(_) => false,
+        }
+    }
+
     /// The number, also if it is written as text.
     pub fn number(&self) -> Option<f64> {
         match self {

@@ -1,5 +1,7 @@
 //! Evaluates a predicate on a row.
 
+use super::durations::duration_of;
+use super::id_values::id_of;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
@@ -155,7 +157,7 @@ pub(super) fn field_holds(
     match field {
         Field::Time => time_holds(test, view.time(row)),
         Field::Severity => severity_holds(test, view, row),
-        Field::Duration => view.duration_ns(row).is_some_and(|ns| duration_holds(test, ns)),
+        Field::Duration => duration_of(view, row).is_some_and(|ns| duration_holds(test, ns)),
         Field::Service => text_field_holds(test, Some(view.service(row))),
         Field::Body => view.body(row).is_some_and(|body| body_holds(test, body)),
         Field::Name => text_field_holds(test, view.name(row)),
@@ -174,7 +176,17 @@ pub(super) fn field_holds(
         Field::Anywhere(keys) => places_of(keys).any(|place| field_holds(&place, test, view, row)),
         Field::Within(within, keys) => WithinReader::new(*within, keys, view)
             .is_some_and(|reader| reader.holds(row, &[test], &mut Vec::new())),
+        Field::Signal => word_holds(test, view.signal.of_record()),
+        Field::Id(kind, key) => {
+            text_field_holds(test, id_of(*kind, key.as_deref(), view, row).as_deref())
+        }
+        Field::OfPlainLog(field) => is_plain_log(view, row) && field_holds(field, test, view, row),
     }
+}
+
+/// Whether a row is a log without a resource.
+pub(super) fn is_plain_log(view: &RecordsView<'_>, row: usize) -> bool {
+    view.signal == Signal::Logs && view.resource().is_none_or(|all| all.code(row).is_none())
 }
 
 /// The first of these attributes that a row has.
@@ -183,17 +195,20 @@ pub(super) fn attribute<'a>(
     view: &RecordsView<'a>,
     row: usize,
 ) -> Option<ColumnValue<'a>> {
-    keys.iter().find_map(|key| {
-        // A key with a separate column may also be in the general one, if a row has a value of
-        // another kind.
-        let own = view
-            .attribute_columns()
-            .iter()
-            .filter(|column| column.key == key)
-            .find_map(|column| column.get(row));
-        own.or_else(|| {
-            view.other_attributes(row).find(|(name, _)| name == key).map(|(_, value)| value)
-        })
+    keys.iter().find_map(|key| attribute_of(key, view, row))
+}
+
+/// The attribute of a row with this key.
+pub(super) fn attribute_of<'a>(
+    key: &str,
+    view: &RecordsView<'a>,
+    row: usize,
+) -> Option<ColumnValue<'a>> {
+    // A key with a separate column may also be in the general one, if a row has a value of another
+    // kind.
+    let mut own = view.attribute_columns().iter().filter(|column| column.key == key);
+    own.find_map(|column| column.get(row)).or_else(|| {
+        view.other_attributes(row).find(|(name, _)| *name == key).map(|(_, value)| value)
     })
 }
 
@@ -211,14 +226,14 @@ pub(super) struct AttributeReader<'q, 'v> {
 }
 
 impl<'q, 'v> AttributeReader<'q, 'v> {
-    pub(super) fn new(keys: &'q [String], view: &'q RecordsView<'v>) -> AttributeReader<'q, 'v> {
+    pub(super) fn new(
+        keys: impl IntoIterator<Item = &'q str>,
+        view: &'q RecordsView<'v>,
+    ) -> AttributeReader<'q, 'v> {
         let columns = |key: &str| {
             view.attribute_columns().iter().filter(|column| column.key == key).copied().collect()
         };
-        AttributeReader {
-            view,
-            keys: keys.iter().map(|key| (key.as_str(), columns(key))).collect(),
-        }
+        AttributeReader { view, keys: keys.into_iter().map(|key| (key, columns(key))).collect() }
     }
 
     /// The value of the first key that a row has.
@@ -313,7 +328,7 @@ pub(super) fn word_holds(test: &FieldTest, text: &str) -> bool {
     value_holds(test, ColumnValue::Text(ValueKind::String, text))
 }
 
-fn duration_holds(test: &FieldTest, nanos: i64) -> bool {
+pub(super) fn duration_holds(test: &FieldTest, nanos: i64) -> bool {
     match test {
         FieldTest::Compare(comparison, Literal { duration_ns: Some(wanted), .. }) => {
             comparison.matches((nanos as f64).total_cmp(wanted))

@@ -7,11 +7,13 @@ use arrow::buffer::NullBuffer;
 use arrow::datatypes::{Int32Type, UInt8Type};
 use serde::{Deserialize, Serialize};
 
-use super::Field;
+use super::evaluate::is_plain_log;
+use super::id_values::id_of;
 use super::within::WithinReader;
+use super::{DurationReader, Field, IdKind};
 use crate::model::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordsView, Severity, Signal,
-    SpanKind, StatusCode, Value, Within, column,
+    SpanKind, StatusCode, Value, ValueKind, Within, column,
 };
 
 /// The field by which records are grouped.
@@ -20,8 +22,14 @@ pub enum Facet {
     /// `log` or `span`.
     Signal,
     /// The first of these fields that a record has. Levels are grouped by their word: `info` is 9
-    /// to 12.
+    /// to 12. If that field is null or NaN, the record has no value.
     First(Vec<Field>),
+}
+
+/// Those of some alternative fields that can give a record of this signal its value.
+pub fn deciding(fields: &[Field], signal: Signal) -> &[Field] {
+    let last = fields.iter().position(|field| field.is_in_all(signal));
+    last.map_or(fields, |last| &fields[..=last])
 }
 
 /// Integers below this limit are looked up once and then cached, like the entries of a dictionary.
@@ -30,6 +38,8 @@ const SMALL_NUMBERS: i64 = 1_024;
 const UNKNOWN: u32 = u32::MAX;
 /// Marks a code without a value.
 const ABSENT: u32 = u32::MAX - 1;
+/// Marks a code whose value is null. It hides the values of further columns, as in a condition.
+const NULL: u32 = u32::MAX - 2;
 
 /// The values of a facet in one view, as numbers that the caller assigns.
 pub(crate) struct FacetValues<'v, 'a> {
@@ -53,6 +63,27 @@ enum FacetColumn<'v, 'a> {
     OtherAttributes(&'v RecordsView<'a>, &'v str),
     Resource(DictionaryView<'a>, &'v [String]),
     Within(WithinReader<'v, 'a>),
+    Durations(DurationReader<'v, 'a>),
+    Id(&'v RecordsView<'a>, IdKind, Option<&'v str>),
+    OfPlainLogs(&'v RecordsView<'a>, Box<FacetColumn<'v, 'a>>),
+}
+
+/// What a column has in a row.
+enum Found<'a> {
+    Null,
+    Text(Cow<'a, str>),
+}
+
+impl<'a> Found<'a> {
+    fn of(value: ColumnValue<'a>) -> Found<'a> {
+        if value.is_null() { Found::Null } else { Found::Text(value.text()) }
+    }
+
+    fn of_owned(value: &Value) -> Found<'a> {
+        let text = value.text();
+        let is_null = ColumnValue::Text(value.kind(), &text).is_null();
+        if is_null { Found::Null } else { Found::Text(text.into()) }
+    }
 }
 
 impl<'v, 'a> FacetValues<'v, 'a> {
@@ -63,7 +94,9 @@ impl<'v, 'a> FacetValues<'v, 'a> {
             None => {}
             Some(Facet::Signal) => places.push(FacetColumn::Signal(view.signal)),
             Some(Facet::First(fields)) => {
-                fields.iter().for_each(|field| add_places(field, view, &mut places));
+                deciding(fields, view.signal)
+                    .iter()
+                    .for_each(|field| add_places(field, view, &mut places));
             }
         }
         FacetValues {
@@ -80,7 +113,11 @@ impl<'v, 'a> FacetValues<'v, 'a> {
         number_of: &mut dyn FnMut(&str) -> u32,
     ) -> Option<u32> {
         for (place, known) in &mut self.places {
-            let mut look_up = || place.text(row).map_or(ABSENT, |text| number_of(&text));
+            let mut look_up = || match place.value(row) {
+                None => ABSENT,
+                Some(Found::Null) => NULL,
+                Some(Found::Text(text)) => number_of(&text),
+            };
             let number = match place.code(row) {
                 None => look_up(),
                 Some(code) => match known.get(code) {
@@ -93,7 +130,7 @@ impl<'v, 'a> FacetValues<'v, 'a> {
                 },
             };
             if number != ABSENT {
-                return Some(number);
+                return Some(number).filter(|number| *number != NULL);
             }
         }
         None
@@ -175,9 +212,13 @@ impl FacetValues<'_, '_> {
     pub(crate) fn as_dictionary(&self) -> Option<(&StringArray, &[i32])> {
         let (place, _) = self.places.first()?;
         let texts = place.dictionary().filter(|_| !matches!(place, FacetColumn::Resource(..)))?;
-        let is_unnamed = matches!(place, FacetColumn::Services(_))
-            && texts.values().iter().any(|name| name == Some(""));
-        (!is_unnamed).then_some((texts.values(), texts.codes()?))
+        let is_no_value = |text: &str| match place {
+            FacetColumn::Services(_) => text.is_empty(),
+            FacetColumn::Attribute(_) => ColumnValue::Text(ValueKind::String, text).is_null(),
+            _ => false,
+        };
+        let codes = texts.codes()?;
+        (!texts.values().iter().flatten().any(is_no_value)).then_some((texts.values(), codes))
     }
 }
 
@@ -242,9 +283,16 @@ fn add_places<'v, 'a>(
             places.extend(numbers.map(|numbers| FacetColumn::Level(view, numbers.values())));
         }
         Field::Body => places.extend(plain(column::BODY)),
-        Field::Duration => places.push(FacetColumn::Row(view, |view, row| {
-            view.duration_ns(row).map(|nanos| nanos.to_string().into())
-        })),
+        Field::Duration => {
+            let durations = Some(DurationReader::new(view)).filter(DurationReader::may_have_values);
+            places.extend(durations.map(FacetColumn::Durations));
+        }
+        Field::Signal => places.push(FacetColumn::Signal(view.signal)),
+        Field::Id(kind, key) => {
+            let key = key.as_deref().filter(|key| view.has_attribute(key));
+            places.push(FacetColumn::Id(view, *kind, key));
+        }
+        Field::OfPlainLog(field) => add_of_plain_logs(field, view, places),
         Field::Status => places.extend(named(column::STATUS_CODE, |code| StatusCode(code).name())),
         Field::StatusMessage => places.extend(plain(column::STATUS_MESSAGE)),
         Field::SpanKind => places.extend(named(column::KIND, |kind| SpanKind(kind).name())),
@@ -265,6 +313,22 @@ fn add_places<'v, 'a>(
             let within = Within::ALL.into_iter();
             let readers = within.filter_map(|within| WithinReader::new(within, keys, view));
             places.extend(readers.filter(WithinReader::may_have_values).map(FacetColumn::Within));
+        }
+    }
+}
+
+fn add_of_plain_logs<'v, 'a>(
+    field: &'v Field,
+    view: &'v RecordsView<'a>,
+    places: &mut Vec<FacetColumn<'v, 'a>>,
+) {
+    match (0..view.len()).filter(|row| is_plain_log(view, *row)).count() {
+        0 => {}
+        all if all == view.len() => add_places(field, view, places),
+        _ => {
+            let mut own = Vec::new();
+            add_places(field, view, &mut own);
+            places.extend(own.into_iter().map(|own| FacetColumn::OfPlainLogs(view, Box::new(own))));
         }
     }
 }
@@ -344,15 +408,17 @@ impl FacetColumn<'_, '_> {
             FacetColumn::Row(..)
             | FacetColumn::Plain(_)
             | FacetColumn::OtherAttributes(..)
+            | FacetColumn::Durations(_)
+            | FacetColumn::Id(..)
+            | FacetColumn::OfPlainLogs(..)
             | FacetColumn::Within(_) => None,
         }
     }
 
     /// The value of a row.
-    fn text(&self, row: usize) -> Option<Cow<'_, str>> {
-        match self {
-            FacetColumn::Signal(Signal::Logs) => Some("log".into()),
-            FacetColumn::Signal(Signal::Spans) => Some("span".into()),
+    fn value(&self, row: usize) -> Option<Found<'_>> {
+        let text = match self {
+            FacetColumn::Signal(signal) => Some(signal.of_record().into()),
             FacetColumn::Services(texts) => {
                 texts.get(row).filter(|service| !service.is_empty()).map(Cow::Borrowed)
             }
@@ -365,17 +431,23 @@ impl FacetColumn<'_, '_> {
             },
             FacetColumn::Row(view, text) => text(view, row),
             FacetColumn::Enum(numbers, name_of) => Some(name_of(numbers[row]).into()),
-            FacetColumn::Attribute(column) => column.get(row).map(|value| value.text()),
-            FacetColumn::OtherAttributes(view, key) => view
-                .other_attributes(row)
-                .find(|(name, _)| name == key)
-                .map(|(_, value)| value.text()),
+            FacetColumn::Durations(reader) => reader.get(row).map(|nanos| nanos.to_string().into()),
+            FacetColumn::Id(view, kind, key) => id_of(*kind, *key, view, row),
+            FacetColumn::OfPlainLogs(view, own) => {
+                return own.value(row).filter(|_| is_plain_log(view, row));
+            }
+            FacetColumn::Attribute(column) => return column.get(row).map(Found::of),
+            FacetColumn::OtherAttributes(view, key) => {
+                let found = view.other_attributes(row).find(|(name, _)| name == key);
+                return found.map(|(_, value)| Found::of(value));
+            }
             FacetColumn::Resource(resources, keys) => {
                 let resource = Value::from_json(resources.get(row)?).ok()?;
-                keys.iter().find_map(|key| resource.get(key)).map(|value| value.text().into())
+                return keys.iter().find_map(|key| resource.get(key)).map(Found::of_owned);
             }
-            FacetColumn::Within(reader) => reader.first(row).map(|value| value.text().into()),
-        }
+            FacetColumn::Within(reader) => return reader.first(row).as_ref().map(Found::of_owned),
+        };
+        text.map(Found::Text)
     }
 }
 

@@ -83,10 +83,17 @@ pub fn duration_ns(text: &str) -> Option<f64> {
         let unit_length = rest[digits..]
             .find(|c: char| c.is_ascii_digit() || c == '.')
             .unwrap_or(rest.len() - digits);
-        total += number(&rest[..digits])? * unit_ns(rest[digits..digits + unit_length].trim())?;
+        let unit_ns = unit_ns(rest[digits..digits + unit_length].trim())?;
+        total += without_rounding_error(number(&rest[..digits])? * unit_ns);
         rest = &rest[digits + unit_length..];
     }
     total.is_finite().then_some(if negative { -total } else { total })
+}
+
+/// No double is exactly 4.1, so 4.1 times 1e9 is slightly less than the integer that is meant.
+fn without_rounding_error(nanos: f64) -> f64 {
+    let whole = nanos.round();
+    if (nanos - whole).abs() <= 2.0 * f64::EPSILON * nanos { whole } else { nanos }
 }
 
 /// The nanoseconds of a unit of time.
@@ -155,6 +162,15 @@ mod tests {
         for text in ["", "-", "1.0", "1e3", "x"] {
             assert_eq!(order_of_integers(text, "1"), None, "{text}");
         }
+    }
+
+    #[test]
+    fn a_duration_with_a_fraction_is_exact() {
+        for millis in 0..10_000 {
+            let text = format!("{}.{:03}s", millis / 1_000, millis % 1_000);
+            assert_eq!(duration_ns(&text), Some(f64::from(millis) * 1e6), "{text}");
+        }
+        assert_eq!(duration_ns("0.5ns"), Some(0.5));
     }
 
     #[test]

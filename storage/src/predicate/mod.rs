@@ -3,8 +3,10 @@
 //! unless the summary or the outliers of a shard have the exact result.
 
 mod body_search;
+mod durations;
 mod evaluate;
 mod facet;
+mod id_values;
 mod literal;
 mod ranges;
 mod reader;
@@ -32,10 +34,12 @@ use crate::model::{
     SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, terms_of_word,
 };
 
+pub use durations::{DurationReader, duration_keys};
 pub(crate) use evaluate::{for_each_text, resource_test_holds};
 use evaluate::{severity_number_holds, word_holds};
-pub use facet::Facet;
 pub(crate) use facet::FacetValues;
+pub use facet::{Facet, deciding};
+pub(crate) use id_values::identity;
 pub use literal::{Literal, duration_ns, number, time, unit_ns};
 pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub(crate) use reader::FieldReader;
@@ -153,8 +157,8 @@ impl Predicate {
         Some((name, Box::new(move |value| value_holds(test, value))))
     }
 
-    /// An equivalent predicate for records that have only these fields: conditions on other
-    /// attributes are removed.
+    /// An equivalent predicate for records of one signal that have only these fields: conditions on
+    /// other attributes are removed.
     pub(crate) fn simplify_for(&self, fields: &FieldCounts) -> Predicate {
         let has = |known: &BTreeMap<String, _>, keys: &[String]| {
             fields.more || keys.iter().any(|key| known.contains_key(key))
@@ -162,8 +166,27 @@ impl Predicate {
         let all = |predicates: &[Predicate]| {
             predicates.iter().map(|inner| inner.simplify_for(fields)).collect()
         };
+        let are_spans = || fields.columns.contains_key(column::DURATION);
+        let may_state_duration =
+            || fields.more || duration_keys().any(|key| fields.attributes.contains_key(key));
         match self {
-            Predicate::And(inner) => Predicate::And(all(inner)),
+            Predicate::Signal(Signal::Logs) if are_spans() => Predicate::NOTHING,
+            Predicate::Field { field: Field::Duration, test: FieldTest::Exists } if are_spans() => {
+                Predicate::Signal(Signal::Spans)
+            }
+            Predicate::Field { field: Field::Duration, .. }
+                if !are_spans() && !may_state_duration() =>
+            {
+                Predicate::NOTHING
+            }
+            Predicate::And(inner) => {
+                let all: Vec<Predicate> = all(inner);
+                if all.iter().any(Predicate::is_nothing) {
+                    Predicate::NOTHING
+                } else {
+                    Predicate::And(all)
+                }
+            }
             Predicate::Or(inner) => {
                 let mut any: Vec<Predicate> = all(inner);
                 any.retain(|inner| !inner.is_nothing());
@@ -197,7 +220,8 @@ impl Predicate {
         }
     }
 
-    fn is_nothing(&self) -> bool {
+    /// Whether it is [`Predicate::NOTHING`].
+    pub(crate) fn is_nothing(&self) -> bool {
         matches!(self, Predicate::Or(none) if none.is_empty())
     }
 
@@ -207,6 +231,9 @@ impl Predicate {
             Predicate::Text(TextTest::Word(word)) => terms_of_word(word).collect(),
             Predicate::Text(TextTest::Phrase(words)) => {
                 words.iter().flat_map(|word| terms_of_word(word)).collect()
+            }
+            Predicate::Text(TextTest::PhrasePrefix(words)) => {
+                words.iter().rev().skip(1).flat_map(|word| terms_of_word(word)).collect()
             }
             Predicate::And(all) => all.iter().flat_map(Predicate::required_words).collect(),
             _ => Vec::new(),
@@ -264,6 +291,10 @@ pub enum TextTest {
     Phrase(Vec<String>),
     /// A regular expression, searched only in the body or the span name.
     Regex(#[serde(with = "wire::pattern")] Regex),
+    /// These words in sequence, in lower case. The last one is the beginning of a word.
+    PhrasePrefix(Vec<String>),
+    /// Text with stars, as a regular expression. It is searched in the same texts as words.
+    Stars(#[serde(with = "wire::pattern")] Regex),
 }
 
 /// The location of a value.
@@ -279,7 +310,8 @@ pub enum Field {
     Body,
     /// Name of a span.
     Name,
-    /// Duration of a span, in nanoseconds.
+    /// In nanoseconds: the duration of a span, or the one that a log states in an attribute such as
+    /// `duration_ms`.
     Duration,
     /// Status of a span: `unset`, `ok`, `error`.
     Status,
@@ -300,9 +332,35 @@ pub enum Field {
     /// The value of [`Field::Any`], and every value that [`Field::Within`] finds in any part: one
     /// match is enough.
     Anywhere(Vec<String>),
+    /// `log` or `span`.
+    Signal,
+    /// An id of this kind as text, or the id in the attribute with this key. [`Predicate::Id`]
+    /// finds all spellings of an id.
+    Id(IdKind, Option<String>),
+    /// A field of the logs that have no resource: those that were sent as JSON or as text.
+    OfPlainLog(Box<Field>),
 }
 
 impl Field {
+    /// Whether every record of the signal has a value.
+    pub fn is_in_all(&self, signal: Signal) -> bool {
+        match self {
+            Field::Time | Field::Signal => true,
+            Field::Name | Field::Duration | Field::Status | Field::SpanKind => {
+                signal == Signal::Spans
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether its value is the time of a record.
+    pub fn is_time(&self) -> bool {
+        match self {
+            Field::OfPlainLog(field) => field.is_time(),
+            other => *other == Field::Time,
+        }
+    }
+
     /// The field that a column shows; none for ids, which [`Predicate::Id`] tests, and for columns
     /// that show no field.
     pub fn of_column(column: &str) -> Option<Field> {

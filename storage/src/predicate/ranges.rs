@@ -99,9 +99,7 @@ impl Predicate {
         match self {
             Predicate::Signal(wanted) => *wanted != signal,
             Predicate::Field { field: Field::Severity, .. } => signal == Signal::Spans,
-            Predicate::Field { field: Field::Duration | Field::Status, .. } => {
-                signal == Signal::Logs
-            }
+            Predicate::Field { field: Field::Status, .. } => signal == Signal::Logs,
             Predicate::And(all) => all.iter().any(|inner| inner.excludes_signal(signal)),
             _ => false,
         }

@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 
-use super::Field;
-use super::evaluate::attribute;
+use super::evaluate::{attribute, is_plain_log};
+use super::id_values::id_of;
 use super::within::WithinReader;
+use super::{DurationReader, Field};
 use crate::model::{
     ColumnValue, RecordsView, Signal, SpanKind, StatusCode, Value, ValueKind, Within,
 };
@@ -17,22 +18,31 @@ pub(crate) struct FieldReader<'v, 'a> {
     resources: HashMap<usize, Option<Value>, ahash::RandomState>,
     /// For each field, the readers for values within other parts of a record.
     within: Vec<Vec<WithinReader<'v, 'a>>>,
+    durations: Option<DurationReader<'v, 'a>>,
 }
 
 impl<'v, 'a> FieldReader<'v, 'a> {
     pub(crate) fn new(fields: &'v [Field], view: &'v RecordsView<'a>) -> FieldReader<'v, 'a> {
         let within = fields.iter().map(|field| readers_within(field, view)).collect();
-        FieldReader { fields, view, resources: HashMap::default(), within }
+        let durations = fields.contains(&Field::Duration).then(|| DurationReader::new(view));
+        FieldReader { fields, view, resources: HashMap::default(), within, durations }
     }
 
-    /// Calls `of_value` with the row's value; none if the row has no value.
+    /// Calls `of_value` with the row's value; none if the row has no value, or null.
     pub(crate) fn get<T>(
         &mut self,
         row: usize,
         of_value: impl Fn(&ColumnValue<'_>) -> Option<T>,
     ) -> Option<T> {
         let fields = self.fields;
+        let of_value =
+            |value: &ColumnValue<'_>| if value.is_null() { None } else { of_value(value) };
         for (number, field) in fields.iter().enumerate() {
+            if let Field::Id(kind, key) = field
+                && let Some(id) = id_of(*kind, key.as_deref(), self.view, row)
+            {
+                return of_value(&ColumnValue::Text(ValueKind::String, &id));
+            }
             if let Some(value) = self.value(field, row) {
                 return of_value(&value);
             }
@@ -60,10 +70,12 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             Field::Severity if view.signal == Signal::Logs => Some(view.severity(row).0)
                 .filter(|number| *number > 0)
                 .map(|number| ColumnValue::Int(number.into())),
-            Field::Severity | Field::Resource(_) | Field::Within(..) => None,
+            Field::Severity | Field::Resource(_) | Field::Within(..) | Field::Id(..) => None,
+            Field::Signal => text(Some(view.signal.of_record())),
+            Field::OfPlainLog(field) => self.value(field, row).filter(|_| is_plain_log(view, row)),
             Field::Body => text(view.body(row)),
             Field::Name => text(view.name(row)),
-            Field::Duration => view.duration_ns(row).map(ColumnValue::Int),
+            Field::Duration => self.durations.as_ref()?.get(row).map(ColumnValue::Int),
             Field::Status => text(view.status(row).map(StatusCode::name)),
             Field::StatusMessage => text(view.status_message(row)),
             Field::SpanKind => text(view.kind(row).map(SpanKind::name)),

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use super::facet::deciding;
 use super::within::places_of;
-use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
+use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest, duration_keys};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{
-    IdField, IdTerm, ORIGINAL_KEY, Within, attribute_key, column, is_object_of, is_text_attribute,
+    IdField, IdTerm, ORIGINAL_KEY, Signal, Within, attribute_key, column, is_object_of,
+    is_text_attribute,
 };
 
 /// The columns with times.
@@ -18,6 +20,8 @@ pub(crate) const TIME_COLUMNS: [&str; 3] =
 pub(crate) struct RequiredColumns {
     names: BTreeSet<&'static str>,
     attributes: BTreeSet<String>,
+    /// Those of the attributes that are needed of logs only.
+    of_logs_only: BTreeSet<String>,
     /// Keys that are searched in resources.
     resource_keys: BTreeSet<String>,
     /// Keys that are searched within other parts of a record.
@@ -94,7 +98,17 @@ impl RequiredColumns {
     /// Adds the columns with the values of a facet.
     pub(crate) fn with_facet(mut self, facet: &Facet) -> RequiredColumns {
         if let Facet::First(fields) = facet {
-            fields.iter().for_each(|field| self.add_field(field));
+            let (of_all, of_logs) = fields.split_at(deciding(fields, Signal::Spans).len());
+            of_all.iter().for_each(|field| self.add_field(field));
+            self.add_for_logs(|columns| of_logs.iter().for_each(|field| columns.add_field(field)));
+        }
+        self
+    }
+
+    /// Removes the attributes that are not needed of records of this signal.
+    pub(crate) fn of_signal(mut self, signal: Signal) -> RequiredColumns {
+        if signal == Signal::Spans {
+            self.attributes.retain(|key| !self.of_logs_only.contains(key));
         }
         self
     }
@@ -187,6 +201,13 @@ impl RequiredColumns {
     fn add_attributes(&mut self, keys: &[String]) {
         self.add(&[column::ATTRIBUTES, column::ATTRIBUTE_TYPES]);
         self.attributes.extend(keys.iter().cloned());
+        self.of_logs_only.retain(|key| !keys.contains(key));
+    }
+
+    fn add_for_logs(&mut self, add: impl FnOnce(&mut RequiredColumns)) {
+        let of_all: BTreeSet<String> = &self.attributes - &self.of_logs_only;
+        add(self);
+        self.of_logs_only = &self.attributes - &of_all;
     }
 
     /// Adds the columns that another predicate needs.
@@ -239,7 +260,20 @@ impl RequiredColumns {
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
             Field::Body => self.add(&[column::BODY]),
             Field::Name => self.add(&[column::NAME]),
-            Field::Duration => self.add(&[column::DURATION]),
+            Field::Duration => {
+                self.add(&[column::DURATION]);
+                let keys: Vec<String> = duration_keys().map(str::to_owned).collect();
+                self.add_for_logs(|columns| columns.add_attributes(&keys));
+            }
+            Field::Signal => {}
+            Field::Id(kind, key) => {
+                self.add_predicate(&Predicate::HasId(*kind));
+                key.iter().for_each(|key| self.add_attributes(std::slice::from_ref(key)));
+            }
+            Field::OfPlainLog(field) => {
+                self.add_predicate(&Predicate::HasResource);
+                self.add_field(field);
+            }
             Field::Status => self.add(&[column::STATUS_CODE]),
             Field::StatusMessage => self.add(&[column::STATUS_MESSAGE]),
             Field::SpanKind => self.add(&[column::KIND]),

@@ -71,7 +71,8 @@ fn terms_of(predicate: &Predicate) -> Option<Vec<Term>> {
         | Predicate::Field { field: Field::Body, test: FieldTest::Text(test) } => match test {
             TextTest::Word(word) => Some(word.clone()),
             TextTest::Phrase(words) => words.first().cloned(),
-            TextTest::Prefix(_) | TextTest::Regex(_) => None,
+            TextTest::PhrasePrefix(words) => words.iter().rev().nth(1).cloned(),
+            TextTest::Prefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => None,
         },
         Predicate::Field {
             field: Field::Body,

@@ -2,14 +2,15 @@
 
 use super::body_search::{bodies_with, has_other_texts, may_have_attribute};
 use super::evaluate::{
-    AttributeReader, CachedIdTest, field_holds, holds, resource_test_holds, some_text,
+    AttributeReader, CachedIdTest, duration_holds, field_holds, holds, resource_test_holds,
+    some_text,
 };
 use super::required_terms::RequiredTerms;
 use super::value_set::ValueSet;
 use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
-use super::{Field, FieldTest, Predicate, TextTest};
+use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
 use crate::model::{ColumnValue, DictionaryView, ORIGINAL_KEY, RecordsView, ValueKind};
 
 /// The number of rows between two checks whether the query was cancelled.
@@ -75,6 +76,12 @@ impl Selection<'_, '_> {
             Predicate::Signal(_) => Vec::new(),
             Predicate::Field { field, test } if keys_of(field).is_some() => {
                 self.select_attribute(field, &[test], rows)
+            }
+            Predicate::Field { field: Field::Duration, test } => {
+                let durations = DurationReader::new(view);
+                self.retain(rows, |row| {
+                    durations.get(row).is_some_and(|ns| duration_holds(test, ns))
+                })
             }
             Predicate::Field { field, test } => {
                 let passes = dictionary_of(field, view).map(|texts| (texts, passing(texts, test)));
@@ -201,7 +208,7 @@ impl Selection<'_, '_> {
             };
             Some(*by_resource[code].get_or_insert_with(is_any))
         };
-        let attributes = AttributeReader::new(keys, view);
+        let attributes = AttributeReader::new(keys.iter().map(String::as_str), view);
         self.retain(rows, |row| {
             if let Some((texts, passes)) = &passes
                 && let Some(code) = texts.code(row)

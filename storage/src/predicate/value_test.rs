@@ -16,7 +16,11 @@ pub(super) fn text_matches(test: &TextTest, text: &str) -> bool {
             let has_first = wanted.first().and_then(|first| has_ascii_word(text, first, true));
             has_first.map(|has_first| has_first && has_ascii_phrase(text, wanted))
         }
-        TextTest::Regex(regex) => Some(regex.is_match(text)),
+        TextTest::PhrasePrefix(wanted) => {
+            let has_last = wanted.last().and_then(|last| has_ascii_word(text, last, false));
+            has_last.filter(|has_last| !has_last)
+        }
+        TextTest::Regex(regex) | TextTest::Stars(regex) => Some(regex.is_match(text)),
     };
     known.unwrap_or_else(|| split_text_matches(test, &SplitText::of(text)))
 }
@@ -27,7 +31,8 @@ fn split_text_matches(test: &TextTest, text: &SplitText) -> bool {
         TextTest::Word(word) => text.has_phrase(&[word]),
         TextTest::Prefix(prefix) => text.has_prefix(prefix),
         TextTest::Phrase(words) => text.has_phrase(words),
-        TextTest::Regex(_) => false,
+        TextTest::PhrasePrefix(words) => text.has_phrase_prefix(words),
+        TextTest::Regex(_) | TextTest::Stars(_) => false,
     }
 }
 
@@ -77,6 +82,8 @@ pub(super) fn compare(
             exact.or_else(|| value.number()?.partial_cmp(&wanted))
         }
         ValueKind::String if comparison != Comparison::Equal => order_of_text(value, literal),
+        // Booleans have no order.
+        ValueKind::Bool if comparison != Comparison::Equal => None,
         // Some languages write the literal as `TRUE`.
         ValueKind::Bool => {
             Some(value.text().as_ref().cmp(literal.text.to_ascii_lowercase().as_str()))

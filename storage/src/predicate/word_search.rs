@@ -51,7 +51,7 @@ impl<'p> WordSet<'p> {
                     TextTest::Word(word) => drop(self.words.insert(word)),
                     TextTest::Prefix(prefix) => drop(self.prefixes.insert(prefix)),
                     TextTest::Phrase(words) => self.add_phrase(words.clone()),
-                    TextTest::Regex(_) => {}
+                    TextTest::PhrasePrefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => {}
                 }
             }
             Predicate::Field { test: FieldTest::Compare(_, literal), .. } => {
@@ -99,7 +99,7 @@ pub(super) fn is_joined(predicate: &Predicate, among: WordSource) -> bool {
         TextTest::Word(_) | TextTest::Prefix(_) => true,
         // An empty phrase matches every text.
         TextTest::Phrase(words) => !words.is_empty(),
-        TextTest::Regex(_) => false,
+        TextTest::PhrasePrefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => false,
     };
     match (predicate, among) {
         (Predicate::Text(test), WordSource::Texts) => is_words(test),

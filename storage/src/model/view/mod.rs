@@ -273,6 +273,15 @@ impl<'a> RecordsView<'a> {
         self.attributes.into_iter().flat_map(|map| map.keys.iter().flatten())
     }
 
+    /// Whether a row may have an attribute with this key, other than its first request id.
+    pub(crate) fn has_attribute(&self, key: &str) -> bool {
+        let is_in = |map: GeneralColumn<'_>| {
+            memchr::memmem::find(map.keys.value_data(), key.as_bytes()).is_some()
+        };
+        self.attribute_columns().iter().any(|column| column.key == key)
+            || self.attributes.is_some_and(is_in)
+    }
+
     /// The attribute of a row that is stored only in the column of request ids.
     fn request_attribute(&self, row: usize) -> Option<(&'a str, ColumnValue<'a>)> {
         let key = self.request_id_key.and_then(|keys| keys.get(row))?;

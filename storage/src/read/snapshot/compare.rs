@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use crate::model::field_stats::{PART_COLUMNS, field_columns};
 use crate::model::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordField, RecordsView,
-    UnixNanos, Value, column,
+    UnixNanos, Value, ValueKind, column,
 };
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, matching_among, without,
@@ -210,12 +210,7 @@ impl ComparisonCollector<'_> {
             [selected, baseline].iter().enumerate().filter(|(_, rows)| !rows.is_empty())
         {
             self.compared.records[side] += rows.len() as u64;
-            self.add(
-                ComparedPlace::Signal,
-                view.signal.as_str().trim_end_matches('s'),
-                side,
-                rows.len() as u64,
-            );
+            self.add(ComparedPlace::Signal, view.signal.of_record(), side, rows.len() as u64);
             self.count_columns(view, rows, side);
             let set = RowSet::of(rows, view.len());
             view.attribute_columns().iter().for_each(|own| self.count_own(own, view, &set, side));
@@ -279,7 +274,9 @@ impl ComparisonCollector<'_> {
         }
         let counts = match own.values {
             AttributeValues::Dictionary(texts) => {
-                return self.add_all(place, rows.count_texts(texts), side);
+                let is_value = |text| !ColumnValue::Text(ValueKind::String, text).is_null();
+                let values = rows.count_texts(texts).filter(|(text, _)| is_value(*text));
+                return self.add_all(place, values, side);
             }
             AttributeValues::Text(texts) => count_equal(&present, |row| texts.value(row)),
             AttributeValues::Int(numbers) => count_equal(&present, |row| numbers.value(row)),
@@ -288,8 +285,9 @@ impl ComparisonCollector<'_> {
             }
             AttributeValues::Bool(truths) => count_equal(&present, |row| truths.value(row)),
         };
-        let values =
-            counts.into_iter().filter_map(|(row, count)| Some((own.get(row)?.text(), count)));
+        let values = counts.into_iter().filter_map(|(row, count)| {
+            Some((own.get(row).filter(|value| !value.is_null())?.text(), count))
+        });
         self.add_all(place, values, side);
     }
 
@@ -309,6 +307,7 @@ impl ComparisonCollector<'_> {
         let mut by_key: IndexMap<&str, Vec<_>, ahash::RandomState> = IndexMap::default();
         for row in rows.iter().map(|row| *row as usize) {
             view.general_attributes(row)
+                .filter(|(_, value)| !value.is_null())
                 .for_each(|(key, value)| by_key.entry(key).or_default().push((row, value)));
         }
         for (key, values) in by_key {
@@ -345,6 +344,9 @@ impl ComparisonCollector<'_> {
             let attributes: BTreeMap<String, Value> =
                 resource.into_iter().rev().filter(|(key, _)| key != "service.name").collect();
             for (key, value) in attributes {
+                if ColumnValue::Text(value.kind(), &value.text()).is_null() {
+                    continue;
+                }
                 for (side, count) in counts.into_iter().enumerate() {
                     self.add(ComparedPlace::Resource(key.clone()), &value.text(), side, count);
                 }

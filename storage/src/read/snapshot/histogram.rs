@@ -1,16 +1,16 @@
 //! Counts records by time and by the values of a facet, without converting rows to records.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{
-    Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, matching_rows,
+    Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, deciding,
+    matching_rows,
 };
 use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
-use super::scan::{RowNumbers, RowSink};
+use super::scan::{RowNumbers, RowSink, SummarySource};
 use super::{Coverage, overlaps};
 
 /// The parameters of a histogram.
@@ -131,7 +131,7 @@ impl Histogram {
 pub(super) struct HistogramCollector<'h> {
     histogram: &'h Histogram,
     groups: Groups,
-    /// Whether the groups of a summary have all columns that are needed.
+    /// Whether the groups of a summary have all columns that the predicate needs.
     fits_summary: bool,
 }
 
@@ -182,9 +182,7 @@ impl Groups {
 
 impl<'h> HistogramCollector<'h> {
     pub(super) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
-        let columns = RequiredColumns::of(&histogram.predicate);
-        let columns = histogram.by.iter().fold(columns, RequiredColumns::with_facet);
-        let fits_summary = columns.are_among(&SUMMARY_COLUMNS);
+        let fits_summary = RequiredColumns::of(&histogram.predicate).are_among(&SUMMARY_COLUMNS);
         HistogramCollector {
             histogram,
             groups: Groups::new(histogram.buckets.count, histogram.integers.is_some()),
@@ -226,6 +224,15 @@ impl<'h> HistogramCollector<'h> {
             Some(nulls) => nulls.valid_indices().for_each(add),
             None => (0..rows.len()).for_each(add),
         }
+    }
+
+    /// Whether the summary of a shard has the values by which its rows are grouped.
+    fn has_facet_in(&self, shard: &SummarySource<'_>) -> bool {
+        let Some(Facet::First(fields)) = &self.histogram.by else { return true };
+        deciding(fields, shard.signal).iter().all(|field| {
+            let columns = RequiredColumns::default().with_facet(&Facet::First(vec![field.clone()]));
+            columns.are_among(&SUMMARY_COLUMNS) || (shard.lacks)(field)
+        })
     }
 
     /// Counts the matching groups of a summary, or nothing if the boundary of a bucket is in a
@@ -277,14 +284,17 @@ impl RowSink for HistogramCollector<'_> {
         )
     }
 
-    fn take_summary(&mut self, load: &dyn Fn() -> Option<Arc<ShardSummary>>) -> bool {
+    fn take_summary(&mut self, shard: &SummarySource<'_>) -> bool {
+        let load = shard.load;
         match (&self.histogram.predicate, &self.histogram.by) {
             _ if self.histogram.integers.is_some() => false,
             (Predicate::Text(TextTest::Word(word)), None) => {
                 load().and_then(|summary| self.add_word(&summary, word)).is_some()
             }
             _ => {
-                self.fits_summary && load().and_then(|summary| self.add_groups(&summary)).is_some()
+                self.fits_summary
+                    && self.has_facet_in(shard)
+                    && load().and_then(|summary| self.add_groups(&summary)).is_some()
             }
         }
     }
@@ -303,7 +313,7 @@ impl RowSink for HistogramCollector<'_> {
             Some(Facet::First(fields)) => Some(fields),
             _ => None,
         });
-        let needs_time = fields.flatten().any(|field| *field == Field::Time);
+        let needs_time = fields.flatten().any(Field::is_time);
         !needs_time && self.bucket_of_all(time_min, time_max).is_some()
     }
 

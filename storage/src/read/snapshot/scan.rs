@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use crate::memtable::{MemBatch, Tombstones};
 use crate::model::{RecordsView, Signal, UnixNanos};
-use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS, matching_among};
+use crate::predicate::{
+    Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, matching_among,
+};
 use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
@@ -18,13 +20,20 @@ pub(super) enum ScanError {
     Unreadable(String),
 }
 
+/// What is known of a shard without reading its rows.
+pub(super) struct SummarySource<'a> {
+    pub(super) signal: Signal,
+    pub(super) load: &'a dyn Fn() -> Option<Arc<ShardSummary>>,
+    /// Whether no row has this field. It opens the shard.
+    pub(super) lacks: &'a dyn Fn(&Field) -> bool,
+}
+
 /// Receives matching rows.
 pub(super) trait RowSink {
     /// Whether rows between two times are needed. The answer may depend on earlier rows.
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool;
-    /// Counts the matching rows of a shard from the summary that `load` returns. False if the rows
-    /// must be read.
-    fn take_summary(&mut self, _load: &dyn Fn() -> Option<Arc<ShardSummary>>) -> bool {
+    /// Counts the matching rows of a shard from its summary. False if the rows must be read.
+    fn take_summary(&mut self, _shard: &SummarySource<'_>) -> bool {
         false
     }
 
@@ -163,7 +172,13 @@ impl<'a> Scan<'a> {
         }
         // A summary also counts deleted rows. If it is unreadable, the scan reports why.
         let summary = || catch_unwind(AssertUnwindSafe(|| cache.summary(meta).ok()?)).ok()?;
-        if self.tombstones.is_empty() && sink.take_summary(&summary) {
+        let lacks = |field: &Field| {
+            let present = Predicate::Field { field: field.clone(), test: FieldTest::Exists };
+            let lacks = || cache.get(meta).is_ok_and(|reader| reader.known(&present).is_nothing());
+            catch_unwind(AssertUnwindSafe(lacks)).unwrap_or(false)
+        };
+        let known = SummarySource { signal: meta.signal, load: &summary, lacks: &lacks };
+        if self.tombstones.is_empty() && sink.take_summary(&known) {
             return Ok(());
         }
         let mut stopped = false;

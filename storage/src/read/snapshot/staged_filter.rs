@@ -114,7 +114,7 @@ impl<'a> FilterSteps<'a> {
         }
         let predicate =
             Predicate::And(together.into_iter().map(|condition| reader.known(condition)).collect());
-        let columns = columns.clone().with_predicate(&predicate);
+        let columns = columns.clone().with_predicate(&predicate).of_signal(reader.meta.signal);
         let mut goes_on = true;
         read(reader, &rows, Projection::Columns(&columns), &mut |view, numbers| {
             match matching_rows(&predicate, view, cancelled) {
@@ -145,7 +145,7 @@ fn left_by(
     read(
         reader,
         rows,
-        Projection::Columns(&RequiredColumns::of(predicate)),
+        Projection::Columns(&RequiredColumns::of(predicate).of_signal(reader.meta.signal)),
         &mut |view, numbers| {
             match matching_rows(predicate, view, cancelled) {
                 Some(matching) => matching
@@ -182,6 +182,7 @@ fn weight(condition: &Predicate) -> u8 {
                 | Field::Status
                 | Field::SpanKind
                 | Field::Severity
+                | Field::Signal
                 | Field::EventName => 2,
                 Field::Within(Within::Scope, _) => 2,
                 Field::Attribute(_) | Field::Any(_) | Field::Anywhere(_) | Field::Resource(_)
@@ -192,14 +193,14 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Attribute(_) | Field::Any(_) | Field::Anywhere(_) | Field::Resource(_) => 4,
                 Field::Within(..) => 7,
                 Field::Time | Field::Duration => 5,
-                Field::Body | Field::StatusMessage => 8,
+                Field::Body | Field::StatusMessage | Field::Id(..) | Field::OfPlainLog(_) => 8,
             }
         }
         Predicate::HasResource => 2,
         Predicate::IsRoot | Predicate::HasId(_) | Predicate::Among(_) => 6,
         Predicate::HasException => 7,
-        Predicate::Text(TextTest::Word(_) | TextTest::Prefix(_) | TextTest::Phrase(_)) => 8,
-        Predicate::Text(TextTest::Regex(_)) => 9,
+        Predicate::Text(TextTest::Regex(_) | TextTest::Stars(_)) => 9,
+        Predicate::Text(_) => 8,
         Predicate::And(all) | Predicate::Or(all) => all.iter().map(weight).max().unwrap_or(0),
         Predicate::Not(inner) => weight(inner),
     }

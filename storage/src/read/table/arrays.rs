@@ -12,9 +12,11 @@ use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, SchemaRef};
 
 use super::{RecordColumn, TableColumn, ValueType};
 use crate::model::{
-    RecordsView, Scalar, ScalarBuilder, ValueKind, attribute_column, column, write_json_map,
+    RecordsView, Scalar, ScalarBuilder, Signal, ValueKind, attribute_column, column, write_json_map,
 };
-use crate::predicate::{Facet, FacetValues, Field, FieldReader, Predicate, matching_among};
+use crate::predicate::{
+    Facet, FacetValues, Field, FieldReader, IdKind, Predicate, identity, matching_among,
+};
 
 /// The batch of some rows of a view, ascending.
 pub(crate) fn batch(
@@ -60,6 +62,8 @@ impl Rows<'_, '_> {
                 })
             }
             TableColumn::Scalar(fields) => self.scalars(fields),
+            TableColumn::Id(fields) => self.ids(fields),
+            TableColumn::Identity(fields) => identities(self.ids(fields).as_string_view()),
             TableColumn::Matches(predicate) => self.matches(&predicate.0),
         }
     }
@@ -74,6 +78,31 @@ impl Rows<'_, '_> {
         values.finish()
     }
 
+    fn ids(&self, fields: &[Field]) -> ArrayRef {
+        self.stored_ids(fields).unwrap_or_else(|| self.facet(&Facet::First(fields.to_vec())))
+    }
+
+    /// These rows of a column of ids, if no row has its value elsewhere.
+    fn stored_ids(&self, fields: &[Field]) -> Option<ArrayRef> {
+        let (Field::Id(kind, key), others) = fields.split_first()? else { return None };
+        let column = match kind {
+            _ if key.as_ref().is_some_and(|key| self.view.has_attribute(key)) => return None,
+            IdKind::Any => return None,
+            IdKind::Request => RecordColumn::RequestId,
+            IdKind::Trace => RecordColumn::TraceId,
+            IdKind::Span => RecordColumn::SpanId,
+        };
+        let (ids, others) = (self.record_array(column), Facet::First(others.to_vec()));
+        let mut others = FacetValues::of(Some(&others), self.view);
+        let is_elsewhere = |(at, row)| {
+            ids.is_null(at)
+                && (others.number(row, &mut |_| 0).is_some()
+                    || (*kind == IdKind::Request && self.view.request_ids(row).next().is_some()))
+        };
+        let is_complete = !self.numbers().enumerate().any(is_elsewhere);
+        is_complete.then_some(ids)
+    }
+
     fn matches(&self, predicate: &Predicate) -> ArrayRef {
         let matching = matching_among(predicate, self.view, self.rows.to_vec(), &|| false);
         let mut matching = matching.into_iter().flatten().peekable();
@@ -85,7 +114,9 @@ impl Rows<'_, '_> {
     fn stored_numbers(&self, fields: &[Field], value_type: ValueType) -> Option<ArrayRef> {
         let facet = Facet::First(fields.to_vec());
         let array = match (fields, FacetValues::of(Some(&facet), self.view)) {
-            ([Field::Duration, ..], _) => self.view.array(column::DURATION)?,
+            ([Field::Duration, ..], _) if self.view.signal == Signal::Spans => {
+                self.view.array(column::DURATION)?
+            }
             (_, values) if values.is_absent() => {
                 let data_type = TableColumn::Value(Vec::new(), value_type).data_type();
                 return Some(new_null_array(&data_type, self.rows.len()));
@@ -287,6 +318,18 @@ impl Rows<'_, '_> {
         }
         Arc::new(texts.finish())
     }
+}
+
+/// For each id, the text that all its spellings share. The rows of a request are often neighbours.
+fn identities(ids: &StringViewArray) -> ArrayRef {
+    let (mut texts, mut last) = (StringViewBuilder::with_capacity(ids.len()), None);
+    for id in ids {
+        if last.as_ref().map(|(spelling, _)| *spelling) != id {
+            last = id.map(|spelling| (spelling, identity(spelling)));
+        }
+        texts.append_option(last.as_ref().map(|(_, text)| text));
+    }
+    Arc::new(texts.finish())
 }
 
 /// Text as views, which share its bytes.

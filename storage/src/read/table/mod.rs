@@ -50,6 +50,10 @@ pub enum TableColumn {
     Value(Vec<Field>, ValueType),
     /// The first of these fields that has a value, as a [`Scalar`](crate::model::Scalar).
     Scalar(Vec<Field>),
+    /// The first of these fields that has a value, as an id in its own spelling.
+    Id(Vec<Field>),
+    /// The same as a text that all spellings of the id share.
+    Identity(Vec<Field>),
     /// Whether the record matches.
     Matches(ColumnPredicate),
 }
@@ -133,7 +137,9 @@ impl TableColumn {
     pub fn data_type(&self) -> DataType {
         match self {
             TableColumn::Record(record) => record.data_type(),
-            TableColumn::Text(_) => DataType::Utf8View,
+            TableColumn::Text(_) | TableColumn::Id(_) | TableColumn::Identity(_) => {
+                DataType::Utf8View
+            }
             TableColumn::Value(_, ValueType::Int) => DataType::Int64,
             TableColumn::Value(_, ValueType::Double) => DataType::Float64,
             TableColumn::Value(_, ValueType::Bool) | TableColumn::Matches(_) => DataType::Boolean,
@@ -149,11 +155,13 @@ impl TableColumn {
             }
             TableColumn::Text(Facet::First(fields))
             | TableColumn::Value(fields, _)
-            | TableColumn::Scalar(fields) => fields.contains(&Field::Time),
+            | TableColumn::Scalar(fields) => fields.iter().any(Field::is_time),
             TableColumn::Matches(predicate) => {
                 RequiredColumns::of(&predicate.0).contain(column::TIMESTAMP)
             }
-            TableColumn::Text(Facet::Signal) => false,
+            TableColumn::Text(Facet::Signal) | TableColumn::Id(_) | TableColumn::Identity(_) => {
+                false
+            }
         }
     }
 
@@ -165,9 +173,10 @@ impl TableColumn {
             }
             TableColumn::Record(record) => columns.with(record.made_of()),
             TableColumn::Text(facet) => columns.with_facet(facet),
-            TableColumn::Value(fields, _) | TableColumn::Scalar(fields) => {
-                columns.with_facet(&Facet::First(fields.clone()))
-            }
+            TableColumn::Value(fields, _)
+            | TableColumn::Scalar(fields)
+            | TableColumn::Id(fields)
+            | TableColumn::Identity(fields) => columns.with_facet(&Facet::First(fields.clone())),
             TableColumn::Matches(predicate) => columns.with_predicate(&predicate.0),
         }
     }

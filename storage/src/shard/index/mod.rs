@@ -263,15 +263,19 @@ impl ShardIndex {
             TextTest::Phrase(phrase) => {
                 self.all_of(phrase.iter().flat_map(|word| terms_of_word(word)))
             }
-            TextTest::Regex(regex) => regex::required(regex.as_str()).iter().try_fold(
-                Candidates::All,
-                |narrowed, required| {
+            TextTest::PhrasePrefix(phrase) => {
+                let Some((last, whole)) = phrase.split_last() else { return Ok(Candidates::All) };
+                let last = self.narrow_text(&TextTest::Prefix(last.clone()), words)?;
+                Ok(self.all_of(whole.iter().flat_map(|word| terms_of_word(word)))?.and(last))
+            }
+            TextTest::Regex(regex) | TextTest::Stars(regex) => regex::required(regex.as_str())
+                .iter()
+                .try_fold(Candidates::All, |narrowed, required| {
                     Ok(narrowed.and(match required {
                         RequiredLiteral::Word(word) => self.word(word)?,
                         RequiredLiteral::Within(part) => self.words_with(part)?,
                     }))
-                },
-            ),
+                }),
         }
     }
 
@@ -332,6 +336,9 @@ impl ShardIndex {
             | Field::Time
             | Field::Severity
             | Field::Duration
+            | Field::Signal
+            | Field::Id(..)
+            | Field::OfPlainLog(_)
             | Field::StatusMessage => Ok(Candidates::All),
         }
     }

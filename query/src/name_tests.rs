@@ -1,0 +1,209 @@
+//! Tests that a name means the same in conditions, groups, functions, facets and the heat map.
+
+use std::collections::BTreeMap;
+
+use needle_storage::model::{Tenant, Value};
+use proptest::prelude::*;
+
+use crate::Query;
+use crate::response::{AggregateRequest, FieldValuesRequest, LatencyRequest};
+use crate::test_store::{Row, TestStore, WITHOUT_RESOURCE, texts};
+
+const UUID: &str = "7d3f9a52-11c0-4f0e-9a7b-2f6f0b1c2d3e";
+
+fn log(key: &'static str, json: &str) -> Row {
+    Row {
+        span: false,
+        second: 1,
+        service: WITHOUT_RESOURCE,
+        severity: 9,
+        text: "paid",
+        duration_ns: 0,
+        trace: 0,
+        request: None,
+        attributes: vec![(key, Value::from_json(json).expect("JSON"))],
+    }
+}
+
+fn span(duration_ns: i64) -> Row {
+    let attributes = Vec::new();
+    Row { span: true, service: "till", text: "GET", duration_ns, attributes, ..log("", "0") }
+}
+
+fn rows(store: &TestStore, text: &str) -> Vec<Vec<String>> {
+    let query = Query::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+    let request = AggregateRequest { query, ..AggregateRequest::default() };
+    let table = store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request));
+    texts(&table.unwrap_or_else(|error| panic!("{text}: {error}")))
+}
+
+/// The number of matching records with each value.
+fn groups(store: &TestStore, filter: &str, name: &str) -> BTreeMap<String, u64> {
+    let rows = rows(store, &format!("{filter} | count() by {name}")).into_iter();
+    rows.map(|row| (row[0].clone(), row[1].parse().expect("a count"))).collect()
+}
+
+fn facet(store: &TestStore, name: &str) -> BTreeMap<String, u64> {
+    let request =
+        FieldValuesRequest { name: name.to_owned(), limit: Some(100), ..Default::default() };
+    let answer = store.runtime.block_on(store.engine().field_values(&Tenant::default(), request));
+    let answer = answer.unwrap_or_else(|error| panic!("{name}: {error}"));
+    let without = (answer.without > 0).then(|| ("none".to_owned(), answer.without));
+    answer.values.into_iter().chain(without).collect()
+}
+
+const ATTRIBUTES: [(&str, &[&str]); 17] = [
+    ("status", &["500", "\"500\"", "\"failed\"", "\"error\"", "null"]),
+    ("status_code", &["404", "\"ok\"", "\"NaN\""]),
+    ("http.status_code", &["500"]),
+    ("name", &["\"al\"", "\"GET\"", "7", "null"]),
+    ("app", &["\"shop\""]),
+    ("kind", &["\"Pod\""]),
+    ("event", &["\"login\""]),
+    ("id", &["7", "\"j-7\""]),
+    ("request", &["\"GET /cart\""]),
+    ("msg", &["\"hello\""]),
+    ("duration_ms", &["1500", "\"1500\"", "0.25", "\"4.1s\"", "\"-\""]),
+    ("took", &["\"1.5s\"", "\"4100ms\"", "15"]),
+    ("request_time", &["4.1", "\"1.500\""]),
+    ("duration", &["\"1500ms\"", "900"]),
+    ("deployment.environment", &["\"prod\""]),
+    ("host", &["\"web\"", "null"]),
+    ("retry", &["true", "3"]),
+];
+
+/// Each name, and the records that have only one value under it.
+const NAMES: [(&str, &str); 15] = [
+    ("status", "*"),
+    ("status_code", "*"),
+    ("name", "*"),
+    ("duration", "*"),
+    ("env", "*"),
+    ("host", "*"),
+    ("retry", "*"),
+    ("service", "*"),
+    ("lvl", "*"),
+    ("levelname", "*"),
+    ("app", "-attr.app:*"),
+    ("kind", "-attr.kind:*"),
+    ("event", "-attr.event:*"),
+    ("msg", "-attr.msg:*"),
+    ("id", "-trace:*"),
+];
+
+fn any_row() -> impl Strategy<Value = Row> {
+    let attributes = ATTRIBUTES.iter().flat_map(|(key, all)| all.iter().map(|json| (*key, *json)));
+    let services = prop::sample::select(&[WITHOUT_RESOURCE, "till"][..]);
+    let logs = (prop::sample::select(attributes.collect::<Vec<_>>()), services, 0..2_u8)
+        .prop_map(|((key, json), service, trace)| Row { service, trace, ..log(key, json) });
+    let spans = (prop::sample::select(&[1_500_000_000, 4_100_000_000][..]), 0..3_u8)
+        .prop_map(|(duration_ns, severity)| Row { severity, ..span(duration_ns) });
+    prop_oneof![5 => logs, 1 => spans]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 4, ..ProptestConfig::default() })]
+    #[test]
+    fn a_group_has_the_records_that_its_value_finds(all in prop::collection::vec(any_row(), 60..120)) {
+        let store = TestStore::of(&all);
+        for (name, single) in NAMES {
+            let of_all = groups(&store, "*", name);
+            prop_assert_eq!(&facet(&store, name), &of_all, "{}", name);
+            let of_single = groups(&store, single, name);
+            for (value, count) in of_all.iter().filter(|(value, _)| *value != "none") {
+                let unit = if name == "duration" { "ns" } else { "" };
+                let condition = format!("{name}:\"{value}{unit}\"");
+                let found = groups(&store, &condition, name);
+                prop_assert_eq!(found.get(value), Some(count), "{}", condition);
+                let found = store.count(&format!("{single} {condition}")).count;
+                prop_assert_eq!(found, of_single.get(value).copied().unwrap_or(0), "{}", condition);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_attributes_of_logs_are_read_by_their_names() {
+    let mut failed = span(3_000_000_000);
+    (failed.severity, failed.attributes) = (2, log("http.status_code", "503").attributes);
+    let store = TestStore::of(&[
+        log("status", "500"),
+        Row { severity: 17, ..log("duration_ms", "2000") },
+        failed,
+        log("name", "\"al\""),
+        log("took", "\"1.5s\""),
+    ]);
+    for _ in 0..2 {
+        let statuses = [["none", "3"], ["500", "1"], ["error", "1"]];
+        assert_eq!(rows(&store, "| count() by status"), statuses);
+        assert_eq!(rows(&store, "| count(name), max(status)"), [["2", "503"]]);
+        assert_eq!(rows(&store, "| count() by app"), [[WITHOUT_RESOURCE, "4"], ["none", "1"]]);
+        let durations = rows(&store, "| count(duration), min(duration), sum(duration)");
+        assert_eq!(durations, [["3", "1500000000", "6500000000"]]);
+
+        let (engine, tenant) = (store.engine(), Tenant::default());
+        let map = store.runtime.block_on(engine.latency(&tenant, LatencyRequest::default()));
+        let bands = map.expect("a heat map").bands;
+        assert_eq!(bands.iter().flat_map(|band| &band.counts).sum::<u64>(), 3);
+        assert_eq!(bands.iter().flat_map(|band| &band.errors).sum::<u64>(), 2);
+        assert!((bands[0].from_ns..bands[0].to_ns).contains(&1_500_000_000));
+        store.merge();
+    }
+}
+
+#[test]
+fn null_and_nan_are_no_values() {
+    let values = ["9", "null", "\"NaN\"", r#"{"$double":"NaN"}"#, "\"\""];
+    let store = TestStore::of(
+        &[values, values].concat().iter().map(|json| log("b", json)).collect::<Vec<_>>(),
+    );
+    assert_eq!(rows(&store, "| count(b), distinct(b)"), [["4", "2"]]);
+    assert_eq!(groups(&store, "*", "b")["none"], 6);
+}
+
+#[test]
+fn booleans_have_no_order() {
+    let store = TestStore::of(&["true", "false", "4"].map(|json| log("retry", json)));
+    let counts = ["retry>3", "retry<=3", "retry:TRUE"].map(|query| store.count(query).count);
+    assert_eq!(counts, [1, 0, 1]);
+}
+
+#[test]
+fn a_duration_with_a_fraction_finds_exactly_that_duration() {
+    let store = TestStore::of(&[span(4_100_000_000), span(4_100_000_000)]);
+    let counts = ["duration:4.1s", "duration>4.1s"].map(|query| store.count(query).count);
+    assert_eq!(counts, [2, 0]);
+}
+
+#[test]
+fn stars_search_the_texts_of_words_and_keep_their_order() {
+    let message = |text| Row { text, ..log("n", "1") };
+    let all = [
+        log("exception.type", "\"SocketTimeoutException\""),
+        message("connection ok, resources free"),
+        message("Connection reset by peer"),
+        message("数据库 连接超时timeouts"),
+    ];
+    let store = TestStore::of(&[all.clone(), all].concat());
+    for (query, count) in [
+        ("Socket*", 2),
+        ("*TimeoutExc*", 2),
+        ("sock*exception", 2),
+        ("connection-res*", 2),
+        ("connection-res* OR nothing OR never", 2),
+        ("connection-ok-res*", 2),
+        ("conn-res*", 0),
+        ("数据库-连接超时time*", 2),
+    ] {
+        assert_eq!(store.count(query).count, count, "{query}");
+    }
+}
+
+#[test]
+fn an_id_is_read_from_the_attribute_of_its_name() {
+    let both = Row { request: Some(UUID), ..log("correlation_id", "\"c-7\"") };
+    let store = TestStore::of(&[both.clone(), log("request", "\"GET /cart\""), both]);
+    assert_eq!(rows(&store, "| count() by request"), [[UUID, "2"], ["GET /cart", "1"]]);
+    assert_eq!(rows(&store, "| count() by request_id"), [[UUID, "2"], ["none", "1"]]);
+    assert_eq!(rows(&store, "| count() by correlation_id"), [["c-7", "2"], ["none", "1"]]);
+}
