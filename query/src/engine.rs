@@ -4,6 +4,7 @@
 mod context;
 mod counts;
 mod explore;
+mod journey_source;
 mod journeys;
 mod pages;
 mod report;

@@ -54,9 +54,12 @@ pub(crate) fn read_outlines(
     cancelled: &dyn Fn() -> bool,
     take: &mut RecordVisitor<'_>,
 ) -> Result<Coverage, ReadError> {
-    let outline =
-        HeaderProjection { log_attributes: &LOG_KEYS, span_attributes: &SPAN_KEYS, whole_max };
-    snapshot.outline_by_ids(terms, known, outline, cancelled, take)
+    snapshot.outline_by_ids(terms, known, projection(whole_max), cancelled, take)
+}
+
+/// What an outline contains.
+pub(crate) fn projection(whole_max: usize) -> HeaderProjection<'static> {
+    HeaderProjection { log_attributes: &LOG_KEYS, span_attributes: &SPAN_KEYS, whole_max }
 }
 
 /// A stitched journey, and what its records say as far as that is known.
@@ -181,7 +184,7 @@ impl JourneyOutline {
 }
 
 /// Reads the whole of spans that share an id: whether they are copies is told by all that they say.
-fn read_copies(
+pub(crate) fn read_copies(
     read: &impl JourneyReader,
     collected: &mut CollectedRecords,
 ) -> Result<(), ReadError> {

@@ -135,7 +135,7 @@ fn place_of(record: &Record) -> (UnixNanos, RecordId) {
 }
 
 /// The id that opens the journey of a record: its trace id, or else its first valid request id.
-fn opening_id(record: &Record) -> Option<String> {
+pub(crate) fn opening_id(record: &Record) -> Option<String> {
     let common = record.common();
     let request = || common.request_ids.iter().find(|id| CanonicalId::of(id).is_some()).cloned();
     common.trace_id.map(|trace_id| trace_id.to_string()).or_else(request)
@@ -163,14 +163,19 @@ pub(crate) fn summary(
     journey: &Journey,
     ids: &[CanonicalId],
 ) -> Result<JourneySummary, ReadError> {
+    let summary = summary_without_error(journey);
+    let first_error = if summary.errors > 0 { first_error::of(read, journey, ids)? } else { None };
+    Ok(JourneySummary { first_error, ..summary })
+}
+
+/// The same without the first error, which needs another search.
+pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
     let root =
         journey.nodes.iter().find(|node| node.depth == 0 && node.is_span).or(journey.nodes.first());
     let total = |count: fn(&crate::response::JourneyService) -> usize| {
         journey.services.iter().map(count).sum()
     };
-    let errors = total(|service| service.errors);
-    let first_error = if errors > 0 { first_error::of(read, journey, ids)? } else { None };
-    Ok(JourneySummary {
+    JourneySummary {
         id: journey.id.clone(),
         start: journey.start,
         duration_ns: journey.end.since(journey.start),
@@ -180,9 +185,9 @@ pub(crate) fn summary(
         services: journey.services.iter().map(|service| service.name.clone()).collect(),
         spans: total(|service| service.spans),
         logs: total(|service| service.logs),
-        errors,
-        first_error,
-    })
+        errors: total(|service| service.errors),
+        first_error: None,
+    }
 }
 
 #[cfg(test)]

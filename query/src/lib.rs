@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod aggregate;
+mod bulk;
 mod compare;
 mod cursor;
 #[cfg(test)]
@@ -36,6 +37,8 @@ mod sql;
 mod stitch;
 mod table;
 mod tail;
+#[cfg(test)]
+mod test_requests;
 #[cfg(test)]
 mod test_store;
 mod warnings;

@@ -20,8 +20,18 @@ pub(crate) const JOURNEYS_SCAN_RECORDS: usize = 512;
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.
 pub(crate) const JOURNEYS_LIMIT_MAX: usize = 1_000;
 
-/// Journeys that are told apart to find the slowest.
-pub(crate) const JOURNEYS_RANKED_MAX: usize = 1 << 20;
+/// Seeds whose ids are read while they are searched. More are handled period by period. Tests use
+/// small numbers for this and the next two, to cover all cases.
+pub(crate) const BULK_SEEDS_FEW: usize = if cfg!(test) { 24 } else { 8_192 };
+/// Memory for the ids of the records of one period.
+pub(crate) const BULK_GRAPH_BYTES_MAX: usize = if cfg!(test) { 48 << 10 } else { 128 << 20 };
+/// Records whose outlines are in memory at once, with about a kilobyte each. A larger journey is
+/// read by itself.
+pub(crate) const BULK_CHUNK_RECORDS: usize = if cfg!(test) { 64 } else { 32_768 };
+/// If at least one of so many records of a period is a seed, the ids of all of them are read.
+pub(crate) const BULK_DENSE_RECORDS_PER_SEED: usize = if cfg!(test) { 3 } else { 128 };
+/// Appearances of processes that are kept while the neighbors of many journeys are searched.
+pub(crate) const BULK_APPEARANCES_MAX: usize = 1 << 18;
 /// Error records of a journey that are compared to find the first error.
 pub(crate) const FIRST_ERROR_RECORDS: usize = 50;
 /// Length of the text of a first error in a list.

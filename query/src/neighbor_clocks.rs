@@ -5,7 +5,8 @@
 //! Which journeys are read depends only on the stored records: those nearest in time in which the
 //! process took part. So the same records give the same result, whatever was queried before.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use needle_storage::model::{CanonicalId, IdTerm, Tenant, UnixNanos, column};
@@ -20,7 +21,6 @@ use crate::limits::{
     NEIGHBOR_DISTANCES_NS, NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX, NEIGHBORS_MAX,
     UNCERTAIN_CLOCKS_MAX,
 };
-use crate::response::Journey;
 use crate::stitch::{
     ALL_INSTANCE_KEYS, OffsetObservation, RecordVisitor, StitchOptions, StitchedJourney,
     UncertainClock, collect_records, observe_offsets, stitch,
@@ -61,13 +61,13 @@ pub(crate) fn outline(
     let Some(stitched) = stitch(id, &mut collected, options, Arc::default()) else {
         return Ok(None);
     };
-    // Reading other journeys costs about fifty lookups. Without a span there is no call that a
-    // better clock could distinguish from another.
-    let has_calls = stitched.journey.services.iter().any(|service| service.spans > 0);
-    let observations = match &copy {
-        Some(_) if has_calls && !stitched.uncertain_clocks.is_empty() => observe(read, &stitched)?,
-        _ => Vec::new(),
-    };
+    let mut observations = Vec::new();
+    if copy.is_some() {
+        let mut read_period = |clock: &UncertainClock, period| appearances(read, clock, period);
+        for neighbor in neighbors(&stitched, &mut read_period)? {
+            observations.extend(observations_by_id(read, &neighbor)?.iter().cloned());
+        }
+    }
     let stitched = match copy.filter(|_| !observations.is_empty()) {
         Some(copy) => {
             collected.restore(copy);
@@ -78,83 +78,110 @@ pub(crate) fn outline(
     Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
 }
 
-/// The clock offsets from the neighbors of a journey.
-fn observe(
-    read: &impl ClockReader,
+/// A record of a process: its time, and the id that opens its journey.
+pub(crate) struct Appearance {
+    time: UnixNanos,
+    id: Arc<(CanonicalId, String)>,
+}
+
+/// Returns at least the appearances of a process in a period, by time.
+pub(crate) type ReadAppearances<'a> =
+    dyn FnMut(&UncertainClock, Range<UnixNanos>) -> Result<Arc<[Appearance]>, ReadError> + 'a;
+
+/// The ids of the journeys that may show the uncertain clocks of a journey.
+pub(crate) fn neighbors(
     stitched: &StitchedJourney,
-) -> Result<Vec<OffsetObservation>, ReadError> {
+    read: &mut ReadAppearances<'_>,
+) -> Result<Vec<String>, ReadError> {
     let journey = &stitched.journey;
+    // Reading other journeys costs about fifty lookups. Without a span there is no call that a
+    // better clock could distinguish from another.
+    let has_calls = journey.services.iter().any(|service| service.spans > 0);
+    if !has_calls || stitched.uncertain_clocks.is_empty() {
+        return Ok(Vec::new());
+    }
     let own: HashSet<CanonicalId> = ids_of(journey).into_iter().collect();
+    let at = journey.start.saturating_add_signed(journey.end.since(journey.start) / 2);
     let mut visited: HashSet<CanonicalId> = HashSet::new();
-    let mut observations = Vec::new();
+    let mut neighbors = Vec::new();
     for uncertain in stitched.uncertain_clocks.iter().take(UNCERTAIN_CLOCKS_MAX) {
-        for (id, text) in nearest(read, uncertain, middle(journey), &own)? {
-            if visited.insert(id) {
-                observations.extend(observations_by_id(read, &text)?.iter().cloned());
+        let mut found = Vec::new();
+        for within_ns in NEIGHBOR_DISTANCES_NS {
+            let period = at.saturating_add_signed(-within_ns)..at.saturating_add_signed(within_ns);
+            found = nearest(&read(uncertain, period.clone())?, (at, period), &own);
+            if found.len() == NEIGHBORS_MAX {
+                break;
+            }
+        }
+        let new = found.into_iter().filter(|(id, _)| visited.insert(id.clone()));
+        neighbors.extend(new.map(|(_, text)| text));
+    }
+    Ok(neighbors)
+}
+
+/// The ids of the journeys that are nearest to a time, within a period around it.
+fn nearest(
+    appearances: &[Appearance],
+    (at, period): (UnixNanos, Range<UnixNanos>),
+    own: &HashSet<CanonicalId>,
+) -> Vec<(CanonicalId, String)> {
+    let (before, after) = appearances.split_at(appearances.partition_point(|it| it.time < at));
+    let mut found: Vec<(u64, &(CanonicalId, String))> = Vec::new();
+    let sides: [&mut dyn Iterator<Item = &Appearance>; 2] =
+        [&mut before.iter().rev(), &mut after.iter()];
+    for side in sides {
+        let (mut ids, mut last_ns) = (BTreeSet::new(), 0);
+        for Appearance { time, id } in side.take_while(|it| period.contains(&it.time)) {
+            let away_ns = time.since(at).unsigned_abs();
+            // Of several at the same distance the least ids count, so all of them are read.
+            if ids.len() >= NEIGHBORS_MAX && away_ns > last_ns {
+                break;
+            }
+            last_ns = away_ns;
+            if !own.contains(&id.0) {
+                ids.insert(&id.0);
+                found.push((away_ns, id));
             }
         }
     }
-    Ok(observations)
+    found.sort_unstable();
+    let mut ids = BTreeSet::new();
+    let distinct = found.into_iter().filter(|(_, (id, _))| ids.insert(id));
+    distinct.take(NEIGHBORS_MAX).map(|(_, id)| id.clone()).collect()
 }
 
-fn middle(journey: &Journey) -> UnixNanos {
-    journey.start.saturating_add_signed(journey.end.since(journey.start) / 2)
-}
-
-/// The ids of the journeys nearest in time in which a process took part.
-fn nearest(
+/// The appearances of a process in a period, by time.
+pub(crate) fn appearances(
     read: &impl ClockReader,
     uncertain: &UncertainClock,
-    at: UnixNanos,
-    own: &HashSet<CanonicalId>,
-) -> Result<Vec<(CanonicalId, String)>, ReadError> {
-    let predicate = predicate_of(uncertain);
-    let mut found: BTreeMap<CanonicalId, (u64, String)> = BTreeMap::new();
-    for within_ns in NEIGHBOR_DISTANCES_NS {
-        let (start, end) =
-            (at.saturating_add_signed(-within_ns), at.saturating_add_signed(within_ns));
-        let look = ColumnScan {
-            predicate: &predicate,
-            start: Some(start),
-            end: Some(end),
-            columns: &COLUMNS,
-            attributes: &[],
-            also: None,
-        };
-        found.clear();
-        read.scan(&look, &mut |view, rows| {
-            let mut last = None;
-            for row in rows.iter().map(|row| *row as usize) {
-                let key = (view.trace_id(row), view.request_id(row));
-                let away_ns = view.time(row).since(at).unsigned_abs();
-                let id = match key {
-                    (Some(trace_id), _) => {
-                        Some((CanonicalId::of_trace(trace_id), trace_id.to_string()))
-                    }
-                    (None, Some(request_id)) => {
-                        CanonicalId::of(request_id).map(|id| (id, request_id.to_owned()))
-                    }
-                    (None, None) => None,
-                };
-                // Rows of one journey follow each other, so this skips most of them.
-                if last != Some((key, away_ns))
-                    && let Some((id, text)) = id.filter(|(id, _)| !own.contains(id))
-                {
-                    let known = found.entry(id).or_insert_with(|| (away_ns, text.clone()));
-                    *known = std::mem::take(known).min((away_ns, text));
+    period: Range<UnixNanos>,
+) -> Result<Arc<[Appearance]>, ReadError> {
+    let look = ColumnScan {
+        predicate: &predicate_of(uncertain),
+        start: Some(period.start),
+        end: Some(period.end),
+        columns: &COLUMNS,
+        attributes: &[],
+        also: None,
+    };
+    let mut found = Vec::new();
+    read.scan(&look, &mut |view, rows| {
+        let key = |row: &u32| (view.trace_id(*row as usize), view.request_id(*row as usize));
+        // Rows of one journey follow each other, so they share their id.
+        for run in rows.chunk_by(|one, other| key(one) == key(other)) {
+            let id = match key(&run[0]) {
+                (Some(trace_id), _) => {
+                    Some((CanonicalId::of_trace(trace_id), trace_id.to_string()))
                 }
-                last = Some((key, away_ns));
-            }
-        })?;
-        if found.len() >= NEIGHBORS_MAX {
-            break;
+                (None, text) => text.and_then(|it| Some((CanonicalId::of(it)?, it.to_owned()))),
+            };
+            let Some(id) = id.map(Arc::new) else { continue };
+            let times = run.iter().map(|row| view.time(*row as usize));
+            found.extend(times.map(|time| Appearance { time, id: id.clone() }));
         }
-    }
-    let mut nearest: Vec<(u64, CanonicalId, String)> =
-        found.into_iter().map(|(id, (away_ns, text))| (away_ns, id, text)).collect();
-    nearest.sort();
-    nearest.truncate(NEIGHBORS_MAX);
-    Ok(nearest.into_iter().map(|(_, id, text)| (id, text)).collect())
+    })?;
+    found.sort_unstable_by_key(|appearance| appearance.time);
+    Ok(found.into())
 }
 
 fn predicate_of(uncertain: &UncertainClock) -> Predicate {
@@ -173,7 +200,7 @@ fn predicate_of(uncertain: &UncertainClock) -> Predicate {
 }
 
 /// The clock offsets in the journey of an id, or none if the journey is large.
-fn observations_by_id(
+pub(crate) fn observations_by_id(
     read: &impl ClockReader,
     id: &str,
 ) -> Result<Arc<Vec<OffsetObservation>>, ReadError> {

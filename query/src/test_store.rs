@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 
 use needle_sql::QuerySource;
 use needle_storage::model::{
-    LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, Tenant, TraceId,
-    UnixNanos, Value, ValueKind,
+    LogRow, LogsBuilder, Record, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, Tenant,
+    TraceId, UnixNanos, Value, ValueKind,
 };
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest, Store, StoreSettings, WriteRequest};
 use prometheus_client::registry::Registry;
@@ -146,6 +146,49 @@ fn decoded(rows: &[Row], signal: Signal) -> DecodedRequest {
     DecodedRequest { signal, records, has_own_timestamps: true }
 }
 
+fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
+    let (mut logs, mut spans) = (LogsBuilder::with_capacity(0), SpansBuilder::with_capacity(0));
+    for record in records {
+        let common = record.common();
+        let ids = RowIds {
+            trace_id: common.trace_id,
+            span_id: common.span_id,
+            request_id: common.request_ids.first().map(String::as_str),
+            more_ids: common.request_ids.get(1..).unwrap_or_default(),
+        };
+        match record {
+            Record::Span(span) => {
+                spans.set_service(Some(&common.service));
+                common.attributes.iter().for_each(|(key, it)| spans.attributes().push(key, it));
+                spans.append(&SpanRow {
+                    start: common.time,
+                    end: common.time.saturating_add_signed(span.duration_ns),
+                    ids,
+                    parent_span_id: span.parent_span_id,
+                    name: &span.name,
+                    kind: span.kind.0,
+                    status_code: span.status.0,
+                    ..SpanRow::default()
+                });
+            }
+            Record::Log(log) => {
+                logs.set_service(Some(&common.service));
+                common.attributes.iter().for_each(|(key, it)| logs.attributes().push(key, it));
+                let body = log.body.as_ref().and_then(Value::as_str);
+                logs.append(&LogRow {
+                    timestamp: common.time,
+                    ids,
+                    severity: log.severity,
+                    body: body.map(|text| (ValueKind::String, text)),
+                    ..LogRow::default()
+                });
+            }
+        }
+    }
+    let records = if signal == Signal::Spans { spans.finish() } else { logs.finish() };
+    DecodedRequest { signal, records, has_own_timestamps: true }
+}
+
 fn open(folder: &Path) -> Arc<Store> {
     let settings = StoreSettings {
         data: folder.to_owned(),
@@ -177,6 +220,16 @@ impl TestStore {
         let (first, second) = rows.split_at(rows.len() / 2);
         let test_store = TestStore::of_shards(&[first]);
         test_store.append(second, 1);
+        test_store
+    }
+
+    /// Two thirds of the records are in shards, the rest in memory.
+    pub(crate) fn of_records(records: &[Record]) -> TestStore {
+        let test_store = TestStore::of_shards(&[]);
+        for (part, records) in (0..).zip(records.chunks(records.len().div_ceil(3))) {
+            test_store.flush();
+            test_store.append_decoded(|signal| decoded_records(records, signal), part);
+        }
         test_store
     }
 
@@ -231,6 +284,10 @@ impl TestStore {
     }
 
     pub(crate) fn append(&self, rows: &[Row], part: u8) {
+        self.append_decoded(|signal| decoded(rows, signal), part);
+    }
+
+    fn append_decoded(&self, decoded: impl Fn(Signal) -> DecodedRequest, part: u8) {
         for (number, signal) in Signal::ALL.into_iter().enumerate() {
             let body = vec![part, number as u8].into();
             let format = BodyFormat::OtlpLogsJson;
@@ -243,7 +300,7 @@ impl TestStore {
                 options: Vec::new(),
                 body,
             };
-            let decoded = decoded(rows, signal);
+            let decoded = decoded(signal);
             if decoded.records.num_rows() > 0 {
                 let incoming = WriteRequest { request, decoded, idempotency_key: None };
                 self.runtime.block_on(self.store.append(incoming)).expect("accepted");

@@ -43,9 +43,9 @@ pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, Derivation, DerivedRow, DerivedRowVisitor,
     ExcludedRecords, FieldComparison, FoundRecords, FoundTemplates, Group, HeaderProjection,
-    Histogram, HistogramCounts, IntegerStats, MatchesByPredicate, ReadError, ReadFields,
-    RecordSets, RecordsSince, Search, SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart,
-    SnapshotVersion, TemplateScan, TimeBuckets,
+    Histogram, HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, PlacedRowVisitor,
+    ReadError, ReadFields, RecordSets, RecordsSince, Search, SelectedAndBaseline, SkipReason,
+    Snapshot, SnapshotPart, SnapshotVersion, TemplateScan, TimeBuckets,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

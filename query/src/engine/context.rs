@@ -17,7 +17,7 @@ use crate::language::Query;
 use crate::prefer_ids::prefer_ids;
 use crate::query_ids::add_carried_words;
 use crate::stitch::{OffsetObservation, RecordVisitor};
-use crate::{graph, journey, journey_search, neighbor_clocks, search, warnings};
+use crate::{bulk, graph, journey, journey_search, neighbor_clocks, search, warnings};
 
 /// What one query reads from: a consistent view of the tenant's records.
 #[derive(Clone)]
@@ -146,6 +146,20 @@ impl journey::JourneyReader for QueryContext {
 
     fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
         self.snapshot.records_at(places)
+    }
+}
+
+impl bulk::BulkReader for QueryContext {
+    fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
+    }
+
+    fn until(&self) -> RecordId {
+        self.until
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.cancelled_flag.load(Ordering::Relaxed)
     }
 }
 

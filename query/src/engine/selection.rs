@@ -109,7 +109,7 @@ impl Selection {
         let (steps, source) = (&query.steps, context.source());
         let pipeline =
             Pipeline { filter: filter.clone(), steps, start: *start, end: *end, zone: None };
-        let inputs = Inputs { source: &source, executor: &context.executor, journeys: &Unstitched };
+        let inputs = Inputs { source: &source, executor: &context.executor, journeys: context };
         let notes = pipeline.records(inputs, page, take);
         context.report.add_notes(notes.map_err(|error| query_error(error, query.text()))?);
         context.report.add_failures(source.coverage().failures);
@@ -147,24 +147,4 @@ impl Derivation for Selection {
 
 pub(super) fn derived_row(RecordRow { record_id, time, fields }: RecordRow) -> DerivedRow {
     DerivedRow { record_id, time, fields }
-}
-
-struct Unstitched;
-
-impl needle_sql::steps::JourneySource for Unstitched {
-    fn journeys(
-        &self,
-        _: &needle_sql::steps::Seeds,
-        _: needle_sql::steps::JourneyDetail,
-        _: &mut needle_sql::steps::JourneyVisitor<'_>,
-    ) -> Result<Coverage, SqlError> {
-        Err(SqlError::Invalid { message: "relations are not supported".to_owned(), position: None })
-    }
-
-    fn reaching(
-        &self,
-        _: &needle_sql::steps::Seeds,
-    ) -> Result<Option<(RecordSet, Coverage)>, SqlError> {
-        Ok(None)
-    }
 }

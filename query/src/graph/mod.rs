@@ -132,7 +132,7 @@ fn count_calls(
         cover(coverage, read.scan(&of_ids, &mut |view, rows| traces.count(view, rows))?);
         while traces.has_unread() {
             let covered = read.scan(&scan, &mut |view, rows| {
-                let mut reader = SpanReader::new(view, scan.also);
+                let mut reader = SpanReader::new(view, rows, scan.also);
                 for group in traces.read(view, rows, |row| reader.span(row, edges)) {
                     spans::count_calls(group, edges);
                 }

@@ -53,16 +53,18 @@ impl Span {
 /// Reads the spans of one view.
 pub(super) struct SpanReader<'v, 'a> {
     view: &'v RecordsView<'a>,
-    wanted: Option<&'v Predicate>,
+    /// The rows that match the query, ascending; `None` if all do.
+    matching: Option<Vec<u32>>,
     /// The number of each service, by its code in the view.
     services: Vec<Option<u32>>,
     peers: PeerReader<'v, 'a>,
 }
 
 impl<'v, 'a> SpanReader<'v, 'a> {
-    pub(super) fn new(view: &'v RecordsView<'a>, wanted: Option<&'v Predicate>) -> Self {
+    pub(super) fn new(view: &'v RecordsView<'a>, rows: &[u32], wanted: Option<&Predicate>) -> Self {
+        let matching = wanted.map(|wanted| wanted.select(view, rows));
         let services = vec![None; view.services().map_or(0, |names| names.texts())];
-        SpanReader { view, wanted, services, peers: PeerReader::new(view) }
+        SpanReader { view, matching, services, peers: PeerReader::new(view) }
     }
 
     pub(super) fn span(&mut self, row: usize, edges: &mut Edges) -> Option<Span> {
@@ -85,7 +87,10 @@ impl<'v, 'a> SpanReader<'v, 'a> {
             peer: None,
             duration_ns: view.duration_ns(row).unwrap_or(0),
             failed: view.status(row) == Some(StatusCode::ERROR),
-            matches: self.wanted.is_none_or(|wanted| wanted.matches(view, row)),
+            matches: self
+                .matching
+                .as_ref()
+                .is_none_or(|it| it.binary_search(&(row as u32)).is_ok()),
         };
         if span.calls() {
             span.peer = self.peers.number(row, |peer| edges.peer(peer));

@@ -69,18 +69,20 @@ mod tree;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_storage::model::{CanonicalId, TraceId, UnixNanos};
+use needle_storage::model::{CanonicalId, RecordId, TraceId, UnixNanos};
 
 pub(crate) use collect::{
-    ALL_INSTANCE_KEYS, CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordVisitor, SPAN_KEYS,
-    SpanBody, collect_records, ids_of_record,
+    ALL_INSTANCE_KEYS, CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef,
+    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, collect_beside,
+    collect_records, ids_of_record, is_duration_key, is_weak, joins_nothing, low_half,
+    request_range_of,
 };
 pub(crate) use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub(crate) use infer::clock_observations::OffsetObservation;
-pub(crate) use report::{NodeRecords, explain_failure};
+pub(crate) use report::{NodeRecords, explain_failure, is_arriving};
 
 use crate::response::{Hub, Journey};
 use collect::{join_cut_traces, name_services_of_logs, sort_by_time};
@@ -177,6 +179,21 @@ pub(crate) fn stitch(
         next_cursor: None,
     };
     Some(StitchedJourney { journey, records, uncertain_clocks })
+}
+
+/// For each span that [`stitch`] drops as a copy, the span that it keeps.
+pub(crate) fn copies_of(collected: &CollectedRecords) -> HashMap<RecordId, RecordId> {
+    let mut span_ids: Vec<_> = collected.spans.iter().filter_map(|span| span.span_id).collect();
+    span_ids.sort_unstable();
+    if span_ids.windows(2).all(|pair| pair[0] != pair[1]) {
+        return HashMap::new();
+    }
+    let (mut spans, mut logs) = (collected.spans.clone(), collected.logs.clone());
+    join_cut_traces(&mut spans, &mut logs);
+    sort_by_time(&mut spans, &mut []);
+    tree::find_copies(&spans)
+        .map(|(copy, kept)| (spans[copy].record_id, spans[kept].record_id))
+        .collect()
 }
 
 /// Finds a parent for everything whose parent no record names. What a record or a call names comes

@@ -248,6 +248,11 @@ impl IdTerm {
         IdTerm::tagged(b'k', trace.term().as_bytes())
     }
 
+    /// Whether it is a term of [`IdTerm::of_link`].
+    pub fn is_of_link(&self) -> bool {
+        self.sort() == IdField::Link
+    }
+
     /// The term with these bytes, as returned by [`IdTerm::as_bytes`].
     pub(crate) fn from_bytes(bytes: &[u8]) -> IdTerm {
         IdTerm(bytes.into())

@@ -96,7 +96,13 @@ impl Predicate {
     /// No record matches.
     pub(crate) const NOTHING: Predicate = Predicate::Or(Vec::new());
 
-    /// Whether the record of a row matches.
+    /// The matching ones among some rows, ascending.
+    pub fn select(&self, view: &RecordsView<'_>, rows: &[u32]) -> Vec<u32> {
+        matching_among(self, view, rows.to_vec(), &|| false).unwrap_or_default()
+    }
+
+    /// Whether the record of a row matches. This may read the keys of all rows, so for many rows
+    /// use [`Predicate::select`].
     pub fn matches(&self, view: &RecordsView<'_>, row: usize) -> bool {
         evaluate::holds(self, view, row)
     }

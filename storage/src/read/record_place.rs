@@ -1,16 +1,34 @@
 //! Locates a record, so that it can be read again from the same snapshot.
 
-/// The location of a record, valid as long as its snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// The location of a record, valid as long as its snapshot. Queries hold millions, so it is small.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordPlace {
-    pub(super) source: RecordSource,
+    /// The number of the batch or shard, and in the lowest bit whether it is a shard.
+    source: u32,
     pub(super) row: u32,
 }
 
 impl RecordPlace {
     /// In a batch in memory.
     pub fn in_memory(batch: usize, row: u32) -> RecordPlace {
-        RecordPlace { source: RecordSource::Memory(batch), row }
+        RecordPlace::of(RecordSource::Memory(batch), row)
+    }
+
+    pub(super) fn of(source: RecordSource, row: u32) -> RecordPlace {
+        let source = match source {
+            RecordSource::Memory(number) => (number as u32) << 1,
+            RecordSource::Shard(number) => (number as u32) << 1 | 1,
+        };
+        RecordPlace { source, row }
+    }
+
+    pub(super) fn source(self) -> RecordSource {
+        let number = (self.source >> 1) as usize;
+        if self.source & 1 == 0 {
+            RecordSource::Memory(number)
+        } else {
+            RecordSource::Shard(number)
+        }
     }
 }
 

@@ -283,11 +283,7 @@ impl ShardReader {
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the
     /// index is damaged.
     pub(crate) fn rows_with(&self, terms: &[IdTerm]) -> Result<RowRanges, ShardError> {
-        let found = self.id_candidates(terms).unwrap_or_else(|error| {
-            self.warn_of_index(&error);
-            Candidates::All
-        });
-        let candidates = self.among_all(found);
+        let candidates = self.rows_that_may_have(terms);
         let wanted = IdMatcher::new(terms);
         let mut rows = Vec::new();
         self.read(
@@ -299,6 +295,14 @@ impl ShardReader {
             },
         )?;
         Ok(RowRanges::of_rows(rows))
+    }
+
+    /// Rows that may have one of the ids, judging by the index.
+    pub(crate) fn rows_that_may_have(&self, terms: &[IdTerm]) -> RowRanges {
+        self.among_all(self.id_candidates(terms).unwrap_or_else(|error| {
+            self.warn_of_index(&error);
+            Candidates::All
+        }))
     }
 
     /// The candidates for these ids.

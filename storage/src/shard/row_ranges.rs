@@ -94,7 +94,11 @@ impl RowRanges {
 
     /// The rows in either.
     pub(crate) fn or(&self, other: &RowRanges) -> RowRanges {
-        let mut all: Vec<Range<u32>> = self.0.iter().chain(&other.0).cloned().collect();
+        RowRanges::of_ranges(self.0.iter().chain(&other.0).cloned().collect())
+    }
+
+    /// Ranges in any order, which may overlap.
+    pub(crate) fn of_ranges(mut all: Vec<Range<u32>>) -> RowRanges {
         all.sort_unstable_by_key(|range| range.start);
         let mut either = RowRanges::default();
         all.into_iter().for_each(|range| either.push(range));

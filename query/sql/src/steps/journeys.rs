@@ -73,6 +73,9 @@ pub struct JourneyMember {
     pub is_seed: bool,
     /// Whether it is the span of its node.
     pub is_span: bool,
+    /// Whether it repeats another span. A journey shows such a span once, so a copy has the node
+    /// and the relatives of the original, and is nobody's relative.
+    pub is_copy: bool,
 }
 
 /// A node of a journey.

@@ -26,6 +26,7 @@ use needle_storage::{Coverage, ExcludedRecords, ReadError, RecordPlace};
 use super::id_sets::{IdSet, IdSets, RawIds, low_half};
 use super::interner::SourceInterner;
 use super::keys::SESSION_KEYS;
+use super::record_bits::RecordBits;
 use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
 use super::weak_ids::{Weakness, uses_of};
@@ -69,14 +70,41 @@ pub(crate) type RecordVisitor<'a> = dyn FnMut(Record, Option<RecordPlace>) + 'a;
 /// `fetch` passes the records that carry one of the terms to the visitor. It may leave out records
 /// that are known already. If `id` itself is a hub, the journey consists of its own records. A
 /// trace that is a hub keeps its records too.
-pub(crate) fn collect_records<F>(id: &str, mut fetch: F) -> Result<CollectedRecords, ReadError>
-where
+pub(crate) fn collect_records(id: &str, fetch: impl Fetch) -> Result<CollectedRecords, ReadError> {
+    collect_beside(id, &|_| false, fetch)
+}
+
+/// Passes the records that carry one of the terms to the visitor.
+pub(crate) trait Fetch:
+    FnMut(&[IdTerm], &ExcludedRecords<'_>, &mut RecordVisitor<'_>) -> Result<Coverage, ReadError>
+{
+}
+
+impl<F> Fetch for F where
     F: FnMut(
         &[IdTerm],
         &ExcludedRecords<'_>,
         &mut RecordVisitor<'_>,
-    ) -> Result<Coverage, ReadError>,
+    ) -> Result<Coverage, ReadError>
 {
+}
+
+/// Whether a weak id joins no two of its records, as a placeholder does.
+pub(crate) fn joins_nothing(id: &CanonicalId, mut fetch: impl Fetch) -> Result<bool, ReadError> {
+    let mut found = ReachedRecords::new(IdTest::nothing());
+    fetch(&terms_of(id), &ExcludedRecords::nothing(), &mut |record, at| found.add(record, at))?;
+    let weak = found.with_weak_ids(&BTreeSet::from([id.clone()])).pop_first();
+    Ok(weak.is_some_and(|(_, (weakness, _, mut records))| {
+        found.uses(weakness, &mut records).into_iter().eq(0..records.len())
+    }))
+}
+
+/// Like [`collect_records`], without reading the records of ids that are known to be hubs.
+pub(crate) fn collect_beside(
+    id: &str,
+    is_hub: &dyn Fn(&CanonicalId) -> bool,
+    mut fetch: impl Fetch,
+) -> Result<CollectedRecords, ReadError> {
     let Some(start) = ids::test_of(IdKind::Any, id) else {
         return Ok(CollectedRecords::default());
     };
@@ -95,7 +123,7 @@ where
         }
         let IdSearch { seen, found, .. } = &mut search;
         let is_known = |record_id| seen.contains(record_id);
-        let known = if seen.count == 0 {
+        let known = if seen.len() == 0 {
             ExcludedRecords::nothing()
         } else {
             ExcludedRecords::of(&is_known)
@@ -109,9 +137,9 @@ where
         seen.extend(found.spans[first_span..].iter().map(|(span, _)| span.record_id));
         seen.extend(found.logs[first_log..].iter().map(|(log, _)| log.record_id));
         search.collected.terms.extend(terms);
-        search.collected.records_found = search.seen.count as u64;
-        search.follow(coverage);
-        if search.seen.count > CLOSE_RECORDS_MAX {
+        search.collected.records_found = search.seen.len() as u64;
+        search.follow(coverage, is_hub);
+        if search.seen.len() > CLOSE_RECORDS_MAX {
             search.collected.cut.push(format!(
                 "the journey has more than {CLOSE_RECORDS_MAX} \
                 records; no further ids were followed"
@@ -238,6 +266,13 @@ impl ReachedRecords {
         weak
     }
 
+    /// Sorts the records of a weak id, and returns the number of the use of each.
+    fn uses(&self, weakness: Weakness, records: &mut [Found]) -> Vec<usize> {
+        records.sort_by(|a, b| self.record(*a).compare(self.record(*b)));
+        let sorted: Vec<RecordRef<'_>> = records.iter().map(|at| self.record(*at)).collect();
+        uses_of(weakness, &sorted)
+    }
+
     /// Replaces an id by another one for each of its uses.
     fn rename_uses(&mut self, id: &CanonicalId, records: &[Found], uses: &[usize]) {
         let mut renamed: BTreeMap<(u32, usize), u32> = BTreeMap::new();
@@ -256,32 +291,11 @@ impl ReachedRecords {
     }
 }
 
-/// Record ids as one bit each. Those of a large journey are mostly consecutive.
-#[derive(Default)]
-struct RecordSet {
-    words: HashMap<u64, u64, ahash::RandomState>,
-    count: usize,
-}
-
-impl RecordSet {
-    fn contains(&self, RecordId(id): RecordId) -> bool {
-        self.words.get(&(id / 64)).is_some_and(|word| word >> (id % 64) & 1 == 1)
-    }
-
-    /// Adds ids that are new.
-    fn extend(&mut self, ids: impl Iterator<Item = RecordId>) {
-        for RecordId(id) in ids {
-            *self.words.entry(id / 64).or_default() |= 1 << (id % 64);
-            self.count += 1;
-        }
-    }
-}
-
 /// A search in progress.
 struct IdSearch {
     found: ReachedRecords,
     /// The numbers of all records found.
-    seen: RecordSet,
+    seen: RecordBits,
     /// Ids that were searched for.
     followed: BTreeMap<CanonicalId, Expansion>,
     /// Ids to search for in the next round.
@@ -295,7 +309,7 @@ impl IdSearch {
         IdSearch {
             frontier: start.ids().collect(),
             found: ReachedRecords::new(start),
-            seen: RecordSet::default(),
+            seen: RecordBits::default(),
             followed: BTreeMap::new(),
             first_round: true,
             collected: CollectedRecords::default(),
@@ -312,7 +326,7 @@ impl IdSearch {
     }
 
     /// Decides for each id of this round whether it is a hub, and prepares the next round.
-    fn follow(&mut self, coverage: Coverage) {
+    fn follow(&mut self, coverage: Coverage, is_hub: &dyn Fn(&CanonicalId) -> bool) {
         let searched = self.collected.shards_searched.max(coverage.shards_searched);
         self.collected.shards_searched = searched;
         for failure in coverage.failures {
@@ -329,7 +343,7 @@ impl IdSearch {
             }
             self.followed.insert(id, expansion);
         }
-        self.extend_frontier();
+        self.extend_frontier(is_hub);
     }
 
     /// Takes the weak ids that several requests have out of `ids`. Each use of such an id gets an
@@ -340,9 +354,7 @@ impl IdSearch {
                 continue;
             }
             let found = &mut self.found;
-            records.sort_by(|a, b| found.record(*a).compare(found.record(*b)));
-            let sorted: Vec<RecordRef<'_>> = records.iter().map(|at| found.record(*at)).collect();
-            let uses = uses_of(weakness, &sorted);
+            let uses = found.uses(weakness, &mut records);
             if uses.iter().all(|number| *number == 0) {
                 continue;
             }
@@ -370,7 +382,7 @@ impl IdSearch {
         let classify_one = |id: &CanonicalId| {
             let sets = sets_with.get(id).map_or(&[][..], Vec::as_slice);
             if self.is_session(id) {
-                return (id.clone(), Expansion::Skip, Some(self.session_hub(id)));
+                return (id.clone(), Expansion::Skip, Some(self.unread_hub(id)));
             }
             let others: BTreeSet<&CanonicalId> =
                 sets.iter().flat_map(|(_, set)| &set.ids).filter(|other| *other != id).collect();
@@ -398,10 +410,15 @@ impl IdSearch {
             && !self.found.id_sets.iter().any(|(raw, _)| raw.is_trace(id))
     }
 
-    fn session_hub(&self, id: &CanonicalId) -> Hub {
+    /// A session, or an id that the caller knows to be a hub.
+    fn unread_hub(&self, id: &CanonicalId) -> Hub {
         let as_written = self.found.id_sets.iter().filter_map(|(raw, _)| raw.as_written(id)).min();
-        let reason = "a session, whose requests are journeys of their own".to_owned();
-        Hub { id: as_written.unwrap_or_default(), reason }
+        let reason = if self.is_session(id) {
+            "a session, whose requests are journeys of their own"
+        } else {
+            "unrelated requests have it"
+        };
+        Hub { id: as_written.unwrap_or_default(), reason: reason.to_owned() }
     }
 
     /// The id sets that contain each id, without the lists.
@@ -418,16 +435,16 @@ impl IdSearch {
         sets_with
     }
 
-    fn extend_frontier(&mut self) {
+    fn extend_frontier(&mut self, is_hub: &dyn Fn(&CanonicalId) -> bool) {
         let mut fresh = BTreeSet::new();
         for (_, set) in self.found.id_sets.iter().filter(|(_, set)| self.is_expanded(set)) {
             let new_ids = set.ids.iter().filter(|id| !self.followed.contains_key(id));
             fresh.extend(new_ids.cloned());
         }
-        let (sessions, fresh): (Vec<_>, Vec<_>) =
-            fresh.into_iter().partition(|id| self.is_session(id));
-        for id in sessions {
-            self.collected.hubs.push(self.session_hub(&id));
+        let (hubs, fresh): (Vec<_>, Vec<_>) =
+            fresh.into_iter().partition(|id| self.is_session(id) || is_hub(id));
+        for id in hubs {
+            self.collected.hubs.push(self.unread_hub(&id));
             self.followed.insert(id, Expansion::Skip);
         }
         let remaining = CLOSE_IDS_MAX.saturating_sub(self.followed.len());
@@ -518,9 +535,22 @@ impl IdSearch {
     }
 }
 
-#[cfg(test)]
 impl CollectedRecords {
+    /// Adds the outline of a record that is known to belong to the journey.
+    pub(crate) fn add(&mut self, record: Record, place: RecordPlace, sources: &mut SourceInterner) {
+        match record {
+            Record::Span(span) => self.spans.push(sources.span_header(span, Some(place))),
+            Record::Log(log) => self.logs.push(sources.log_header(&log, Some(place))),
+        }
+    }
+
+    /// All records, in no order.
+    pub(crate) fn records(&self) -> impl Iterator<Item = RecordRef<'_>> {
+        self.spans.iter().map(RecordRef::Span).chain(self.logs.iter().map(RecordRef::Log))
+    }
+
     /// Takes all records as they are, without following ids.
+    #[cfg(test)]
     pub(crate) fn of(records: &[Record]) -> CollectedRecords {
         let nothing = IdTest::of(IdKind::Trace, "nothing").expect("an id");
         let mut found = ReachedRecords::new(nothing);

@@ -19,6 +19,13 @@ pub(super) const DURATION_KEYS: [(&str, f64); 8] = [
 /// The same as text with its unit.
 pub(super) const DURATION_WITH_UNIT: &str = "duration";
 
+/// Whether a log record with this attribute may state a duration. The last two are those of
+/// access lines.
+pub(crate) fn is_duration_key(key: &str) -> bool {
+    DURATION_KEYS.iter().any(|(own, _)| *own == key)
+        || [DURATION_WITH_UNIT, "Duration", "rt"].contains(&key)
+}
+
 /// The duration that the attributes of a log record state with a unit.
 pub(super) fn duration_in(attributes: &Attributes) -> Option<i64> {
     let value_of = |key| attributes.iter().find(|(name, _)| name == key).map(|(_, it)| it);

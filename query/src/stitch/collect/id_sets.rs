@@ -18,7 +18,7 @@ pub(super) struct IdSets {
 pub(super) struct IdSet {
     /// In canonical form, each once.
     pub(super) ids: Vec<CanonicalId>,
-    /// The same, and the low half of each 128-bit id.
+    /// The same, and the low half of a 128-bit trace id.
     pub(super) with_halves: Vec<CanonicalId>,
     /// Whether one of the records is the span that was searched for.
     pub(super) has_start: bool,
@@ -80,7 +80,9 @@ impl IdSets {
             return known as u32;
         }
         let ids = ids_of(common);
-        let with_halves = ids.iter().flat_map(|id| low_half(id).into_iter().chain([id.clone()]));
+        // Only traces are found by their low half. That of a version-1 UUID names a machine.
+        let half = common.trace_id.and_then(|trace_id| low_half(&CanonicalId::of_trace(trace_id)));
+        let with_halves = half.into_iter().chain(ids.iter().cloned());
         let set = IdSet { with_halves: with_halves.collect(), ids, has_start: false };
         let key = RawIds { trace_id: common.trace_id, request_ids: common.request_ids.clone() };
         self.by_raw_ids.insert_full(key, set).0 as u32

@@ -14,7 +14,7 @@ use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody,
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]
-pub(super) struct SourceInterner {
+pub(crate) struct SourceInterner {
     sources: IndexMap<SourceKey, Arc<RecordSource>, ahash::RandomState>,
     /// By the address of the resource. `sources` keeps the resource alive, so it stays there.
     processes: HashMap<usize, Arc<ProcessId>, ahash::RandomState>,

@@ -38,7 +38,7 @@ pub(crate) const THREAD_OR_ATTEMPT_KEYS: [&[&str]; 2] = [
 pub(crate) const EXCEPTION_KEYS: [&str; 2] = ["exception.type", "exception.message"];
 
 /// Attributes with the id of a session, which many requests have in common.
-pub(super) const SESSION_KEYS: [&str; 5] =
+pub(crate) const SESSION_KEYS: [&str; 5] =
     ["session.id", "session_id", "sessionId", "sessionid", "session-id"];
 
 /// Resource attributes that distinguish the instances of a service, the most specific first.

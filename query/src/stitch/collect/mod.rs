@@ -11,6 +11,7 @@ mod durations;
 mod id_sets;
 mod interner;
 mod keys;
+mod record_bits;
 mod record_order;
 mod records;
 mod second_pass;
@@ -18,16 +19,22 @@ mod unnamed_logs;
 mod weak_ids;
 
 pub(crate) use access_line::{AccessLine, Role};
-pub(crate) use closure::{CollectedRecords, LogBodies, RecordVisitor, collect_records};
-pub(crate) use cut_traces::join_cut_traces;
-pub(crate) use id_sets::{ids_of_record, low_half};
-pub(crate) use keys::{
-    ADDRESS_KEYS, ALL_INSTANCE_KEYS, DATABASE_KEYS, EXCEPTION_KEYS, LOG_KEYS, PEER_KEYS, SPAN_KEYS,
-    THREAD_OR_ATTEMPT_KEYS,
+pub(crate) use closure::{
+    CollectedRecords, LogBodies, RecordVisitor, collect_beside, collect_records, joins_nothing,
 };
+pub(crate) use cut_traces::join_cut_traces;
+pub(crate) use durations::is_duration_key;
+pub(crate) use id_sets::{ids_of_record, low_half};
+pub(crate) use interner::SourceInterner;
+pub(crate) use keys::{
+    ADDRESS_KEYS, ALL_INSTANCE_KEYS, DATABASE_KEYS, EXCEPTION_KEYS, LOG_KEYS, PEER_KEYS,
+    SESSION_KEYS, SPAN_KEYS, THREAD_OR_ATTEMPT_KEYS,
+};
+pub(crate) use record_bits::RecordBits;
 pub(crate) use record_order::{RecordRef, sort_by_time};
 pub(crate) use records::{
     LogHeader, LogPlacement, ProcessId, RecordSource, ServiceProcess, SpanBody, SpanHeader,
-    all_on_one_span,
+    all_on_one_span, request_range_of,
 };
 pub(crate) use unnamed_logs::name_services_of_logs;
+pub(crate) use weak_ids::is_weak;

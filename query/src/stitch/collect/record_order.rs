@@ -67,7 +67,7 @@ impl<'a> RecordRef<'a> {
         }
     }
 
-    fn record_id(self) -> RecordId {
+    pub(crate) fn record_id(self) -> RecordId {
         match self {
             RecordRef::Span(span) => span.record_id,
             RecordRef::Log(log) => log.record_id,
@@ -81,7 +81,7 @@ impl<'a> RecordRef<'a> {
         }
     }
 
-    fn span_id(self) -> Option<SpanId> {
+    pub(crate) fn span_id(self) -> Option<SpanId> {
         match self {
             RecordRef::Span(span) => span.span_id,
             RecordRef::Log(log) => log.span_id,

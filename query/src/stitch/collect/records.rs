@@ -90,11 +90,7 @@ impl LogHeader {
     /// The start and the end of the work that the record is about. A record with a duration is
     /// written at the end, unless it is an access line that says otherwise.
     pub(crate) fn request_range(&self) -> (UnixNanos, UnixNanos) {
-        if let Some(line) = &self.access {
-            return (line.start, line.end());
-        }
-        let duration_ns = duration_in(&self.attributes).unwrap_or(0);
-        (self.time.saturating_add_signed(-duration_ns), self.time)
+        range_of(self.time, &self.attributes, self.access.as_deref())
     }
 
     /// Whether it is a line without a level about a request that failed with a status of 5xx.
@@ -105,6 +101,22 @@ impl LogHeader {
                 .attributes
                 .iter()
                 .any(|(key, value)| key == HTTP_STATUS_KEY && matches!(value, Int(500..600)))
+    }
+}
+
+/// [`LogHeader::request_range`] of a log record with this time and these attributes.
+pub(crate) fn request_range_of(time: UnixNanos, attributes: &Attributes) -> (UnixNanos, UnixNanos) {
+    range_of(time, attributes, AccessLine::of(time, attributes).as_ref())
+}
+
+fn range_of(
+    time: UnixNanos,
+    attributes: &Attributes,
+    line: Option<&AccessLine>,
+) -> (UnixNanos, UnixNanos) {
+    match line {
+        Some(line) => (line.start, line.end()),
+        None => (time.saturating_add_signed(-duration_in(attributes).unwrap_or(0)), time),
     }
 }
 

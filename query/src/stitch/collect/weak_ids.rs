@@ -62,6 +62,11 @@ impl Weakness {
     }
 }
 
+/// Whether an id is a counter or a placeholder.
+pub(crate) fn is_weak(id: &CanonicalId) -> bool {
+    Weakness::of(id).is_some()
+}
+
 /// Whether letters look like a word, such as `request`, `NONE` or `notSet`, and not like chance.
 fn is_word(part: &str) -> bool {
     const LETTERS_MAX: usize = 15;

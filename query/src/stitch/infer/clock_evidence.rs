@@ -19,7 +19,7 @@ use crate::stitch::matching::{Interval, OffsetBounds};
 use crate::stitch::tree::{NodeKind, Tree, merge_duplicates};
 
 /// A process whose clock offset would improve the journey, and is not known.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct UncertainClock {
     pub(crate) service: String,
     pub(crate) instance: Option<String>,

@@ -28,8 +28,7 @@ pub(crate) fn completeness_of(
     reasons.extend(others.into_iter().map(str::to_owned));
     reasons.extend(collected.cut.iter().cloned());
     let is_unread = !reasons.is_empty();
-    // A record from the future says nothing about records on their way, so the distance counts.
-    let is_arriving = now.since(last_record).unsigned_abs() < SETTLE_NS;
+    let is_arriving = is_arriving(last_record, now);
     if is_arriving {
         let seconds = SETTLE_NS / 1_000_000_000;
         reasons
@@ -51,4 +50,10 @@ pub(crate) fn completeness_of(
         CompletenessState::Complete
     };
     Completeness { state, reasons, shards_searched: collected.shards_searched, shards_failed }
+}
+
+/// Whether more records of a journey may be on their way.
+pub(crate) fn is_arriving(last_record: UnixNanos, now: UnixNanos) -> bool {
+    // A record from the future says nothing about records on their way, so the distance counts.
+    now.since(last_record).unsigned_abs() < SETTLE_NS
 }

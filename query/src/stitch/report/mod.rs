@@ -9,7 +9,7 @@ mod self_time;
 mod summary;
 
 pub(crate) use annotations::TreeAnnotations;
-pub(crate) use completeness::completeness_of;
+pub(crate) use completeness::{completeness_of, is_arriving};
 pub(crate) use failure::explain_failure;
 pub(crate) use flatten::{NodeRecords, flatten};
 pub(crate) use summary::SummaryBuilder;

@@ -20,21 +20,25 @@ pub(crate) struct FlaggedSpan {
 /// Spans with the same id that differ are kept and flagged as `conflict`. In Zipkin's model the
 /// client span and the server span of a call share an id; they differ in kind and are no conflict.
 pub(crate) fn merge_duplicates(spans: Vec<SpanHeader>) -> Vec<FlaggedSpan> {
-    type Identity = (Option<TraceId>, Option<SpanId>, SpanKind, UnixNanos);
-    let mut kept: Vec<FlaggedSpan> = Vec::with_capacity(spans.len());
-    let mut by_identity: HashMap<Identity, Vec<usize>, ahash::RandomState> = HashMap::default();
-    for span in spans {
-        let identity = (span.trace_id, span.span_id, span.kind, span.start);
-        let same = by_identity.entry(identity).or_default();
-        let is_copy = same.iter().any(|&index| kept[index].span.is_copy_of(&span));
-        if span.span_id.is_some() && is_copy {
-            continue;
-        }
-        same.push(kept.len());
-        kept.push(FlaggedSpan { span, flags: Vec::new() });
-    }
+    let mut is_copy = vec![false; spans.len()];
+    find_copies(&spans).for_each(|(copy, _)| is_copy[copy] = true);
+    let spans = spans.into_iter().zip(is_copy).filter(|(_, is_copy)| !is_copy);
+    let mut kept: Vec<_> = spans.map(|(span, _)| FlaggedSpan { span, flags: Vec::new() }).collect();
     flag_conflicts(&mut kept);
     kept
+}
+
+/// The index of each span that repeats an earlier one, with the index of that one.
+pub(crate) fn find_copies(spans: &[SpanHeader]) -> impl Iterator<Item = (usize, usize)> {
+    type Identity = (Option<TraceId>, SpanId, SpanKind, UnixNanos);
+    let mut by_identity: HashMap<Identity, Vec<usize>, ahash::RandomState> = HashMap::default();
+    spans.iter().enumerate().filter_map(move |(index, span)| {
+        let identity = (span.trace_id, span.span_id?, span.kind, span.start);
+        let same = by_identity.entry(identity).or_default();
+        let kept = same.iter().copied().find(|&kept| spans[kept].is_copy_of(span));
+        same.extend(kept.is_none().then_some(index));
+        Some((index, kept?))
+    })
 }
 
 fn flag_conflicts(spans: &mut [FlaggedSpan]) {

@@ -9,7 +9,7 @@ mod node;
 mod order;
 mod span_tree;
 
-pub(crate) use dedup::{FlaggedSpan, merge_duplicates};
+pub(crate) use dedup::{FlaggedSpan, find_copies, merge_duplicates};
 pub(crate) use enclosing::EnclosingSpans;
 pub(crate) use node::{NodeKind, TreeNode};
 pub(crate) use order::{TreeOrder, depths, shown_start};

@@ -7,6 +7,7 @@ mod derived;
 mod fields;
 mod histogram;
 mod parts;
+mod places;
 mod scan;
 mod staged_filter;
 mod table;
@@ -40,6 +41,7 @@ use fields::Fields;
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
+pub use places::{IdScan, PlacedRowVisitor};
 use scan::{RowSink, Scan, ScanOrder};
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
@@ -435,7 +437,7 @@ impl Snapshot {
                 view.outline_reader(outline.attributes(batch.signal))
             };
             for row in rows {
-                let place = RecordPlace { source: RecordSource::Memory(number), row: row as u32 };
+                let place = RecordPlace::in_memory(number, row as u32);
                 take(reader.record(row), (!whole).then_some(place));
             }
         }
@@ -456,7 +458,7 @@ impl Snapshot {
                     let mut records =
                         if whole { view.reader() } else { view.outline_reader(attributes) };
                     for (local, row) in numbers.iter().enumerate() {
-                        let place = RecordPlace { source: RecordSource::Shard(number), row: *row };
+                        let place = RecordPlace::of(RecordSource::Shard(number), *row);
                         take(records.record(local), (!whole).then_some(place));
                     }
                     Ok(!cancelled())
@@ -474,7 +476,7 @@ impl Snapshot {
         let mut coverage = self.coverage();
         let hits: Vec<PendingHit> = places
             .iter()
-            .map(|at| PendingHit { place: Default::default(), source: at.source, row: at.row })
+            .map(|at| PendingHit { place: Default::default(), source: at.source(), row: at.row })
             .collect();
         Ok((self.fetch(&hits, &mut coverage)?, coverage))
     }
@@ -636,22 +638,24 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         sink: &mut dyn RowSink,
     ) -> Result<Coverage, ReadError> {
-        for batch in &self.batches {
+        for (number, batch) in self.batches.iter().enumerate() {
             if cancelled() {
                 return Err(ReadError::Cancelled);
             }
             if sink.wants(batch.time_min, batch.time_max) {
+                sink.begin(RecordSource::Memory(number));
                 scan::live(batch, &self.tombstones, predicate, cancelled, sink)?;
             }
         }
         let searched = self.shards_that_may_match(predicate);
         let mut coverage = self.without_searching(&searched);
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole, cancelled);
-        for shard in searched.into_iter().map(|number| &self.shards[number]) {
+        for (number, shard) in searched.into_iter().map(|number| (number, &self.shards[number])) {
             if cancelled() {
                 return Err(ReadError::Cancelled);
             }
             if sink.wants(shard.time_min, shard.time_max) {
+                sink.begin(RecordSource::Shard(number));
                 coverage.note(shard, scan.shard(&self.cache, shard, sink))?;
             }
             coverage.shards_searched += 1;

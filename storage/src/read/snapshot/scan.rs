@@ -8,6 +8,7 @@ use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, matching_among,
 };
+use crate::read::record_place::RecordSource;
 use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
@@ -30,6 +31,8 @@ pub(super) struct SummarySource<'a> {
 
 /// Receives matching rows.
 pub(super) trait RowSink {
+    /// Learns where the next rows are stored.
+    fn begin(&mut self, _source: RecordSource) {}
     /// Whether rows between two times are needed. The answer may depend on earlier rows.
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool;
     /// Counts the matching rows of a shard from its summary. False if the rows must be read.

@@ -313,8 +313,7 @@ impl RowSink for SourceTemplateCollector<'_, '_> {
             }
             let counts = &mut self.counts[code];
             self.counted += usize::from(counts.count == 0);
-            let newest =
-                (time, view.record_id(row), RecordPlace { source: self.source, row: number });
+            let newest = (time, view.record_id(row), RecordPlace::of(self.source, number));
             counts.add_record(
                 newest,
                 buckets.of(time),

@@ -155,11 +155,14 @@ impl ShardIndex {
 
     /// Rows that may have one of the ids.
     pub(super) fn rows_with(&self, terms: &[IdTerm]) -> Result<Candidates, ShardError> {
-        let mut rows = Candidates::none();
+        let mut ranges = Vec::new();
         for key in terms.iter().flat_map(IdTerm::keys) {
-            rows = rows.or(self.find(Fingerprint::of_id(key))?);
+            match self.find(Fingerprint::of_id(key))? {
+                Candidates::All => return Ok(Candidates::All),
+                Candidates::Rows(rows) => ranges.extend_from_slice(rows.ranges()),
+            }
         }
-        Ok(rows)
+        Ok(Candidates::Rows(RowRanges::of_ranges(ranges)))
     }
 
     /// Rows that may match all conditions, judging by their numbers.

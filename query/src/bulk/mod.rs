@@ -1,0 +1,159 @@
+//! Finds the journeys of many records at once. Each is the journey that its opening id gives when
+//! it is requested by itself.
+//!
+//! A *seed* is a record whose journey is wanted. Its *opening id* is its trace id, or else its
+//! first request id.
+//!
+//! 1. [`periods`] divides the seeds by time, so that the ids of a period fit into memory.
+//! 2. [`load`] reads the id columns of the seeds, and follows all their ids together.
+//! 3. [`groups`] divides the records that it found into groups that no id joins.
+//! 4. [`members`] turns a plain group into a journey. For any other group it runs the search of a
+//!    single journey, over outlines in memory.
+//! 5. [`trees`] stitches the journeys, if trees are wanted.
+
+mod chunks;
+mod groups;
+mod id_graph;
+mod load;
+mod members;
+mod periods;
+mod reaching;
+mod reader;
+mod trees;
+
+use needle_sql::steps::Seeds;
+use needle_storage::model::{Record, RecordId, UnixNanos};
+use needle_storage::{Coverage, ReadError, RecordPlace};
+
+use crate::limits::BULK_CHUNK_RECORDS;
+use crate::stitch::{CollectedRecords, RecordBits, SourceInterner};
+use groups::{Group, Groups, Verdicts};
+pub(crate) use members::{BulkJourney, spelling_of};
+use members::{OddGroup, hubs_of};
+use periods::Periods;
+pub(crate) use reaching::reaching;
+pub(crate) use reader::BulkReader;
+use reader::Reading;
+use trees::Stitcher;
+
+/// What is wanted of each journey, besides its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    Members,
+    /// Its extent, with the durations that log records state. Copies of spans are not marked.
+    Extent,
+    /// Its tree, as it is at this time.
+    Tree(UnixNanos),
+}
+
+/// Passes the journeys of the seeds to `visit`, in chunks that are near each other in time.
+pub(crate) fn journeys<E: From<ReadError>>(
+    reader: &impl BulkReader,
+    seeds: &Seeds,
+    detail: Detail,
+    visit: &mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
+) -> Result<Coverage, E> {
+    let read = Reading::new(reader);
+    let mut periods = Periods::new(&read, seeds, detail == Detail::Extent);
+    let mut verdicts = Verdicts::default();
+    let stitcher = if let Detail::Tree(now) = detail { Some(Stitcher::new(now)) } else { None };
+    let mut output = Output { stitcher, journeys: Vec::new(), records: 0, told: Vec::new(), visit };
+    while let Some(graph) = periods.next()? {
+        groups::judge(&read, &graph, &mut verdicts)?;
+        let groups = Groups::of(graph, &verdicts);
+        for chunk in chunks::of(groups.iter()) {
+            let mut take = |journey| output.push(&read, journey);
+            resolve(&read, &chunk, (&periods.seeds, &verdicts), detail, &mut take)?;
+            output.flush(&read)?;
+            output.told.drain(..).for_each(|seed| periods.seeds.remove(seed));
+        }
+    }
+    drop(periods);
+    Ok(read.finish())
+}
+
+/// A group while the outlines of its records are read.
+enum Unresolved {
+    /// With the headers that are read so far, if it needs any.
+    Plain(Box<BulkJourney>, Option<Box<CollectedRecords>>),
+    Odd(Vec<(Record, RecordPlace)>),
+}
+
+/// Passes the journeys of some groups to `take`.
+fn resolve<E: From<ReadError>>(
+    read: &Reading<'_, impl BulkReader>,
+    groups: &[Group<'_>],
+    (seeds, verdicts): (&RecordBits, &Verdicts),
+    detail: Detail,
+    take: &mut dyn FnMut(BulkJourney) -> Result<(), E>,
+) -> Result<(), E> {
+    let (mut all, mut places) = (Vec::with_capacity(groups.len()), Vec::new());
+    for (at, group) in groups.iter().enumerate() {
+        let needs_outlines = if group.is_plain {
+            let (journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
+            let needs_headers = match detail {
+                Detail::Members => may_have_copies,
+                Detail::Extent => false,
+                Detail::Tree(_) => true,
+            };
+            all.push(Unresolved::Plain(Box::new(journey), needs_headers.then(Box::default)));
+            needs_headers
+        } else {
+            all.push(Unresolved::Odd(Vec::new()));
+            group.len() <= BULK_CHUNK_RECORDS
+        };
+        places.extend(group.records().filter(|_| needs_outlines).map(|record| (record.place, at)));
+    }
+    let mut sources = SourceInterner::default();
+    read.outlines(places, |at, record, place| match &mut all[at] {
+        Unresolved::Plain(_, Some(collected)) => collected.add(record, place, &mut sources),
+        Unresolved::Plain(_, None) => {}
+        Unresolved::Odd(outlines) => outlines.push((record, place)),
+    })?;
+    for (group, unresolved) in groups.iter().zip(all) {
+        match unresolved {
+            Unresolved::Plain(mut journey, collected) => {
+                if let Some(mut collected) = collected {
+                    collected.hubs = hubs_of(*group);
+                    journey.set_headers(read, *collected)?;
+                }
+                take(*journey)?;
+            }
+            Unresolved::Odd(outlines) => {
+                OddGroup::new(read, (*group, outlines), verdicts).journeys(seeds, &mut *take)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Journeys on their way to the caller.
+struct Output<'a, E> {
+    stitcher: Option<Stitcher>,
+    journeys: Vec<BulkJourney>,
+    /// The number of their members.
+    records: usize,
+    /// The seeds of the journeys so far.
+    told: Vec<RecordId>,
+    visit: &'a mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
+}
+
+impl<E: From<ReadError>> Output<'_, E> {
+    fn push(&mut self, read: &Reading<'_, impl BulkReader>, journey: BulkJourney) -> Result<(), E> {
+        let seeds = journey.members.iter().filter(|member| member.is_seed);
+        self.told.extend(seeds.map(|seed| seed.record_id));
+        self.records += journey.members.len();
+        self.journeys.push(journey);
+        if self.records > BULK_CHUNK_RECORDS { self.flush(read) } else { Ok(()) }
+    }
+
+    fn flush(&mut self, read: &Reading<'_, impl BulkReader>) -> Result<(), E> {
+        let mut journeys = std::mem::take(&mut self.journeys);
+        self.records = 0;
+        if let Some(stitcher) = &mut self.stitcher {
+            stitcher.stitch(read, &mut journeys)?;
+        }
+        journeys.retain(|journey| journey.members.iter().any(|member| member.is_seed));
+        if journeys.is_empty() { Ok(()) } else { (self.visit)(journeys) }
+    }
+}

@@ -1,0 +1,183 @@
+//! Holds journeys in bulk equal to single journeys.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use needle_storage::Search;
+use needle_storage::model::{Record, RecordId, SpanKind, Tenant};
+
+use super::*;
+use crate::Query;
+use crate::journey::SearchReader as _;
+use crate::journey_search::opening_id;
+use crate::response::{CompletenessState, SearchRequest};
+use crate::stitch::StitchOptions;
+use crate::stitch::tests::builder::{Shop, at, trace};
+use crate::test_requests::requests;
+use crate::test_store::TestStore;
+use crate::{neighbor_clocks, search};
+
+fn context(store: &TestStore, is_cancelled: bool) -> QueryContext {
+    let snapshot = Arc::new(store.store.snapshot(&Tenant::default()));
+    let cancelled = Arc::new(AtomicBool::new(is_cancelled));
+    QueryContext::new(
+        snapshot,
+        cancelled,
+        Tenant::default(),
+        Default::default(),
+        store.engine().executor,
+    )
+}
+
+fn seeds(query: &str, range: Option<(i64, i64)>) -> Seeds {
+    let (start, end) = range.map(|(start, end)| (at(start), at(end))).unzip();
+    Seeds { predicate: Query::parse(query).expect("a query").filter, start, end }
+}
+
+fn matching(context: &QueryContext, Seeds { predicate, start, end }: Seeds) -> Vec<Record> {
+    let search = Search { predicate, start, end, ascending: true, after: None, limit: 100_000 };
+    context.search(&search).expect("not cancelled").records
+}
+
+fn in_bulk(context: &QueryContext, seeds: &Seeds, detail: JourneyDetail) -> Vec<JourneyTree> {
+    let mut all = Vec::new();
+    let mut keep = |chunk: &[JourneyTree]| {
+        all.extend_from_slice(chunk);
+        Ok(())
+    };
+    context.journeys(seeds, detail, &mut keep).expect("not cancelled");
+    all
+}
+
+/// The single journeys of all opening ids.
+fn singles(context: &QueryContext) -> HashMap<String, Journey> {
+    let options = StitchOptions { inferred: true, corrected: false, now: now() };
+    let ids: BTreeSet<_> =
+        matching(context, seeds("", None)).iter().filter_map(opening_id).collect();
+    let single = |id: String| {
+        let outline = neighbor_clocks::outline(context, &id, options, usize::MAX);
+        (id, outline.expect("not cancelled").expect("a journey").whole(context))
+    };
+    ids.into_iter().map(single).collect()
+}
+
+/// The node of each record.
+fn members_of(journey: &Journey) -> BTreeMap<RecordId, u32> {
+    let of_node = |(number, node): (u32, &Node)| {
+        let logs = node.logs.iter().map(|log| log.record.common().record_id);
+        let records = node.span.iter().map(|span| span.common.record_id).chain(logs);
+        records.map(|record_id| (record_id, number)).collect::<Vec<_>>()
+    };
+    (0..).zip(&journey.nodes).flat_map(of_node).collect()
+}
+
+fn check(context: &QueryContext, singles: &HashMap<String, Journey>, seeds: &Seeds, case: &str) {
+    let records = matching(context, seeds.clone());
+    for detail in [JourneyDetail::Members, JourneyDetail::Summary] {
+        let trees = in_bulk(context, seeds, detail);
+        let mut by_seed = HashMap::new();
+        for tree in &trees {
+            for seed in tree.members.iter().filter(|member| member.is_seed) {
+                assert!(by_seed.insert(seed.record_id, tree).is_none(), "{case}: {seed:?} twice");
+            }
+        }
+        for record in &records {
+            let Some(id) = opening_id(record) else { continue };
+            let (single, case) = (&singles[&id], format!("{case}, {detail:?} of {id}"));
+            let tree = by_seed.remove(&record.common().record_id).expect(&case);
+            let members = tree.members.iter().filter(|member| !member.is_copy);
+            let members: BTreeMap<_, _> = members.map(|it| (it.record_id, it.node)).collect();
+            assert!(members.keys().eq(members_of(single).keys()), "{case}");
+            if let Some(row) = &tree.summary {
+                assert_eq!(members, members_of(single), "{case}");
+                assert_eq!(tree.nodes, nodes_of(&single.nodes), "{case}");
+                assert_eq!(*row, JourneyRow { id: row.id.clone(), ..row_of(single) }, "{case}");
+                assert_eq!(members_of(&singles[&row.id]), members, "{case}");
+                assert_eq!(tree.is_open, single.missing_parents > 0, "{case}");
+            }
+        }
+        assert!(by_seed.is_empty(), "{case}: seeds that do not match");
+    }
+}
+
+/// Whether the records that reach the seeds are known.
+fn check_reaching(
+    context: &QueryContext,
+    singles: &HashMap<String, Journey>,
+    seeds: &Seeds,
+) -> bool {
+    let Some((found, _)) = context.reaching(seeds).expect("not cancelled") else { return false };
+    let wanted: Vec<_> = matching(context, seeds.clone());
+    for record in matching(context, self::seeds("", None)) {
+        let members = opening_id(&record).map(|id| members_of(&singles[&id])).unwrap_or_default();
+        let reaches = wanted.iter().any(|seed| members.contains_key(&seed.common().record_id));
+        assert!(!reaches || found.contains(record.common().record_id), "{seeds:?}: {record:?}");
+    }
+    true
+}
+
+#[test]
+fn journeys_in_bulk_are_the_single_journeys() {
+    let first = needle_test_support::campaign::number("SEED").unwrap_or(1);
+    let mut reached = 0;
+    for seed in first..first + 6 {
+        let store = TestStore::of_records(&requests(seed, 60));
+        if seed % 2 == 0 {
+            store.merge();
+        }
+        let context = context(&store, false);
+        let singles = singles(&context);
+        let ranges = [None, Some((3_000, 9_000)), None, Some((0, 12_000))];
+        for (query, range) in ["", "", "tag:rare", "service:auth"].into_iter().zip(ranges) {
+            check(&context, &singles, &seeds(query, range), &format!("seed {seed}, {query:?}"));
+        }
+        for query in ["service:batch", "service:stock", "n:7", "n:90", "n:200", "service:old"] {
+            reached += usize::from(check_reaching(&context, &singles, &seeds(query, None)));
+        }
+    }
+    assert!(reached >= 6, "the records that reach a seed are known in {reached} cases");
+}
+
+#[test]
+fn a_cancelled_query_ends_and_an_unreadable_shard_is_reported() {
+    let store = TestStore::of_records(&requests(0, 10));
+    let all = seeds("kind:span", None);
+    let cancelled = context(&store, true).journeys(&all, JourneyDetail::Tree, &mut |_| Ok(()));
+    assert!(matches!(cancelled, Err(SqlError::Storage(reason)) if reason == "cancelled"));
+    store.flush();
+    let store = store.reopened_without_logs_after(0);
+    let coverage = context(&store, false).journeys(&all, JourneyDetail::Members, &mut |_| Ok(()));
+    let completeness = search::completeness(&coverage.expect("an answer"));
+    assert!(completeness.state == CompletenessState::Partial && completeness.shards_failed > 0);
+}
+
+/// The durations in milliseconds, page by page.
+fn slowest(store: &TestStore, query: &str, end: Option<UnixNanos>) -> Vec<i64> {
+    let (engine, mut cursor, mut durations) = (store.engine(), None, Vec::new());
+    loop {
+        let query = Query::parse(query).expect("a query");
+        let request = SearchRequest { query, end, limit: 2, cursor, ..SearchRequest::default() };
+        let page = store.runtime.block_on(engine.slowest_journeys(&Tenant::default(), request));
+        let page = page.expect("a page");
+        durations.extend(page.journeys.iter().map(|journey| journey.duration_ns / 1_000_000));
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return durations;
+        }
+    }
+}
+
+#[test]
+fn the_slowest_journeys_are_ranked_by_all_their_records() {
+    let mut shop = Shop::default();
+    for n in 1..=5 {
+        shop.span("web", SpanKind::SERVER, 1, 0, 0, 99 + i64::from(n));
+        shop.edit(|common| common.trace_id = Some(trace(n))).request(&format!("order-7f3a9c1e{n}"));
+    }
+    shop.log("mailer", 60_000, "sent").request("order-7f3a9c1e1");
+    shop.log("nginx", 500, "done").request("order-7f3a9c1e9").attribute("duration_ms", "300");
+    let store = TestStore::of_records(&shop.records);
+    assert_eq!(slowest(&store, "", None), [60_000, 300, 104, 103, 102, 101]);
+    assert_eq!(slowest(&store, "service:web", Some(at(1))), [60_000, 104, 103, 102, 101]);
+}

@@ -1,0 +1,215 @@
+//! Reads the records of many journeys in two steps: some columns with the location of each row, and
+//! later the headers at these locations.
+
+use std::ops::Range;
+
+use super::column_scan::ColumnScan;
+use super::scan::{self, RowNumbers, RowSink};
+use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
+use crate::id_index::keys_of;
+use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
+use crate::predicate::{RequiredColumns, TIME_COLUMNS};
+use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
+
+/// Reading the ids of this many rows costs about as much as looking up one id in an index.
+const ROWS_PER_LOOKUP: u64 = 32;
+
+/// Receives some rows of a view, and the location of each of them.
+pub type PlacedRowVisitor<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[RecordPlace]) + 'a;
+
+/// A search for many ids at once.
+#[derive(Clone, Debug)]
+pub struct IdScan<'a> {
+    /// The ids.
+    pub terms: &'a [IdTerm],
+    /// Times whose records the caller has already.
+    pub except: Range<UnixNanos>,
+    /// The columns to read, as in a [`ColumnScan`].
+    pub columns: &'a [&'static str],
+    /// The attributes to read.
+    pub attributes: &'a [&'a str],
+}
+
+impl IdScan<'_> {
+    fn wants(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        !(self.except.contains(&time_min) && self.except.contains(&time_max))
+    }
+
+    fn prefers_index(&self, rows: u64) -> bool {
+        self.terms.len() as u64 * ROWS_PER_LOOKUP < rows
+    }
+}
+
+/// Passes on every row between two times, with its location.
+struct Placed<'a, 'v> {
+    look: &'a ColumnScan<'a>,
+    source: RecordSource,
+    visit: &'a mut PlacedRowVisitor<'v>,
+}
+
+impl RowSink for Placed<'_, '_> {
+    fn begin(&mut self, source: RecordSource) {
+        self.source = source;
+    }
+
+    fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        overlaps((time_min, time_max), self.look.start.unwrap_or(UnixNanos::MIN), self.look.end)
+    }
+
+    fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {
+        let is_inside = |row: &u32| {
+            let time = view.time(*row as usize);
+            self.wants(time, time)
+        };
+        let rows: Vec<u32> = rows.iter().copied().filter(is_inside).collect();
+        pass(view, &rows, (self.source, numbers), self.visit);
+    }
+}
+
+fn pass(
+    view: &RecordsView<'_>,
+    rows: &[u32],
+    (source, numbers): (RecordSource, RowNumbers<'_>),
+    visit: &mut PlacedRowVisitor<'_>,
+) {
+    let places: Vec<_> = rows.iter().map(|row| RecordPlace::of(source, numbers.of(*row))).collect();
+    if !rows.is_empty() {
+        visit(view, rows, &places);
+    }
+}
+
+impl Snapshot {
+    /// Like [`Snapshot::scan_columns`], for stored records, with their times and locations.
+    pub fn scan_places(
+        &self,
+        look: &ColumnScan<'_>,
+        cancelled: &dyn Fn() -> bool,
+        visit: &mut PlacedRowVisitor<'_>,
+    ) -> Result<Coverage, ReadError> {
+        let mut sink = Placed { look, source: RecordSource::Memory(0), visit };
+        self.sweep_stored(look.predicate, look.columns(), cancelled, &mut sink)
+    }
+
+    /// Calls `visit` with every row that has one of the ids, and with others, each once. Where the
+    /// ids are many for the rows, all rows are read and no index is asked.
+    pub fn scan_by_ids(
+        &self,
+        look: &IdScan<'_>,
+        cancelled: &dyn Fn() -> bool,
+        visit: &mut PlacedRowVisitor<'_>,
+    ) -> Result<Coverage, ReadError> {
+        let is_wanted = |view: &RecordsView<'_>, row: u32| {
+            look.except.is_empty() || !look.except.contains(&view.time(row as usize))
+        };
+        let batches = self.batches.iter().enumerate();
+        for (number, batch) in batches.filter(|(_, it)| look.wants(it.time_min, it.time_max)) {
+            if cancelled() {
+                return Err(ReadError::Cancelled);
+            }
+            let view = batch.view();
+            let mut rows: Vec<u32> = if look.terms.len() < view.len() / 4 {
+                batch.rows_with(look.terms).into_iter().map(|row| row as u32).collect()
+            } else {
+                (0..view.len() as u32).collect()
+            };
+            let deleted = self.tombstones.rows_of_batch(batch);
+            rows.retain(|row| !deleted.contains(*row) && is_wanted(&view, *row));
+            pass(&view, &rows, (RecordSource::Memory(number), RowNumbers::Same), visit);
+        }
+        let columns = RequiredColumns::default()
+            .with(&TIME_COLUMNS)
+            .with(look.columns)
+            .with_attributes(look.attributes);
+        let searched = self.shards_for(look);
+        let mut coverage = Coverage { shards_searched: self.shards.len(), ..self.coverage() };
+        for number in searched {
+            let shard = &self.shards[number];
+            let read = scan::guarded(&self.cache, shard, &mut |reader| {
+                let rows = self.candidates_for(look, reader)?;
+                reader.read(&rows, Projection::Columns(&columns), &mut |view, numbers| {
+                    let rows = (0..view.len() as u32).filter(|row| is_wanted(view, *row));
+                    let places = (RecordSource::Shard(number), RowNumbers::Of(numbers));
+                    pass(view, &rows.collect::<Vec<_>>(), places, visit);
+                    Ok(!cancelled())
+                })
+            });
+            coverage.note(shard, read)?;
+            if cancelled() {
+                return Err(ReadError::Cancelled);
+            }
+        }
+        Ok(coverage)
+    }
+
+    fn shards_for(&self, look: &IdScan<'_>) -> Vec<usize> {
+        let is_wanted = |number: &usize| {
+            let shard = &self.shards[*number];
+            look.wants(shard.time_min, shard.time_max)
+        };
+        let all: Vec<usize> = (0..self.shards.len()).filter(is_wanted).collect();
+        if !look.prefers_index(all.iter().map(|number| self.shards[*number].rows).sum()) {
+            return all;
+        }
+        self.shards_with(&keys_of(look.terms)).into_iter().filter(is_wanted).collect()
+    }
+
+    fn candidates_for(
+        &self,
+        look: &IdScan<'_>,
+        shard: &ShardReader,
+    ) -> Result<RowRanges, ShardError> {
+        let mut rows = RowRanges::default();
+        let pages = shard.pages().iter().filter(|page| look.wants(page.time_min, page.time_max));
+        pages.for_each(|page| rows.push(page.rows.clone()));
+        if look.prefers_index(rows.len()) {
+            rows = rows.and(&shard.rows_that_may_have(look.terms));
+        }
+        Ok(rows.without(&self.tombstones.rows_of_shard(shard)?))
+    }
+
+    /// Passes the header of the record at each location to `take`, with the index of the location.
+    /// The locations are ascending and distinct.
+    pub fn outlines_at(
+        &self,
+        places: &[RecordPlace],
+        outline: HeaderProjection<'_>,
+        cancelled: &dyn Fn() -> bool,
+        take: &mut dyn FnMut(usize, Record),
+    ) -> Result<Coverage, ReadError> {
+        let mut coverage = self.coverage();
+        let mut first = 0;
+        for run in places.chunk_by(|one, other| one.source() == other.source()) {
+            match run[0].source() {
+                RecordSource::Memory(number) => {
+                    let view = self.batches[number].view();
+                    let mut reader = view.outline_reader(outline.attributes(view.signal));
+                    for (at, place) in (first..).zip(run) {
+                        take(at, reader.record(place.row as usize));
+                    }
+                }
+                RecordSource::Shard(number) => {
+                    let shard = &self.shards[number];
+                    let attributes = outline.attributes(shard.signal);
+                    let columns = RequiredColumns::of_outline(attributes);
+                    let rows = RowRanges::of_rows(run.iter().map(|place| place.row).collect());
+                    let mut at = first;
+                    let read = scan::guarded(&self.cache, shard, &mut |reader| {
+                        reader.read(&rows, Projection::Columns(&columns), &mut |view, _| {
+                            let mut reader = view.outline_reader(attributes);
+                            (0..view.len()).for_each(|row| take(at + row, reader.record(row)));
+                            at += view.len();
+                            Ok(!cancelled())
+                        })
+                    });
+                    coverage.note(shard, read)?;
+                }
+            }
+            first += run.len();
+            if cancelled() {
+                return Err(ReadError::Cancelled);
+            }
+        }
+        Ok(coverage)
+    }
+}
