@@ -154,15 +154,26 @@ pub(crate) fn note(text: &str) {
     let lines: Vec<Cow<'_, str>> = text.split('\n').map(visible).collect();
     let columns = terminal_size::terminal_size_of(io::stderr())
         .map_or(usize::MAX, |(width, _)| usize::from(width.0));
-    let text = match lines.as_slice() {
-        // A command stays on one line, so that it can be copied.
-        [line] if !line.contains(PREFIX.trim_end_matches([':', ' '])) => {
-            wrapped(line, columns.saturating_sub(PREFIX.len())).join("\n        ")
-        }
-        lines => lines.join("\n"),
-    };
+    // Further lines have a layout of their own, such as a caret below a query.
+    let first = wrapped_note(&lines[0], columns.saturating_sub(PREFIX.len())).join("\n        ");
+    let text = [&[Cow::Owned(first)], &lines[1..]].concat().join("\n");
     // A closed stderr is no error.
     let _ = writeln!(io::stderr(), "{PREFIX}{text}");
+}
+
+/// Wraps a note at words. A command at its end stays on one line, so that it can be copied.
+fn wrapped_note(text: &str, columns: usize) -> Vec<String> {
+    let begins_command = |at: &usize| {
+        let before = text[..*at].trim_end();
+        before.is_empty() || [":", " type", " in"].iter().any(|end| before.ends_with(end))
+    };
+    let command = text.match_indices("needle ").map(|(at, _)| at).find(begins_command);
+    match command.map(|at| text.split_at(at)) {
+        _ if width(text) <= columns => vec![text.to_owned()],
+        Some((before, _)) if before.trim().is_empty() => vec![text.to_owned()],
+        Some((before, command)) => [wrapped(before, columns), vec![command.to_owned()]].concat(),
+        None => wrapped(text, columns),
+    }
 }
 
 /// Returns the columns of the terminal, or 80 in a pipe.
@@ -271,12 +282,17 @@ pub fn width(text: &str) -> usize {
 
 /// Breaks escaped text at blanks into lines of up to `columns`. A longer word is not broken.
 pub(crate) fn wrapped(text: &str, columns: usize) -> Vec<String> {
-    let (mut lines, mut taken) = (vec![String::new()], 0);
+    wrapped_after(text, columns, columns)
+}
+
+/// The same for a text that begins within a line, of which `left` columns are left.
+pub(crate) fn wrapped_after(text: &str, left: usize, columns: usize) -> Vec<String> {
+    let (mut lines, mut taken, mut room) = (vec![String::new()], 0, left);
     for word in text.split_inclusive(' ') {
         let line = lines.last_mut().expect("there is always a line");
-        if !line.is_empty() && taken + width(word.trim_end()) > columns {
+        if !line.trim_start().is_empty() && taken + width(word.trim_end()) > room {
             lines.push(word.to_owned());
-            taken = width(word);
+            (taken, room) = (width(word), columns);
         } else {
             line.push_str(word);
             taken += width(word);
@@ -391,6 +407,15 @@ mod tests {
         assert_eq!(wrapped("one, incomprehensible", 8), ["one,", "incomprehensible"]);
         assert_eq!(wrapped("one two", usize::MAX), ["one two"]);
         assert_eq!(wrapped("", 8), [""]);
+    }
+
+    #[test]
+    fn a_note_is_wrapped_except_for_its_command() {
+        assert_eq!(wrapped_note("is it a needle server", 14), ["is it a needle", "server"]);
+        assert_eq!(
+            wrapped_note("this is the beginning: needle grep id:abcdef", 14),
+            ["this is the", "beginning:", "needle grep id:abcdef"]
+        );
     }
 
     #[test]

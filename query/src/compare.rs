@@ -64,6 +64,10 @@ impl ComparePlan {
             }
             Predicate::Not(inner) => self.note(inner),
             Predicate::Signal(_) => self.queries_signal = true,
+            // Only a failed span has a status message.
+            Predicate::Field { field: Field::Status, .. } => {
+                self.queried.extend([Field::Status, Field::StatusMessage]);
+            }
             Predicate::Field { field, .. } => self.queried.push(field.clone()),
             Predicate::All
             | Predicate::Text(_)
@@ -366,6 +370,12 @@ mod tests {
         assert!(plan.queries(&ComparedPlace::Attribute("http.route".to_owned())));
         assert!(plan.queries(&ComparedPlace::Resource("deployment.environment.name".to_owned())));
         assert!(!plan.queries(&ComparedPlace::Column(column::NAME)));
+    }
+
+    #[test]
+    fn the_message_of_a_status_goes_with_the_status() {
+        let plan = plan_of(&request("has:error")).expect("a plan");
+        assert!(plan.queries(&ComparedPlace::Column(column::STATUS_MESSAGE)));
     }
 
     #[test]

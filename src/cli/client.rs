@@ -310,6 +310,12 @@ impl Client {
                     self.url
                 )
             }
+            // rustls takes the first byte of `HTTP/1.1 400` for the type of a TLS record.
+            error if error.to_string().contains("InvalidContentType") => anyhow!(
+                "{} does not use TLS: write {} with --url or NEEDLE_URL",
+                self.url,
+                self.url.replacen("https://", "http://", 1)
+            ),
             error
                 if self.url.starts_with("https://")
                     && error.to_string().contains("certificate") =>

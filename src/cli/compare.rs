@@ -156,13 +156,23 @@ fn table(fields: &[Parsed<'_, Field>]) -> Vec<String> {
     let cells = |field: &Field| {
         let values = field.values.iter().take(VALUES_SHOWN).filter(|value| value.score != 0.0);
         let row = |(at, value): (usize, &Value)| {
+            // What the selected records have is easier to read than what they lack less often.
+            let (name, selected, baseline) = match &value.value {
+                Some(text) => (shown(text), value.selected, value.baseline),
+                None if value.score < 0.0 => (
+                    "(present)".to_owned(),
+                    value.selected_total.saturating_sub(value.selected),
+                    value.baseline_total.saturating_sub(value.baseline),
+                ),
+                None => ("(absent)".to_owned(), value.selected, value.baseline),
+            };
             [
                 if at == 0 { shown(&field.field) } else { String::new() },
-                value.value.as_deref().map_or("(absent)".to_owned(), shown),
-                percent(value.selected, value.selected_total),
-                commas(value.selected),
-                percent(value.baseline, value.baseline_total),
-                commas(value.baseline),
+                name,
+                percent(selected, value.selected_total),
+                commas(selected),
+                percent(baseline, value.baseline_total),
+                commas(baseline),
             ]
         };
         values.enumerate().map(row).collect::<Vec<_>>()
@@ -197,7 +207,7 @@ mod tests {
         insta::assert_snapshot!(table(&fields).join("\n"), @r"
         FIELD  VALUE        SELECTED      BASELINE
         zone   eu-\x1b[1ma     94.4%  85      0.7%     20
-               (absent)         0.0%   0     25.0%  1,000
+               (present)      100.0%  90     75.0%  3,000
         pod    c               11.1%   1      0.0%      0
         ");
         insta::assert_snapshot!(text(Format::Csv), @r"

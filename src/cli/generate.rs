@@ -32,19 +32,10 @@ pub(crate) struct ManCommand {
     out: Option<PathBuf>,
 }
 
-/// Prints the reference of the query language: `needle help query`.
-pub(crate) fn help_query() -> anyhow::Result<ExitStatus> {
-    page(include_str!("../../docs/query-language.md"))
-}
-
 /// Prints the notices that `deploy/licenses/generate.py` collects: `needle licenses`.
 pub(crate) fn licenses() -> anyhow::Result<ExitStatus> {
-    page(include_str!("../../deploy/licenses/notices.txt"))
-}
-
-fn page(text: &str) -> anyhow::Result<ExitStatus> {
     let mut output = super::pager::stdout(Color::Auto);
-    output.bytes(text.as_bytes())?;
+    output.bytes(include_bytes!("../../deploy/licenses/notices.txt"))?;
     output.finish()?;
     Ok(ExitStatus::Found)
 }

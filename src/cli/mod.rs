@@ -20,6 +20,7 @@ mod generate;
 mod grep;
 mod leading_dash;
 mod live_values;
+mod manual;
 mod open;
 mod output;
 mod pager;
@@ -52,6 +53,7 @@ use clap::{CommandFactory, Parser, Subcommand};
     version = env!("NEEDLE_VERSION"),
     propagate_version = true,
     max_term_width = 100,
+    after_help = manual::topics(),
     arg_required_else_help = true
 )]
 pub(crate) struct Needle {
@@ -117,9 +119,8 @@ fn parse_arguments() -> anyhow::Result<Needle> {
 
 /// Runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let is_help_query = std::env::args_os().skip(1).eq(["help", "query"]);
-    if is_help_query {
-        return crate::exit::code(generate::help_query());
+    if let Some(page) = manual::page_of(&std::env::args_os().skip(1).collect::<Vec<_>>()) {
+        return crate::exit::code(manual::print(page));
     }
     let arguments = match parse_arguments() {
         Ok(arguments) => arguments,

@@ -46,6 +46,10 @@ fn habits_of_other_tools_find_what_was_meant() {
         (&["-service:till"], &["nearly empty", "empty"]),
         (&["level IN ('warn', 'fatal')"], &["nearly empty"]),
         (&[r#"{service="till"} |= "jammed""#], &["drawer jammed"]),
+        (&[r#"{service="till"} |= "amme" |~ "\\w+ \\w+" |= """#], &["drawer jammed"]),
+        (&["-jammed", "-nearly"], &["opened", "empty"]),
+        (&["opened OR nearly", "service:shelf"], &["nearly empty"]),
+        (&["-v", "opened", "--service", "till"], &["drawer jammed"]),
         (&["--level", "error"], &["drawer jammed", "empty"]),
         (&["--service", "shelf", "--level", "warn"], &["nearly empty", "empty"]),
         (&["--service", "till", "--last", "30m", "-n", "1"], &["drawer jammed"]),
@@ -66,11 +70,40 @@ fn an_id_may_be_copied_with_its_bracket() {
 }
 
 #[test]
+fn every_id_is_searched_for_in_all_time() {
+    let server = Server::start();
+    let old = otlp::now() - 259_200_000 * MS;
+    let trace = "4bf92f3577b34da6a3ce929d0e0e4736";
+    let requests =
+        ["01HV3K8MXW2T9Q4R6Y7Z0ABCDE", "6554734444506566495", "req-7f3a9c1e", "walnut", "a.42"];
+    let lines = requests.map(|id| json!({"ts": old, "msg": "paid", "request_id": id}));
+    server.send_lines(&lines);
+    server.send_lines(&[json!({"ts": old, "msg": "paid", "trace_id": trace})]);
+    let header = "Root=1-4bf92f35-77b34da6a3ce929d0e0e4736;Sampled=1";
+    let named = [&format!("trace_id:{trace}"), "request_id:walnut", header];
+    for query in requests.into_iter().chain(named) {
+        assert_eq!(bodies(&server.cli(&["grep", "--json", query])), ["paid"], "{query}");
+    }
+    assert_eq!(server.cli(&["grep", "paid"]).status.code(), Some(1), "only the last hour");
+}
+
+#[test]
+fn a_file_after_stdin_and_tls_to_a_plain_port_are_named() {
+    let server = server();
+    let output = server.cli(&["grep", "--stdin", "x", "Cargo.toml"]);
+    assert!(stderr_of(&output).contains("--stdin x < Cargo.toml"), "{output:?}");
+    let output = server.cli(&["grep", "--url", &server.url().replace("http:", "https:")]);
+    assert!(stderr_of(&output).contains("does not use TLS: write http://"), "{output:?}");
+}
+
+#[test]
 fn an_empty_result_is_explained() {
     let server = server();
     for (typed, reason) in [
         (&["delivered"][..], "the newest match is from"),
         (&["my", "drawer", "jammed"], "no record contains \"my\""),
+        (&["--service", "shlef"], "no record has the service shlef; did you mean shelf?"),
+        (&["req-5b0d58a"], &format!("the beginning of an id: needle grep id:{REQUEST}")),
         (&["drawer", "empty"], "try drawer OR empty"),
         (&["jammed", "Cargo.toml"], "needle grep --stdin jammed < Cargo.toml"),
     ] {

@@ -158,7 +158,12 @@ async fn export(
                 Encoding::Protobuf => response::protobuf(signal, &acknowledgement),
                 Encoding::Json => response::json(signal, &acknowledgement),
             };
-            respond(StatusCode::OK, encoding, body)
+            let mut response = respond(StatusCode::OK, encoding, body);
+            // The body has no place for it that exporters ignore.
+            if acknowledgement.repeats > 0 {
+                response.headers_mut().insert("needle-repeats", acknowledgement.repeats.into());
+            }
+            response
         }
         Err(error) => {
             ingest.count_rejected(transport, &error);

@@ -10,14 +10,17 @@ use serde_json::value::RawValue;
 /// The type of a column.
 #[derive(Clone, Copy)]
 enum ColumnType {
+    /// Microseconds.
     Time,
+    /// The nanoseconds that the time in this field has beyond its microseconds.
+    Nanos(&'static str),
     Integer,
     /// Strings as they are; lists and objects as JSON.
     Text,
 }
 
 /// The columns, by their names in the API's JSON.
-const COLUMNS: [(&str, ColumnType); 24] = [
+const COLUMNS: [(&str, ColumnType); 26] = [
     ("timestamp", ColumnType::Time),
     ("kind", ColumnType::Text),
     ("service", ColumnType::Text),
@@ -42,6 +45,8 @@ const COLUMNS: [(&str, ColumnType); 24] = [
     ("observed_timestamp", ColumnType::Time),
     ("trace_state", ColumnType::Text),
     ("record_id", ColumnType::Text),
+    ("time_nanos", ColumnType::Nanos("timestamp")),
+    ("observed_time_nanos", ColumnType::Nanos("observed_timestamp")),
 ];
 
 /// A Parquet file of records.
@@ -76,7 +81,12 @@ fn columns(records: &[Box<RawValue>]) -> anyhow::Result<Vec<(&'static str, Colum
     let values = |name: &'static str| records.iter().map(move |record| record.get(name).copied());
     let column = |(name, kind): (&'static str, ColumnType)| {
         let values = match kind {
-            ColumnType::Time => ColumnValues::Time(values(name).map(nanoseconds).collect()),
+            ColumnType::Time => {
+                ColumnValues::Time(values(name).map(|value| Some(time(value)?.0)).collect())
+            }
+            ColumnType::Nanos(of) => {
+                ColumnValues::Integer(values(of).map(|value| Some(time(value)?.1)).collect())
+            }
             ColumnType::Integer => {
                 ColumnValues::Integer(values(name).map(|value| value?.get().parse().ok()).collect())
             }
@@ -87,9 +97,10 @@ fn columns(records: &[Box<RawValue>]) -> anyhow::Result<Vec<(&'static str, Colum
     Ok(COLUMNS.map(column).into())
 }
 
-fn nanoseconds(value: Option<&RawValue>) -> Option<i64> {
+/// A time in microseconds, and the remaining nanoseconds.
+fn time(value: Option<&RawValue>) -> Option<(i64, i64)> {
     let time: Timestamp = serde_json::from_str(value?.get()).ok()?;
-    i64::try_from(time.as_nanosecond()).ok()
+    Some((time.as_microsecond(), i64::from(time.subsec_nanosecond() % 1_000)))
 }
 
 fn text(value: Option<&RawValue>) -> Option<String> {
@@ -110,7 +121,8 @@ mod tests {
         )
         .unwrap();
         let columns: HashMap<_, _> = columns(&[record]).unwrap().into_iter().collect();
-        assert_eq!(columns["timestamp"], ColumnValues::Time(vec![Some(1_795_179_792_000_000_001)]));
+        assert_eq!(columns["timestamp"], ColumnValues::Time(vec![Some(1_795_179_792_000_000)]));
+        assert_eq!(columns["time_nanos"], ColumnValues::Integer(vec![Some(1)]));
         assert_eq!(columns["severity_number"], ColumnValues::Integer(vec![Some(17)]));
         assert_eq!(columns["duration_ns"], ColumnValues::Integer(vec![None]));
         assert_eq!(columns["body"], ColumnValues::Text(vec![Some("a \"b\"".to_owned())]));

@@ -34,6 +34,7 @@ pub(crate) fn print(
     after: usize,
 ) -> anyhow::Result<PrintSummary> {
     let matches = hits.records.len();
+    printer.align(hits.records.iter().map(|(raw, _)| &**raw));
     let mut windows: Vec<Window> = Vec::new();
     let mut latest: BTreeMap<(String, Option<String>), usize> = BTreeMap::new();
     for (raw, record) in hits.records {

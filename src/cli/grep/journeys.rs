@@ -6,7 +6,9 @@ use jiff::Timestamp;
 use serde_json::value::RawValue;
 
 use super::super::client::{Client, Search};
-use super::super::output::{LineKind, Printer, clock, commas, paint_service, plural, shown};
+use super::super::output::{
+    INDENTATION_MAX, LineKind, Printer, clock, commas, paint_service, plural, shown,
+};
 use super::super::response_reader;
 use super::super::response_reader::{Journey, Record};
 use super::super::time::human_duration;
@@ -23,6 +25,9 @@ pub(crate) struct JourneyRecord {
 
 /// Records of a journey before and after each hit on a terminal, without `-C` or `--full`.
 const CONTEXT_DEFAULT: usize = 15;
+/// The first hit of a journey is on one screen with its title. These rows remain for the count of
+/// skipped records, what follows the hit, and the prompt of the pager.
+const ROWS_AROUND_HIT: usize = 5;
 
 /// Prints the journeys of all hits. A context limits the records before and after each hit.
 pub(crate) fn print(
@@ -77,9 +82,6 @@ pub(crate) fn print(
     ))?;
     Ok(PrintSummary { matches: hits.records.len(), cut_off: hits.cut_off, completeness, notes })
 }
-
-/// Further lines of a text, such as a stack trace, are indented by up to this many columns.
-const INDENTATION_MAX: usize = 12;
 
 /// Column widths that all lines of a journey share.
 #[derive(Clone, Copy)]
@@ -137,9 +139,20 @@ fn print_journey(
     let is_hit: Vec<bool> =
         entries.iter().map(|entry| marked.contains(&entry.record.key())).collect();
     let wide = Columns::of(entries, journey.start);
+    let rows_of = |entry: &JourneyRecord| {
+        entry_line(printer, entry, journey.start, LineKind::Context, wide).lines().count()
+    };
+    let first = match is_hit.iter().position(|is_hit| *is_hit).filter(|_| is_shortened) {
+        Some(hit) => {
+            let rows = terminal::rows().saturating_sub(title.lines().count() + ROWS_AROUND_HIT);
+            hit + 1
+                - fitting(entries[..=hit].iter().rev().take(CONTEXT_DEFAULT + 1).map(rows_of), rows)
+        }
+        None => 0,
+    };
     let mut skipped = 0;
     for (index, entry) in entries.iter().enumerate() {
-        if context != (0, 0) && !is_near(&is_hit, index, context) {
+        if index < first || context != (0, 0) && !is_near(&is_hit, index, context) {
             skipped += 1;
             continue;
         }
@@ -153,6 +166,15 @@ fn print_journey(
         }
     }
     print_skipped(printer, skipped)
+}
+
+/// How many records of these heights fit into `rows`: at least one.
+fn fitting(heights: impl Iterator<Item = usize>, rows: usize) -> usize {
+    let totals = heights.scan(0, |total, height| {
+        *total += height;
+        Some(*total)
+    });
+    totals.take_while(|total| *total <= rows).count().max(1)
 }
 
 fn print_skipped(printer: &mut Printer, records: u64) -> anyhow::Result<()> {
@@ -239,5 +261,11 @@ mod tests {
         };
         assert_eq!(near((1, 2)), [1, 2, 3, 4]);
         assert_eq!(near((2, 0)), [0, 1, 2]);
+    }
+
+    #[test]
+    fn a_hit_is_shown_with_the_records_that_fit_above_it() {
+        assert_eq!(fitting([2, 3, 1, 1].into_iter(), 6), 3);
+        assert_eq!(fitting([30, 1].into_iter(), 6), 1);
     }
 }

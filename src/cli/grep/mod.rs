@@ -296,6 +296,7 @@ fn print_matches(
 ) -> anyhow::Result<PrintSummary> {
     if limit > 0 {
         let hits = hits(client, search, limit)?;
+        printer.align(hits.records.iter().map(|(raw, _)| &**raw));
         for (raw, _) in &hits.records {
             printer.record(raw, LineKind::None)?;
         }
@@ -309,9 +310,10 @@ fn print_matches(
     // Without a limit, records are printed page by page.
     let mut pages = client.search(search, None);
     let mut matches = 0;
-    while let Some(raw) = pages.next().transpose()? {
-        printer.record(&raw, LineKind::None)?;
-        matches += 1;
+    while let Some(page) = pages.next_page()? {
+        printer.align(page.iter().map(AsRef::as_ref));
+        page.iter().try_for_each(|raw| printer.record(raw, LineKind::None))?;
+        matches += page.len();
     }
     Ok(PrintSummary {
         matches,

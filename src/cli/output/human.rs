@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::super::response_reader::{Record, plain};
 use super::super::time::human_duration;
-use crate::terminal::{TextStyler, fit, visible, width};
+use crate::terminal::{TextStyler, fit, visible, width, wrapped_after};
 
 /// Marks a match among its context.
 pub(crate) const HIT: Style = AnsiColor::Red.on_default().bold();
@@ -27,6 +27,8 @@ const HIGHLIGHT: Style = Style::new()
 const SERVICE_COLUMNS_MAX: usize = 24;
 /// Before further lines of a record.
 const RECORD_INDENTATION: &str = "    ";
+/// In a journey, further lines of a record are indented by up to this many columns.
+pub(crate) const INDENTATION_MAX: usize = 12;
 /// Lines of one text on a terminal without `--full`.
 const TEXT_LINES_MAX: usize = 40;
 /// Attributes get at least this width; if the line has less left, they have a line of their own.
@@ -82,25 +84,44 @@ impl RecordFormatter {
         let mut texts = text.lines().map(|line| visible_with_tabs(line.trim_end_matches('\r')));
         let first = texts.next().unwrap_or_default();
         let level = level(record, self.paint);
-        let mut lines = vec![format!("{level} {service}{}", self.highlighted(&first))];
+        let indentation =
+            if with_ids { RECORD_INDENTATION.len() } else { taken.min(INDENTATION_MAX) };
+        let before = taken + LEVEL_COLUMNS + 1;
+        let first = self.wrapped(&first, before, indentation);
+        let mut lines: Vec<String> = first.iter().map(|line| self.highlighted(line)).collect();
+        lines[0].insert_str(0, &format!("{level} {service}"));
         let details = details(record, with_ids);
-        let used = taken + LEVEL_COLUMNS + 1 + width(&first) + 2;
-        let left = self.columns.map_or(usize::MAX, |columns| columns - used % columns);
+        let last = lines.len() - 1;
+        let used = if last == 0 { before } else { indentation } + width(&first[last]) + 2;
+        let left = self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(used));
         if !details.is_empty() && (left >= ATTRIBUTE_COLUMNS_MIN || width(&details) <= left) {
-            lines[0].push_str("  ");
-            lines[0].push_str(&self.paint.on(DIM, &fit(&details, left, false)));
+            lines[last].push_str("  ");
+            lines[last].push_str(&self.paint.on(DIM, &fit(&details, left, false)));
         } else if !details.is_empty() {
-            let indentation = if with_ids { RECORD_INDENTATION.len() } else { taken };
             let columns = self.columns.unwrap_or_default().saturating_sub(indentation);
             lines.push(self.paint.on(DIM, &fit(&details, columns, false)));
         }
-        lines.extend(texts.map(|line| self.highlighted(&line)));
-        if self.columns.is_some() && lines.len() > TEXT_LINES_MAX {
-            let hidden = lines.len() - TEXT_LINES_MAX;
-            lines.truncate(TEXT_LINES_MAX);
+        let shown = self.columns.map_or(usize::MAX, |_| TEXT_LINES_MAX - (lines.len() - last));
+        for line in texts.by_ref().take(shown) {
+            let parts = self.wrapped(&line, indentation, indentation);
+            lines.extend(parts.iter().map(|part| self.highlighted(part)));
+        }
+        let hidden = texts.count();
+        if hidden > 0 {
             lines.push(self.paint.on(DIM, &format!("… {hidden} more lines (--full shows them)")));
         }
         lines
+    }
+
+    /// A line that begins after `before` columns, broken at words where a terminal would break it.
+    fn wrapped(&self, line: &str, before: usize, indentation: usize) -> Vec<String> {
+        match self.columns.filter(|columns| before + width(line) > *columns) {
+            Some(columns) => {
+                let left = |taken| columns.saturating_sub(taken);
+                wrapped_after(line, left(before), left(indentation))
+            }
+            None => vec![line.to_owned()],
+        }
     }
 
     /// The text with the searched words in colour.

@@ -20,7 +20,7 @@ use field_check::FieldCheck;
 
 pub(crate) use csv::{header as csv_header, line as csv_line, row as csv_row};
 pub(crate) use field_check::nearest;
-pub(crate) use human::{HIT, RecordFormatter, clock, level_style, paint_service};
+pub(crate) use human::{HIT, INDENTATION_MAX, RecordFormatter, clock, level_style, paint_service};
 pub(crate) use logfmt::join as logfmt_pairs;
 
 /// A record as JSON on one line, with all fields or the chosen ones.
@@ -115,6 +115,20 @@ impl Printer {
     /// Colours.
     pub(crate) fn paint(&self) -> TextStyler {
         self.output.paint
+    }
+
+    /// Makes the column of services as wide as these records need it, before they are printed.
+    pub(crate) fn align<'r>(&mut self, records: impl IntoIterator<Item = &'r RawValue>) {
+        #[derive(serde::Deserialize)]
+        struct Named {
+            service: String,
+        }
+        if !self.prints_lines() {
+            return;
+        }
+        for named in records.into_iter().flat_map(|raw| serde_json::from_str::<Named>(raw.get())) {
+            self.service_columns = human::wider(self.service_columns, &named.service);
+        }
     }
 
     /// Prints a record.

@@ -122,3 +122,24 @@ fn large_numbers_have_commas() {
         ["0", "7", "999", "1,000", "48,112", "1,234,567"]
     );
 }
+
+#[test]
+fn services_are_aligned_from_the_first_line_and_messages_are_wrapped_at_words() {
+    let record = |service: &str, body: &str| {
+        let time = "2026-11-20T13:03:11Z";
+        let json =
+            serde_json::json!({"kind": "log", "timestamp": time, "service": service, "body": body});
+        RawValue::from_string(json.to_string()).unwrap()
+    };
+    let records = [record("db", "ready"), record("payments", "the bank has declined the card")];
+    let (output, printed) = Output::memory();
+    let mut printer = Printer::to(output, &Arguments::parse_from(["needle", "-Z", "utc"]).output);
+    printer.formatter.columns = Some(56);
+    printer.align(records.iter().map(AsRef::as_ref));
+    records.iter().for_each(|raw| printer.record(raw, LineKind::None).unwrap());
+    insta::assert_snapshot!(printed.text(), @r"
+    2026-11-20 13:03:11.000Z -     db       ready
+    2026-11-20 13:03:11.000Z -     payments the bank has
+        declined the card
+    ");
+}

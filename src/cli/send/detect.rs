@@ -112,6 +112,12 @@ fn tells_enough(head: &[u8]) -> bool {
     !is_json
         || matches!(line.last(), Some(b'}' | b']'))
         || memchr::memmem::find(text, b"\n}").is_some()
+        || !may_go_on(&text[..=end])
+}
+
+/// Whether a line is the beginning of a JSON document. `{"a":1} and more` is not.
+fn may_go_on(line: &[u8]) -> bool {
+    serde_json::from_slice::<serde::de::IgnoredAny>(line).is_err_and(|error| error.is_eof())
 }
 
 fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
@@ -228,5 +234,21 @@ mod tests {
         let mut read = String::new();
         reader.read_to_string(&mut read).unwrap();
         assert!(read == text);
+    }
+
+    #[test]
+    fn the_first_line_of_a_pipe_is_enough() {
+        struct Silent;
+        impl Read for Silent {
+            fn read(&mut self, _: &mut [u8]) -> std::io::Result<usize> {
+                panic!("a pipe would wait here")
+            }
+        }
+        for line in ["x\n", "hello\n", "{\"a\":1}\n", "{\"a\":1} more\n", "{\"a\":\"cut\n"] {
+            let pipe = Box::new(line.as_bytes().chain(Silent));
+            let mut reader = super::super::input::decompressed(pipe).unwrap();
+            let head = Head::read(&mut reader, &super::super::tests::command(&[])).unwrap();
+            assert_eq!(head.bytes, line.as_bytes());
+        }
     }
 }

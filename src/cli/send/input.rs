@@ -240,7 +240,10 @@ pub(crate) fn stdin() -> anyhow::Result<Reader> {
 pub(super) fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     let mut raw = raw;
     let mut magic = Vec::new();
-    raw.by_ref().take(4).read_to_end(&mut magic)?;
+    // A pipe may fall silent after a short line. No magic number has a line feed, but a length may.
+    let is_line = |read: &[u8]| read.ends_with(b"\n") && read[0] != 0;
+    while magic.len() < 4 && !is_line(&magic) && raw.by_ref().take(1).read_to_end(&mut magic)? > 0 {
+    }
     let is = |prefix: &[u8]| magic.starts_with(prefix);
     let (gzip, zstd) = (is(GZIP_MAGIC), is(ZSTD_MAGIC));
     // The length of a message, as the Collector's file exporter writes it: no text begins with a

@@ -233,6 +233,9 @@ impl<'a> Uploader<'a> {
     }
 
     fn taken(&mut self, batch: &Batch, mut response: Response) -> anyhow::Result<()> {
+        // Only the OTLP routes use this header.
+        let repeats = response.headers().get("needle-repeats").and_then(|text| text.to_str().ok());
+        self.repeats += repeats.and_then(|text| text.parse().ok()).unwrap_or(0);
         match batch.target {
             Target::Lines => {
                 let answer: Accepted = self.client.parse("/api/v1/logs", response)?;

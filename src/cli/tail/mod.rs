@@ -174,6 +174,7 @@ impl Tail {
             }
             self.seen += 1;
         }
+        self.printer.align(records.iter().map(AsRef::as_ref));
         for raw in records.iter().rev() {
             self.printer.record(raw, LineKind::None)?;
         }

@@ -9,7 +9,7 @@ use super::super::output::{HIT, Printer, plural, shown};
 use super::super::response_reader::{Journey, Node};
 use super::super::rows;
 use super::super::time::human_duration;
-use crate::terminal::cut;
+use crate::terminal::{TextStyler, width, wrapped};
 
 /// The column with the name of the step.
 const STEP: usize = 7;
@@ -33,20 +33,47 @@ pub(super) fn print(printer: &mut Printer, a: &Journey, b: &Journey) -> anyhow::
             plural(errors, "error")
         ))?;
     }
-    let header = ["DIFFERENCE", "A", "B", "SPANS A", "SPANS B", "ERRORS A", "ERRORS B", "STEP"];
     let steps = compared(&a.nodes, &b.nodes);
+    for line in table(&steps, printer.formatter().columns, printer.paint()) {
+        printer.aside(&line)?;
+    }
+    Ok(())
+}
+
+/// If the table is wider than `columns`, the counts of A and B share a column, and the name of a
+/// step goes on in further lines.
+fn table(
+    steps: &[(String, StepTotals, StepTotals)],
+    columns: Option<usize>,
+    paint: TextStyler,
+) -> Vec<String> {
+    let header = ["DIFFERENCE", "A", "B", "SPANS A", "SPANS B", "ERRORS A", "ERRORS B", "STEP"];
     let rows: Vec<[String; 8]> = std::iter::once(header.map(str::to_owned))
         .chain(steps.iter().map(|(step, a, b)| cells(step, a, b)))
         .collect();
-    for (index, mut row) in rows::aligned(&rows, |at| at < STEP).into_iter().enumerate() {
-        if index > 0 && steps[index - 1].1.errors != steps[index - 1].2.errors {
-            row[STEP] = printer.paint().on(HIT, &row[STEP]);
-        }
-        let line = rows::joined(&row);
-        let columns = printer.formatter().columns;
-        printer.aside(&columns.map_or_else(|| line.clone(), |columns| cut(&line, columns)))?;
+    let columns = columns.unwrap_or(usize::MAX);
+    let mut aligned = rows::aligned(&rows, |at| at < STEP);
+    if aligned.iter().any(|row| width(&rows::joined(row)) > columns) {
+        let header = ["DIFFERENCE", "A", "B", "SPANS", "ERRORS", "STEP"].map(str::to_owned);
+        let narrow = rows.into_iter().skip(1).map(|[difference, a, b, counts @ .., step]| {
+            let pair = |at: usize| format!("{} → {}", counts[at], counts[at + 1]);
+            [difference, a, b, pair(0), pair(2), step]
+        });
+        let narrow: Vec<[String; 6]> = std::iter::once(header).chain(narrow).collect();
+        aligned = rows::aligned(&narrow, |at| at < STEP - 2);
     }
-    Ok(())
+    let mut lines = Vec::new();
+    for (index, mut row) in aligned.into_iter().enumerate() {
+        let step = row.pop().unwrap_or_default();
+        let mut before = row.join("  ") + "  ";
+        let has_other_errors = index > 0 && steps[index - 1].1.errors != steps[index - 1].2.errors;
+        for part in wrapped(step.trim_end(), columns.saturating_sub(width(&before))) {
+            let part = if has_other_errors { paint.on(HIT, &part) } else { part };
+            lines.push(format!("{before}{part}"));
+            before = " ".repeat(width(&before));
+        }
+    }
+    lines
 }
 
 fn cells(step: &str, a: &StepTotals, b: &StepTotals) -> [String; 8] {
@@ -105,5 +132,16 @@ mod tests {
         assert_eq!(steps[0], ("db select".to_owned(), step(1, 0, 5), step(2, 1, 100)));
         assert_eq!(steps[1], ("web GET /".to_owned(), step(1, 0, 10), step(1, 0, 12)));
         assert_eq!(cells("x", &steps[0].1, &steps[0].2)[0], "+95ns");
+    }
+
+    #[test]
+    fn a_narrow_terminal_shows_the_whole_step() {
+        let step = |errors, self_time_ns| StepTotals { count: 1, errors, self_time_ns };
+        let steps = [("payments POST /v2/charges".to_owned(), step(0, 5), step(1, 100))];
+        insta::assert_snapshot!(table(&steps, Some(60), TextStyler::default()).join("\n"), @r"
+        DIFFERENCE    A      B  SPANS  ERRORS  STEP
+             +95ns  5ns  100ns  1 → 1   0 → 1  payments POST
+                                               /v2/charges
+        ");
     }
 }

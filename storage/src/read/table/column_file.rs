@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampNanosecondArray};
+use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampMicrosecondArray};
 use parquet::arrow::ArrowWriter;
 use parquet::basic::{Compression, ZstdLevel};
 use parquet::file::properties::WriterProperties;
@@ -17,7 +17,8 @@ pub enum ColumnValues {
     Text(Vec<Option<String>>),
     /// Integers.
     Integer(Vec<Option<i64>>),
-    /// Times in nanoseconds since 1970, UTC.
+    /// Times in microseconds since 1970, UTC. Spark refuses a file with times in nanoseconds
+    /// (<https://issues.apache.org/jira/browse/SPARK-40819>).
     Time(Vec<Option<i64>>),
 }
 
@@ -63,7 +64,7 @@ fn batch(columns: Vec<(&str, ColumnValues)>) -> Result<RecordBatch, String> {
             ColumnValues::Text(values) => Arc::new(StringArray::from(values)),
             ColumnValues::Integer(values) => Arc::new(Int64Array::from(values)),
             ColumnValues::Time(values) => {
-                Arc::new(TimestampNanosecondArray::from(values).with_timezone("UTC"))
+                Arc::new(TimestampMicrosecondArray::from(values).with_timezone("UTC"))
             }
         }
     };
