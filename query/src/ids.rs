@@ -43,7 +43,7 @@ pub(crate) fn without_header(text: &str) -> &str {
 /// trace id, a ULID, or a prefix and a serial such as `req-7f3a9c1e`.
 pub fn is_certain_id(word: &str) -> bool {
     const ULID_BYTES: usize = 26;
-    const SERIAL_BYTES_MIN: usize = 8;
+    const SERIAL_BYTES_MIN: usize = 6;
     let word = without_punctuation(word);
     if !looks_like_id(word) {
         return false;

@@ -66,3 +66,20 @@ fn a_line_above_the_limit_of_the_server_costs_no_other() {
     assert!(["log:1001:", "log:2002:"].iter().all(|line| stderr(&output).contains(line)));
     assert_eq!(output.status.code(), Some(2));
 }
+
+#[test]
+fn a_file_that_is_sent_again_is_reported_as_stored_before() {
+    let server = Server::start();
+    let folder = tempfile::tempdir().unwrap();
+    let otlp =
+        r#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"stringValue":"a"}}]}]}]}"#;
+    for (name, content) in [("app.log", "one line"), ("otlp.json", otlp)] {
+        let path = folder.path().join(name);
+        fs::write(&path, content).unwrap();
+        for is_repeat in [false, true] {
+            let output = server.cli(&["send", path.to_str().unwrap()]);
+            let summary = String::from_utf8_lossy(&output.stdout);
+            assert_eq!(summary.contains("1 record (1 stored before)"), is_repeat, "{output:?}");
+        }
+    }
+}

@@ -39,6 +39,11 @@ export function timeSpent(
   );
 }
 
+/** The ids that a text asks for, and its parts. */
+export function idsInQuery(q: string): Promise<Schemas["QueryDescription"]> {
+  return get("/api/v1/query", { q });
+}
+
 /** Ids by their first 8 or more characters. */
 export function idsByPrefix(
   p: Times & { prefix: string },

@@ -1,8 +1,8 @@
 // From what was typed to the journey that was meant. Only ids that have records are offered.
 
-import { count, idsByPrefix, type Times } from "../api";
-import { condition, hasConditions } from "../query/edit";
-import { beginningOfId, idsWithin, isRandomId, recogniseId } from "./recognise";
+import { count, idsByPrefix, idsInQuery, type Times } from "../api";
+import { condition } from "../query/edit";
+import { beginningOfId, isRandomId } from "./recognise";
 
 export interface IdChoice {
   id: string;
@@ -13,29 +13,26 @@ export interface IdChoice {
 /** An id to open at once, several to choose from, or none: then the text is a query. */
 export type Meant = { open: string } | { choose: IdChoice[]; more: boolean } | null;
 
-/** Whether the text may mean an id, so that it is worth looking it up. */
-export function mayMeanId(text: string): boolean {
-  return recogniseId(text) !== null || beginningOfId(text) !== null || isProseWithId(text);
-}
-
-function isProseWithId(text: string): boolean {
-  return !hasConditions(text) && idsWithin(text).length > 0;
-}
+const CHOICES_MAX = 10;
 
 export async function meantId(text: string, times: Times): Promise<Meant> {
-  const id = recogniseId(text);
-  if (id !== null) return { open: id };
-  if (beginningOfId(text) !== null) return byBeginning(text.trim(), times);
-  if (!isProseWithId(text)) return null;
-  const ids = idsWithin(text);
-  const counts = await Promise.all(
-    ids.map(async (one) => (await count({ q: condition("id", one) })).count),
-  );
-  const known = ids.flatMap((one, i) =>
-    counts[i] ? [{ id: one, about: records(counts[i]) }] : [],
-  );
-  if (known.length > 1) return { choose: known, more: false };
-  return { open: known[0]?.id ?? ids[0] ?? text.trim() };
+  const typed = text.trim();
+  if (typed === "") return null;
+  const { ids, tokens } = await idsInQuery(typed);
+  if (tokens.some(({ kind }) => kind === "field" || kind === "pipe")) return null;
+  // Among other words, one that only happens to be an id, too, is a word.
+  const meant = (ids ?? []).filter(({ certain }) => certain || tokens.length === 1);
+  const known = meant.filter(({ carried }) => carried);
+  if (known.length > 1) {
+    const choose = known.slice(0, CHOICES_MAX).map(async ({ id }) => ({
+      id,
+      about: records((await count({ q: condition("id", id) })).count),
+    }));
+    return { choose: await Promise.all(choose), more: known.length > CHOICES_MAX };
+  }
+  if (known[0]) return { open: known[0].id };
+  const begun = beginningOfId(typed) === null ? null : await byBeginning(typed, times);
+  return begun ?? (meant[0] ? { open: meant[0].id } : null);
 }
 
 const records = (n: number) => `${n.toLocaleString("en")} ${n === 1 ? "record" : "records"}`;

@@ -3,7 +3,7 @@
 import { useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useRef, useState } from "react";
 import { Icon } from "../design/Icon";
-import { mayMeanId, meantId, type IdChoice } from "../ids/lookup";
+import { meantId, type IdChoice } from "../ids/lookup";
 import { useScope } from "../scope/ScopeProvider";
 import { IdChoices } from "./IdChoices";
 import { SUGGESTIONS_ID, suggestionId, SuggestionList } from "./SuggestionList";
@@ -24,7 +24,6 @@ export function QueryBox() {
   const run = async (text: string) => {
     completion.close();
     setChoices(null);
-    if (!mayMeanId(text)) return search(text);
     setLooking(true);
     // Without an answer the text is searched for, and the page says what is wrong.
     const meant = await meantId(text, scope.times).catch(() => null);

@@ -20,7 +20,7 @@ export const PRESETS: readonly { from: string; label: string }[] = [
   { from: "all", label: "All time" },
 ];
 
-const WALL = /^(?:(\d{4})-(\d\d)-(\d\d))?[T ]?(?:(\d{1,2}):(\d\d)(?::(\d\d)(?:\.(\d{1,3}))?)?)?$/;
+const WALL = /^(?:(\d{4})-(\d\d)-(\d\d))?[T ]?(?:(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?)?$/;
 
 /** What a person types as a time, in milliseconds since the epoch; null when it is none. */
 export function parseTime(text: string, zone: Zone, nowMillis: number): number | null {
