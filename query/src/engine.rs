@@ -9,6 +9,7 @@ mod journeys;
 mod pages;
 mod report;
 mod selection;
+mod tables;
 mod tails;
 mod unstored;
 
@@ -28,13 +29,13 @@ use crate::journey_cache::JourneyCache;
 use crate::language::Query;
 use crate::metrics::Metrics;
 use crate::response::{
-    AggregateRequest, CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer,
-    FieldValuesRequest, FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer,
-    HistogramRequest, PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer,
+    CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
+    FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer, HistogramRequest,
+    PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer,
 };
 use crate::services::ServiceStats;
 use crate::table::Table;
-use crate::{aggregate, fields, graph, histogram, neighbor_clocks, search, services, sql};
+use crate::{fields, graph, histogram, neighbor_clocks, search, services, sql};
 use context::QueryContext;
 use report::Answer;
 use tails::TailDispatchers;
@@ -190,24 +191,6 @@ impl QueryEngine {
                 context.select(&request.query, request.start, request.end)?.derived();
             let plan = histogram::HistogramPlan::of(&request, predicate, bounds)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
-        })
-        .await
-    }
-
-    /// Computes the aggregation that the pipe of the query describes.
-    pub async fn aggregate(
-        &self,
-        tenant: &Tenant,
-        request: AggregateRequest,
-    ) -> Result<Table, QueryError> {
-        let executor = self.executor.clone();
-        self.run("aggregate", tenant, move |context| {
-            let mut aggregation = aggregate::parse(&request)?;
-            context.resolve_ids(&request.query, &mut aggregation.predicate)?;
-            let mut table = aggregate::answer(&aggregation, &context.source(), &executor)?;
-            table.notes =
-                context.notes(&request.query, &aggregate::named(&aggregation), table.is_empty());
-            Ok(table)
         })
         .await
     }

@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-mod aggregate;
 mod bulk;
 mod compare;
 mod cursor;

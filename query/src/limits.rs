@@ -95,6 +95,14 @@ pub(crate) const COMPARE_FIELDS_MAX: usize = 1_000;
 pub(crate) const COMPARE_VALUES: usize = 10;
 /// Columns of an aggregation. No screen shows more.
 pub(crate) const PIPE_COLUMNS_MAX: usize = 64;
+/// Steps of a query; each assignment of `set` is one. It bounds the depth of a plan.
+pub(crate) const PIPE_STEPS_MAX: usize = 64;
+/// Fields, constants, calls and tests in the steps of a query.
+pub(crate) const PIPE_PARTS_MAX: usize = 1_024;
+/// Relations and totals in a query. Each reads the records once more.
+pub(crate) const PIPE_RELATIONS_MAX: usize = 32;
+/// Time ranges that one aggregation reads with `ago`, the present one included.
+pub(crate) const PIPE_PERIODS_MAX: usize = 8;
 /// Largest `limit` of an aggregation, in rows.
 pub(crate) const PIPE_LIMIT_MAX: usize = 1_000_000;
 

@@ -37,6 +37,13 @@ impl From<ReadError> for SqlError {
     }
 }
 
+/// An error of a plan that has no text.
+impl From<DataFusionError> for SqlError {
+    fn from(error: DataFusionError) -> SqlError {
+        of(&error, "")
+    }
+}
+
 /// An error for an invalid or unsupported statement.
 pub(crate) fn refused(message: impl Into<String>) -> SqlError {
     SqlError::Invalid { message: message.into(), position: None }

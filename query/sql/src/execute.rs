@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use arrow::array::RecordBatch;
 use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNode as _;
 use datafusion::execution::SessionState;
@@ -15,6 +16,7 @@ use datafusion_distributed::DistributedExec;
 use futures::StreamExt;
 use needle_storage::{PeerSettings, ReadError, Store};
 use prometheus_client::registry::Registry;
+use tokio::runtime::Runtime;
 use tonic::service::Routes;
 
 use crate::cancellation::{with_cancellation, with_turns};
@@ -22,7 +24,7 @@ use crate::distributed::{Nodes, QueryPeers};
 use crate::error::{self, SqlError, refused};
 use crate::limits::{CANCEL_POLL_MS, SQL_SCANS_MAX};
 use crate::rows::{Rows, plain};
-use crate::session::QueryMemoryPool;
+use crate::session::{self, QueryMemoryPool};
 use crate::table_provider::{QuerySource, RecordsExec};
 
 /// What plans run on.
@@ -51,6 +53,11 @@ impl Executor {
         Ok(self.peers.insert(Arc::new(peers)).routes())
     }
 
+    /// The same memory without other nodes.
+    pub(crate) fn alone(&self) -> Executor {
+        Executor { memory: self.memory.clone(), peers: None }
+    }
+
     /// Whether other nodes can take a part of a scan.
     pub fn has_peers(&self) -> bool {
         self.peers.is_some()
@@ -71,12 +78,7 @@ pub(crate) fn run(
 ) -> Result<Rows, SqlError> {
     let Executor { memory, peers } = executor;
     let peers = peers.as_deref().and_then(|peers| Some((peers, peers.nodes(&source.snapshot)?)));
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    let runtime =
-        if peers.is_some() { runtime.enable_all() } else { runtime.enable_time() }.build();
-    let runtime = runtime.map_err(|error| {
-        SqlError::Storage(format!("cannot start a runtime for the query: {error}"))
-    })?;
+    let runtime = runtime(peers.is_some())?;
     let rows = runtime.block_on(async {
         let answer = async {
             let (context, plan) = plan().await?;
@@ -106,6 +108,47 @@ pub(crate) fn run(
     rows
 }
 
+/// Receives a batch; returns false to end the plan.
+pub(crate) type BatchVisitor<'a> = dyn FnMut(RecordBatch) -> Result<bool, SqlError> + 'a;
+
+/// Runs a plan on this node, and passes its result to `take`, which may block and run other plans.
+pub(crate) fn for_each_batch(
+    source: &QuerySource,
+    executor: &Executor,
+    plan: LogicalPlan,
+    take: &mut BatchVisitor<'_>,
+) -> Result<(), SqlError> {
+    let (runtime, state) = (runtime(false)?, session::context(&executor.memory)?.state());
+    let read = || {
+        let mut stream = runtime.block_on(async {
+            let plan = physical_plan(&state, &plan, source, "").await?;
+            Ok::<_, SqlError>(execute_stream(plan, state.task_ctx())?)
+        })?;
+        loop {
+            let batch = runtime.block_on(async {
+                tokio::select! {
+                    batch = stream.next() => Ok(batch.transpose()?),
+                    () = cancelled(source) => Err(SqlError::from(ReadError::Cancelled)),
+                }
+            })?;
+            if !batch.map_or(Ok(false), &mut *take)? {
+                return Ok(());
+            }
+        }
+    };
+    let result = { read }();
+    runtime.shutdown_background();
+    result
+}
+
+fn runtime(has_network: bool) -> Result<Runtime, SqlError> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = if has_network { runtime.enable_all() } else { runtime.enable_time() }.build();
+    runtime.map_err(|error| {
+        SqlError::Storage(format!("cannot start a runtime for the query: {error}"))
+    })
+}
+
 async fn rows(
     context: &SessionContext,
     plan: LogicalPlan,
@@ -113,15 +156,25 @@ async fn rows(
     memory: &QueryMemoryPool,
     text: &str,
 ) -> Result<Rows, SqlError> {
-    let failed = |error| error::of(&error, text);
     let state = context.state();
+    let plan = physical_plan(&state, &plan, source, text).await?;
+    collect(plan, &state, memory).await.map_err(|error| error::of(&error, text))
+}
+
+async fn physical_plan(
+    state: &SessionState,
+    plan: &LogicalPlan,
+    source: &QuerySource,
+    text: &str,
+) -> Result<Arc<dyn ExecutionPlan>, SqlError> {
+    let failed = |error| error::of(&error, text);
     let plan = state
-        .optimize(&plan)
+        .optimize(plan)
         .and_then(|plan| with_cancellation(plan, &source.cancelled))
         .map_err(failed)?;
     let plan = state
         .query_planner()
-        .create_physical_plan(&plan, &state)
+        .create_physical_plan(&plan, state)
         .await
         .and_then(with_turns)
         .map_err(failed)?;
@@ -130,7 +183,7 @@ async fn rows(
             "the statement reads tables more than {SQL_SCANS_MAX} times: split it up"
         )));
     }
-    collect(plan, &state, memory).await.map_err(failed)
+    Ok(plan)
 }
 
 /// Runs a plan on several nodes; none if it should run on this one.

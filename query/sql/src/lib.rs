@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-mod aggregate;
 mod cancellation;
 mod columns;
 mod distributed;
@@ -9,7 +8,6 @@ mod execute;
 mod limits;
 mod memory_charge;
 mod mixed_types;
-mod pipe;
 mod pushdown;
 mod rows;
 mod select;
@@ -20,12 +18,10 @@ mod table_provider;
 mod walk;
 mod window_functions;
 
-pub use aggregate::Aggregation;
 pub use error::SqlError;
 pub use execute::Executor;
 pub use limits::REGEX_BYTES_MAX;
 pub use memory_charge::MemoryCharge;
-pub use pipe::{Aggregate, Direction, Function, GroupKey, Pipe};
 pub use rows::Rows;
 pub use select::run_statement;
 pub use table_provider::QuerySource;

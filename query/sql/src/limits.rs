@@ -12,6 +12,23 @@ pub(crate) const SCAN_THREADS_MAX: usize = 4;
 pub(crate) const SCAN_BATCHES_WAITING: usize = 2;
 /// How often a running computation checks whether the client is still connected.
 pub(crate) const CANCEL_POLL_MS: u64 = 20;
+/// Text that one function of a step makes of one batch of rows.
+pub(crate) const COMPUTED_BYTES_MAX: usize = 128 << 20;
+/// Rows that `fill` makes, and buckets that one row counts in with `over`.
+pub(crate) const BUCKET_ROWS_MAX: usize = 1_000_000;
+/// Copies of rows that `over` makes at a time.
+pub(crate) const BUCKET_ROWS_AT_ONCE: usize = 1 << 16;
+/// Buckets that are counted without creating rows. Each group has a counter for each of them.
+pub(crate) const SUMMARY_BUCKETS_MAX: usize = 10_000;
+/// Values that a percentile or `distinct` in a relation reads for one journey.
+pub(crate) const RELATION_WORK_BYTES_MAX: usize = 1 << 30;
+/// Up to this many values of a field, `same` asks the indexes for the records with them.
+pub(crate) const SAME_KEYS_FEW: usize = 1_000;
+/// The bounds up to which the two sides of a relation are counted, one after the other.
+pub(crate) const RAREST_BOUNDS: [usize; 3] = [1 << 10, 1 << 15, 1 << 20];
+/// The work that finding a rare condition may cost for each journey that it saves, in checks for
+/// cancellation. A scan makes one for each batch and shard, and for every 256 rows that it tests.
+pub(crate) const RAREST_CHECKS_PER_RECORD: usize = 16;
 /// Size of one compiled regular expression, and of the cache for its search.
 pub const REGEX_BYTES_MAX: usize = 1 << 20;
 

@@ -35,6 +35,15 @@ impl Rows {
         Rows { planned, batches, _reserved: Some(memory) }
     }
 
+    /// The same rows with other columns. Their memory stays reserved.
+    pub(crate) fn converted(
+        self,
+        schema: SchemaRef,
+        convert: impl Fn(RecordBatch) -> RecordBatch,
+    ) -> Rows {
+        Rows { planned: schema, batches: self.batches.into_iter().map(convert).collect(), ..self }
+    }
+
     pub(crate) fn of_texts<const N: usize>(
         names: [&str; N],
         rows: impl Iterator<Item = [String; N]>,
@@ -121,6 +130,7 @@ fn plain_schema(schema: &SchemaRef) -> SchemaRef {
 fn plain_type(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Utf8View | DataType::LargeUtf8 => DataType::Utf8,
+        DataType::BinaryView => DataType::Binary,
         DataType::Dictionary(_, values) => plain_type(values),
         DataType::List(item) => DataType::List(Arc::new(
             item.as_ref().clone().with_data_type(plain_type(item.data_type())),

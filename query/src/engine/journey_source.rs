@@ -6,12 +6,13 @@ use needle_sql::steps::{
 };
 use needle_storage::Coverage;
 use needle_storage::model::UnixNanos;
-use needle_storage::predicate::RecordSet;
+use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::context::QueryContext;
 use super::now;
 use crate::bulk::{self, BulkJourney, Detail};
 use crate::journey_search::summary_without_error;
+use crate::prefer_ids::prefer_ids;
 use crate::response::{Journey, JourneySummary, Node};
 use crate::stitch::is_arriving;
 
@@ -33,6 +34,10 @@ impl JourneySource for QueryContext {
 
     fn reaching(&self, seeds: &Seeds) -> Result<Option<(RecordSet, Coverage)>, SqlError> {
         Ok(bulk::reaching(self, seeds)?)
+    }
+
+    fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), SqlError> {
+        Ok(prefer_ids(predicate, &self.snapshot, &self.cancelled())?)
     }
 }
 

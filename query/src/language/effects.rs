@@ -1,6 +1,6 @@
 //! Tells what the steps of a query do to its records, so that a route can choose how to read them.
 
-use needle_sql::steps::{Expression, Part, Step, TextFormat};
+use needle_sql::steps::{Expression, Function, Part, Step, TextFormat};
 use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
@@ -66,19 +66,20 @@ impl Query {
         }
     }
 
-    /// A predicate that names every stored field by which the query selects records.
+    /// A predicate that names every stored field that the query needs. A field that `parse` may
+    /// have made is not among them.
     pub(crate) fn tested_fields(&self) -> Predicate {
         let exists =
             |field: &Field| Predicate::Field { field: field.clone(), test: FieldTest::Exists };
         let mut tests = vec![self.filter.clone()];
-        for step in self.steps.iter().filter(|step| matches!(step, Step::Where(_))) {
+        for step in &self.steps {
             step.visit(&mut |part| {
                 match part {
                     Part::Predicate(predicate) => tests.push(predicate.clone()),
                     Part::Value(Expression::Stored(field)) => {
-                        tests.extend(field.numbers.iter().map(exists));
+                        tests.extend(field.numbers.first().map(exists));
                     }
-                    Part::Value(Expression::Related(_)) => return false,
+                    Part::Value(Expression::Call(Function::Coalesce, _)) => return false,
                     Part::Value(_) => {}
                 }
                 true

@@ -3,7 +3,7 @@
 //! text.
 
 use super::error::{LanguageError, shown};
-use super::operators::{key, operator_of_quoted, ordering_operator};
+use super::operators::{key, operator, operator_of_quoted, ordering_operator};
 use super::token::{Operator, SearchText, Token, is_blank};
 
 /// The position of the lexer.
@@ -15,14 +15,57 @@ pub(super) enum LexerState {
     Value,
 }
 
+/// What ends a condition, besides the end of the text and a `|`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ConditionEnd {
+    /// Nothing else.
+    Pipe,
+    /// A comma, as in `if(a:1, 1, 0)`.
+    Comma,
+    /// `ago` and a time, as in `count(where a:1 ago 1d)`.
+    Ago,
+}
+
 pub(super) struct Lexer<'a> {
     query: &'a str,
     at: usize,
+    ends_at: ConditionEnd,
 }
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(query: &'a str) -> Lexer<'a> {
-        Lexer { query, at: 0 }
+        Lexer::within_step(query, 0, ConditionEnd::Pipe)
+    }
+
+    pub(super) fn within_step(query: &'a str, at: usize, ends_at: ConditionEnd) -> Lexer<'a> {
+        Lexer { query, at, ends_at }
+    }
+
+    /// Skips what another parser has read.
+    pub(super) fn continue_at(&mut self, position: usize) {
+        self.at = position;
+    }
+
+    /// Consumes an operator and the blanks around it, as after a call.
+    pub(super) fn operator(&mut self) -> Option<Operator> {
+        let rest = self.rest().trim_start_matches(is_blank);
+        let (operator, length) = operator(rest)?;
+        self.at = self.query.len() - rest[length..].trim_start_matches(is_blank).len();
+        Some(operator)
+    }
+
+    /// Whether the word that was just read from a position is a sign of arithmetic, or a comparison
+    /// without a field. A star is one only between two words.
+    pub(super) fn is_operator(&self, word: &str, position: usize) -> bool {
+        let is_between = || {
+            let before = self.query[..position].trim_end_matches(is_blank);
+            let is_first = before.ends_with('(') || before.to_ascii_lowercase().ends_with("where");
+            let after = self.rest().trim_start_matches(is_blank);
+            !is_first && !after.is_empty() && !after.starts_with([')', '|', ','])
+        };
+        matches!(word, "+" | "-" | "/" | "%")
+            || word.starts_with(['<', '>'])
+            || (word == "*" && is_between())
     }
 
     fn rest(&self) -> &'a str {
@@ -37,11 +80,13 @@ impl<'a> Lexer<'a> {
         let mut chars = rest.chars();
         let token = match (chars.next(), chars.next()) {
             (Some('|'), Some('|')) => self.take(2, Token::Or),
-            // A pipe ends the query. Its syntax is different (`pipe.rs`).
+            // A pipe ends the query. Its syntax is different (`steps`).
             (None | Some('|'), _) => Token::End,
             (Some('('), _) => self.take(1, Token::Open),
             (Some(')'), _) => self.take(1, Token::Close),
             (Some(','), _) if place == LexerState::Value => self.take(1, Token::Or),
+            (Some(','), _) if self.ends_at == ConditionEnd::Comma => Token::End,
+            _ if self.ends_at == ConditionEnd::Ago && is_ago(rest) => Token::End,
             (Some(sign @ ('-' | '!' | '\u{2212}' | '\u{2013}')), Some(next))
                 if negates(next, place) =>
             {
@@ -158,6 +203,7 @@ impl<'a> Lexer<'a> {
                 c if is_blank(c) => break,
                 c if at > 0 && (c == '|' || is_double_quote(c)) => break,
                 ',' if place == LexerState::Value => break,
+                ',' if at > 0 && self.ends_at == ConditionEnd::Comma => break,
                 // `connect()` is one word: parentheses that are closed within the word belong to
                 // it.
                 '(' if depth > 0 || closes_within_word(&rest[at..]) => depth += 1,
@@ -181,6 +227,12 @@ impl<'a> Lexer<'a> {
         self.at += length;
         SearchText::Bare { text, stars }
     }
+}
+
+fn is_ago(rest: &str) -> bool {
+    let mut words = rest.split(is_blank).filter(|word| !word.is_empty());
+    words.next().is_some_and(|word| word.eq_ignore_ascii_case("ago"))
+        && words.next().is_some_and(|time| time.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 fn is_double_quote(c: char) -> bool {
@@ -246,7 +298,7 @@ fn keyword(rest: &str) -> Option<(Token, usize)> {
 }
 
 /// `/.../` or `/.../i` that ends with the word. `/api/cart` is text.
-fn regex(rest: &str) -> Option<(String, bool, usize)> {
+pub(super) fn regex(rest: &str) -> Option<(String, bool, usize)> {
     let inner = rest.strip_prefix('/')?;
     let mut pattern = String::new();
     let mut chars = inner.char_indices();

@@ -1,37 +1,86 @@
 //! Parses tokens by recursive descent: a query is an OR of ANDs of terms.
 
+use needle_sql::steps::{Condition, Expression};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
 
 use super::error::{LanguageError, shown};
-use super::lexer::{Lexer, LexerState};
-use super::meaning::{joined, meaning};
+use super::lexer::{ConditionEnd, Lexer, LexerState};
+use super::meaning::meaning;
+use super::progress::Progress;
 use super::token::{Operator, SearchText, Token};
 use super::values::{Operand, bare_predicate, compile, quoted_predicate};
-use crate::limits::{QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX};
 
 pub(super) struct Parser<'a> {
     lexer: Lexer<'a>,
     peeked: Option<(Token, usize)>,
-    depth: usize,
-    terms: usize,
-    patterns: usize,
+    progress: &'a Progress,
+    /// None before the first `|`.
+    step: Option<&'a mut dyn StepContext>,
+}
+
+/// What a condition within a step has besides stored fields.
+pub(super) trait StepContext {
+    /// Reads `$f` or a call, if one begins at a position. Returns its value and its end.
+    fn value_at(&mut self, position: usize) -> Result<Option<(Expression, usize)>, LanguageError>;
+    /// The value of a name.
+    fn value_of(&self, name: &str, position: usize) -> Result<Expression, LanguageError>;
+    /// The comparison with a value that the query gives.
+    fn test(
+        &self,
+        subject: Subject<'_>,
+        operand: &Operand,
+        position: usize,
+    ) -> Result<Condition, LanguageError>;
+    /// The search for words, a phrase or a regular expression.
+    fn search(&self, words: Predicate, position: usize) -> Result<Condition, LanguageError>;
+}
+
+/// What stands before an operator.
+#[derive(Clone, Copy)]
+pub(super) enum Subject<'a> {
+    Name(&'a str),
+    Value(&'a Expression),
+}
+
+impl Subject<'_> {
+    fn name(&self) -> &str {
+        if let Subject::Name(name) = self { name } else { "value" }
+    }
 }
 
 /// The field of a list of values: `field:( ... )`.
 struct ValueList<'a> {
-    name: &'a str,
+    subject: Subject<'a>,
     operator: Operator,
 }
 
 impl<'a> Parser<'a> {
-    pub(super) fn new(query: &'a str) -> Parser<'a> {
-        Parser { lexer: Lexer::new(query), peeked: None, depth: 0, terms: 0, patterns: 0 }
+    pub(super) fn new(query: &'a str, progress: &'a Progress) -> Parser<'a> {
+        Parser { lexer: Lexer::new(query), peeked: None, progress, step: None }
+    }
+
+    /// A parser for the condition that begins at a position within a step.
+    pub(super) fn in_step(
+        query: &'a str,
+        position: usize,
+        end: ConditionEnd,
+        progress: &'a Progress,
+        step: &'a mut dyn StepContext,
+    ) -> Parser<'a> {
+        let lexer = Lexer::within_step(query, position, end);
+        Parser { lexer, peeked: None, progress, step: Some(step) }
     }
 
     /// Parses the query up to the first `|`, and returns where it ends.
     pub(super) fn query(mut self) -> Result<(Predicate, usize), LanguageError> {
         let predicate = self.predicate()?;
         Ok((predicate, self.lexer.end()))
+    }
+
+    /// Parses a condition, and returns where it ends. `None` if there is only punctuation.
+    pub(super) fn condition_in_step(mut self) -> Result<(Option<Condition>, usize), LanguageError> {
+        let condition = self.alternatives(None)?;
+        Ok((condition, self.peek(LexerState::Term)?.1))
     }
 
     fn predicate(&mut self) -> Result<Predicate, LanguageError> {
@@ -45,7 +94,7 @@ impl<'a> Parser<'a> {
                 "this parenthesis was not \
                 opened: remove it, or quote the text",
             )),
-            _ => predicate.ok_or_else(|| {
+            _ => predicate.and_then(Condition::into_stored).ok_or_else(|| {
                 LanguageError::new(
                     0,
                     "there is nothing to search for, as the query has no letter \
@@ -59,7 +108,7 @@ impl<'a> Parser<'a> {
     fn alternatives(
         &mut self,
         list: Option<&ValueList<'_>>,
-    ) -> Result<Option<Predicate>, LanguageError> {
+    ) -> Result<Option<Condition>, LanguageError> {
         let place = place(list);
         let mut any = Vec::new();
         loop {
@@ -76,18 +125,20 @@ impl<'a> Parser<'a> {
             }
         }
         // One flat list: storage evaluates tests of the same kind together, however many there are.
-        let flat = any.into_iter().flat_map(|predicate| match predicate {
-            Predicate::Or(places) if !places.is_empty() => places,
+        let flat = any.into_iter().flat_map(|condition| match condition {
+            Condition::Stored(Predicate::Or(places)) if !places.is_empty() => {
+                places.into_iter().map(Condition::Stored).collect()
+            }
             other => vec![other],
         });
-        Ok(joined(flat.collect(), Predicate::Or))
+        Ok(joined(flat.collect(), Condition::any))
     }
 
     /// `a b` or `a AND b`.
     fn conjunction(
         &mut self,
         list: Option<&ValueList<'_>>,
-    ) -> Result<Option<Predicate>, LanguageError> {
+    ) -> Result<Option<Condition>, LanguageError> {
         let place = place(list);
         let mut all = Vec::new();
         let mut first = true;
@@ -125,20 +176,20 @@ impl<'a> Parser<'a> {
                     position,
                     format!(
                         "a record has one `{0}`: write {0}:(a OR b) for either",
-                        shown(list.name)
+                        shown(list.subject.name())
                     ),
                 ));
             }
             all.extend(condition);
             first = false;
         }
-        Ok(joined(all, Predicate::And))
+        Ok(joined(all, Condition::all))
     }
 
     fn negation(
         &mut self,
         list: Option<&ValueList<'_>>,
-    ) -> Result<Option<Predicate>, LanguageError> {
+    ) -> Result<Option<Condition>, LanguageError> {
         let place = place(list);
         let mut negated = false;
         while self.peek(place)?.0 == Token::Not {
@@ -150,37 +201,66 @@ impl<'a> Parser<'a> {
                 return Err(LanguageError::new(position, message));
             }
         }
-        let predicate = self.condition(list)?;
-        Ok(if negated { predicate.map(|inner| Predicate::Not(Box::new(inner))) } else { predicate })
+        let condition = self.condition(list)?;
+        Ok(if negated { condition.map(Condition::negated) } else { condition })
     }
 
     fn condition(
         &mut self,
         list: Option<&ValueList<'_>>,
-    ) -> Result<Option<Predicate>, LanguageError> {
-        let (token, position) = self.next(place(list))?;
-        match (token, list) {
+    ) -> Result<Option<Condition>, LanguageError> {
+        let position = self.peek(place(list))?.1;
+        if list.is_none()
+            && let Some(value) = self.value_at(position)?
+        {
+            return Ok(Some(match self.lexer.operator() {
+                Some(operator) => self.field(Subject::Value(&value), operator, position)?,
+                None => Condition::Holds(value),
+            }));
+        }
+        match (self.next(place(list))?.0, list) {
             (Token::Open, _) => self.group(list, position),
-            (Token::Key { name, operator }, _) => self.field(&name, operator, position).map(Some),
+            (Token::Key { name, operator }, _) => {
+                self.field(Subject::Name(&name), operator, position).map(Some)
+            }
             (Token::Text(text), Some(listed)) => {
                 self.listed_value(listed, text, position).map(Some)
             }
-            (Token::Text(text), None) => {
-                self.count_term(position)?;
-                self.count_pattern(&text, position)?;
-                match text {
-                    SearchText::Quoted(text) => quoted_predicate(&text, position).map(Some),
-                    SearchText::Bare { text, stars } => bare_predicate(&text, &stars, position),
-                    SearchText::Regex { pattern, ignore_case } => {
-                        compile(&pattern, ignore_case, position)
-                            .map(|regex| Some(Predicate::Text(TextTest::Regex(regex))))
-                    }
-                }
-            }
+            (Token::Text(text), None) => self.search(text, position),
             _ => Err(LanguageError::new(
                 position,
                 "a condition is expected here: a word, a phrase or field:value",
             )),
+        }
+    }
+
+    /// A text without a field.
+    fn search(
+        &self,
+        text: SearchText,
+        position: usize,
+    ) -> Result<Option<Condition>, LanguageError> {
+        self.progress.count_term(position)?;
+        self.count_pattern(&text, position)?;
+        let words = match text {
+            SearchText::Quoted(text) => Some(quoted_predicate(&text, position)?),
+            SearchText::Bare { text, .. }
+                if self.step.is_some() && self.lexer.is_operator(&text, position) =>
+            {
+                let message = format!(
+                    "`{text}` cannot stand here: compute with `set x = a / b` before `where x>1`, and \
+                     compare two fields as in `where a>$b`"
+                );
+                return Err(LanguageError::new(position, message));
+            }
+            SearchText::Bare { text, stars } => bare_predicate(&text, &stars, position)?,
+            SearchText::Regex { pattern, ignore_case } => {
+                Some(Predicate::Text(TextTest::Regex(compile(&pattern, ignore_case, position)?)))
+            }
+        };
+        match &self.step {
+            Some(step) => words.map(|words| step.search(words, position)).transpose(),
+            None => Ok(words.map(Condition::Stored)),
         }
     }
 
@@ -189,14 +269,8 @@ impl<'a> Parser<'a> {
         &mut self,
         list: Option<&ValueList<'_>>,
         position: usize,
-    ) -> Result<Option<Predicate>, LanguageError> {
-        self.depth += 1;
-        if self.depth > QUERY_DEPTH_MAX {
-            return Err(LanguageError::new(
-                position,
-                format!("parentheses are nested deeper than {QUERY_DEPTH_MAX}: remove some"),
-            ));
-        }
+    ) -> Result<Option<Condition>, LanguageError> {
+        self.progress.descend(position)?;
         let place = place(list);
         if self.peek(place)?.0 == Token::Close {
             return Err(LanguageError::new(
@@ -214,27 +288,37 @@ impl<'a> Parser<'a> {
                 ));
             }
         }
-        self.depth -= 1;
+        self.progress.ascend(1);
         Ok(inner)
     }
 
     /// The value or the list of values after `name:`.
     fn field(
         &mut self,
-        name: &str,
+        subject: Subject<'_>,
         operator: Operator,
         position: usize,
-    ) -> Result<Predicate, LanguageError> {
+    ) -> Result<Condition, LanguageError> {
         assert!(self.peeked.is_none(), "the value follows directly on the operator");
+        let name = subject.name();
+        if let Some(other) = self.value_at(self.lexer.end())? {
+            let value = match subject {
+                Subject::Name(name) => {
+                    self.step.as_ref().expect("only a step has values").value_of(name, position)?
+                }
+                Subject::Value(value) => value.clone(),
+            };
+            return compared(value, operator, other, position);
+        }
         if let Some(opens) = self.lexer.opens_list() {
-            let list = ValueList { name, operator };
+            let list = ValueList { subject, operator };
             let values = self.group(Some(&list), opens)?;
             return values.ok_or_else(|| no_value(name, None, position));
         }
         let Some((text, value_position)) = self.lexer.value()? else {
             return Err(no_value(name, self.lexer.next_word(), position));
         };
-        self.test(name, &Operand { operator, text, position: value_position }, position)
+        self.test(subject, &Operand { operator, text, position: value_position }, position)
     }
 
     fn listed_value(
@@ -242,7 +326,7 @@ impl<'a> Parser<'a> {
         list: &ValueList<'_>,
         text: SearchText,
         position: usize,
-    ) -> Result<Predicate, LanguageError> {
+    ) -> Result<Condition, LanguageError> {
         let (mut operator, mut text) = (list.operator, text);
         if let SearchText::Bare { text: bare, stars } = &mut text
             && operator == Operator::Equal
@@ -253,51 +337,45 @@ impl<'a> Parser<'a> {
             stars.iter_mut().for_each(|star| *star -= length);
             operator = own;
         }
-        self.test(list.name, &Operand { operator, text, position }, position)
+        self.test(list.subject, &Operand { operator, text, position }, position)
     }
 
     fn test(
         &mut self,
-        name: &str,
+        subject: Subject<'_>,
         operand: &Operand,
         position: usize,
-    ) -> Result<Predicate, LanguageError> {
-        self.count_term(position)?;
+    ) -> Result<Condition, LanguageError> {
+        let name = subject.name();
+        self.progress.count_term(position)?;
         if matches!(&operand.text, SearchText::Bare { text, .. } if text.is_empty()) {
             return Err(no_value(name, None, position));
         }
         let operand = &operand.clone().patterned();
         self.count_pattern(&operand.text, operand.position)?;
-        meaning(name, operand)
-    }
-
-    fn count_term(&mut self, position: usize) -> Result<(), LanguageError> {
-        self.terms += 1;
-        if self.terms > QUERY_TERMS_MAX {
-            return Err(LanguageError::new(
-                position,
-                format!("more than {QUERY_TERMS_MAX} conditions: split the query"),
-            ));
+        match &self.step {
+            Some(step) => step.test(subject, operand, position),
+            None => meaning(name, operand).map(Condition::Stored),
         }
-        Ok(())
     }
 
     /// Counts values that need a regular expression. A single star at the end does not.
-    fn count_pattern(&mut self, text: &SearchText, position: usize) -> Result<(), LanguageError> {
+    fn count_pattern(&self, text: &SearchText, position: usize) -> Result<(), LanguageError> {
         let is_pattern = match text {
             SearchText::Quoted(_) => false,
             SearchText::Regex { .. } => true,
             SearchText::Bare { text, stars } => stars.iter().any(|star| star + 1 < text.len()),
         };
-        self.patterns += usize::from(is_pattern);
-        if self.patterns > QUERY_PATTERNS_MAX {
-            let message = format!(
-                "more than {QUERY_PATTERNS_MAX} regular expressions and wildcards: combine some as \
-                 /a|b|c/, or split the query"
-            );
-            return Err(LanguageError::new(position, message));
-        }
-        Ok(())
+        if is_pattern { self.progress.count_pattern(position) } else { Ok(()) }
+    }
+
+    /// Within a step, reads `$f` or a call that begins at a position.
+    fn value_at(&mut self, position: usize) -> Result<Option<Expression>, LanguageError> {
+        let Some(step) = &mut self.step else { return Ok(None) };
+        let Some((value, end)) = step.value_at(position)? else { return Ok(None) };
+        self.peeked = None;
+        self.lexer.continue_at(end);
+        Ok(Some(value))
     }
 
     fn peek(&mut self, place: LexerState) -> Result<&(Token, usize), LanguageError> {
@@ -319,6 +397,39 @@ fn place(list: Option<&ValueList<'_>>) -> LexerState {
     if list.is_some() { LexerState::Value } else { LexerState::Term }
 }
 
+fn joined(conditions: Vec<Condition>, join: fn(Vec<Condition>) -> Condition) -> Option<Condition> {
+    (!conditions.is_empty()).then(|| join(conditions))
+}
+
+/// The comparison of two values of a row. It never holds if one of them is null.
+fn compared(
+    left: Expression,
+    operator: Operator,
+    right: Expression,
+    position: usize,
+) -> Result<Condition, LanguageError> {
+    let comparison = match operator {
+        Operator::Equal | Operator::NotEqual => Comparison::Equal,
+        Operator::Greater => Comparison::Greater,
+        Operator::GreaterOrEqual => Comparison::GreaterOrEqual,
+        Operator::Less => Comparison::Less,
+        Operator::LessOrEqual => Comparison::LessOrEqual,
+        Operator::Matches | Operator::MatchesNot => {
+            let message = "a field cannot be a regular expression: write it in quotes";
+            return Err(LanguageError::new(position, message));
+        }
+    };
+    let holds = Condition::Compare(left.clone(), comparison, right.clone());
+    Ok(match operator {
+        Operator::NotEqual => Condition::And(vec![
+            Condition::present(left),
+            Condition::present(right),
+            holds.negated(),
+        ]),
+        _ => holds,
+    })
+}
+
 fn no_value(name: &str, next: Option<&str>, position: usize) -> LanguageError {
     let (name, value) = (shown(name), shown(next.unwrap_or("value")));
     LanguageError::new(
@@ -331,8 +442,9 @@ fn no_value(name: &str, next: Option<&str>, position: usize) -> LanguageError {
 }
 
 /// Whether the predicate requires one value of a field that has only one value.
-fn is_one_value(predicate: &Predicate) -> bool {
+fn is_one_value(condition: &Condition) -> bool {
     use Field::{Duration, EventName, Name, Service, Severity, SpanKind, Status, Time};
+    let Condition::Stored(predicate) = condition else { return false };
     // The first alternative is the field, the second one the attribute with the same name.
     let predicate = match predicate {
         Predicate::Or(places) if !places.is_empty() => &places[0],

@@ -1,11 +1,12 @@
 //! Holds a parsed query, which is what the engine takes.
 
-use needle_sql::Pipe;
+use needle_sql::steps::{Condition, Step};
 use needle_storage::predicate::Predicate;
 
 use super::error::LanguageError;
 use super::habits::{self, Translation};
-use super::{parser, pipe};
+use super::progress::Progress;
+use super::{parser, steps};
 use crate::error::QueryError;
 use crate::limits::QUERY_BYTES_MAX;
 
@@ -17,9 +18,12 @@ pub struct Query {
     /// The condition on stored records.
     pub(crate) filter: Predicate,
     /// What follows the filter, without `| patterns`.
-    pub(crate) pipe: Option<Pipe>,
-    /// The steps of a pipe that ends in records.
-    pub(crate) steps: Vec<needle_sql::steps::Step>,
+    pub(crate) steps: Vec<Step>,
+    /// The position of the `|` before the first step that makes a table.
+    pub(crate) table_at: Option<usize>,
+    /// The name and the position of the first step or function whose result for a record depends on
+    /// other records.
+    pub(crate) first_dependent: Option<(String, usize)>,
     /// The position of the first `|`, or the length of the text.
     filter_end: usize,
     /// The position of the `|` of a `| patterns` at the end.
@@ -33,8 +37,9 @@ impl Default for Query {
         Query {
             translation: Translation::default(),
             filter: Predicate::All,
-            pipe: None,
             steps: Vec::new(),
+            table_at: None,
+            first_dependent: None,
             filter_end: 0,
             patterns_at: None,
             notes: Vec::new(),
@@ -55,15 +60,26 @@ impl Query {
 
     fn of(translation: &Translation) -> Result<Query, LanguageError> {
         let text = translation.translated.as_str();
-        let (filter, filter_end) = parser::Parser::new(text).query()?;
+        let progress = Progress::default();
+        let (mut filter, filter_end) = parser::Parser::new(text, &progress).query()?;
         let patterns_at = patterns_at(text, filter_end);
         let steps_end = patterns_at.unwrap_or(text.len());
-        let pipe = (filter_end < steps_end).then(|| pipe::parse(&text[..steps_end], filter_end));
+        let steps::ParsedSteps { mut steps, table_at, first_dependent } =
+            steps::parse(&text[..steps_end], filter_end, &progress)?;
+        // A leading `where` on stored fields is a part of the filter.
+        while let Some(Step::Where(Condition::Stored(predicate))) = steps.first() {
+            filter = match filter {
+                Predicate::All => predicate.clone(),
+                other => Predicate::And(vec![other, predicate.clone()]),
+            };
+            steps.remove(0);
+        }
         let query = Query {
             translation: translation.clone(),
             filter,
-            pipe: pipe.transpose()?,
-            steps: Vec::new(),
+            steps,
+            table_at,
+            first_dependent,
             filter_end,
             patterns_at,
             notes: translation.note().into_iter().chain(translation.hints.clone()).collect(),
@@ -81,7 +97,8 @@ impl Query {
     /// is none, or if the filter is invalid.
     pub fn pipe_position(text: &str) -> Option<usize> {
         let translation = translated(text).ok()?;
-        let (_, end) = parser::Parser::new(&translation.translated).query().ok()?;
+        let (_, end) =
+            parser::Parser::new(&translation.translated, &Progress::default()).query().ok()?;
         (end < translation.translated.len()).then(|| translation.typed_position(end))
     }
 
@@ -117,7 +134,7 @@ impl Query {
 
     /// Whether the result is a table instead of records.
     pub fn makes_table(&self) -> bool {
-        self.pipe.is_some()
+        self.table_at.is_some()
     }
 
     /// Whether the query ends with `| patterns`.
@@ -134,7 +151,7 @@ impl Query {
                  does so automatically)",
             )),
             None if self.makes_table() => Err(self.error(
-                self.filter_end,
+                self.table_at.unwrap_or(self.filter_end),
                 "this pipe makes a table, not records: use /api/v1/aggregate (`needle grep` does \
                  so automatically), or quote the text to search for a |",
             )),

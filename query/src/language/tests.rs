@@ -110,10 +110,10 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
         ("a |", 3, "a function is expected"),
         ("a | cuont()", 4, "did you mean count?"),
         ("a | count", 9, "`count` needs parentheses: count()"),
-        ("a | p95", 7, "`p95` needs parentheses: p95(field)"),
+        ("a | p95", 7, "`p95` needs parentheses: p95(duration)"),
         ("a | p95()", 7, "needs a field"),
         ("a | p95(duration", 7, "not closed"),
-        ("a | p95(duration, 3)", 16, "one field"),
+        ("a | p95(duration, 3)", 16, "`)` is expected"),
         ("a | rate(x)", 9, "takes no field"),
         ("a | sum(trace)", 8, "not a number"),
         ("a | count() by", 14, "the name of a field"),
@@ -127,10 +127,15 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
         ("a | count() | limit 0", 20, "a number from 1"),
         ("a | count() | limit ten", 20, "a number from 1"),
         ("a | count() | limit 5 5", 22, "unexpected text"),
-        ("a | count() | limit 5 | limit 6", 24, "used twice"),
-        ("a | top 5 service | sort count", 20, "used twice"),
+        ("a | where", 9, "a condition is expected"),
+        ("a | where child(b", 15, "not closed"),
+        ("a | set b 1", 10, "`=` is expected"),
+        ("a | set b = 1 +", 15, "a value is expected"),
+        ("a | set b = lowr(c)", 12, "did you mean lower?"),
+        ("a | parse xml", 10, "needs json, logfmt"),
+        ("a | count() fill", 12, "write `every 1m` before it"),
+        ("a | p101(b)", 4, "above 100"),
         ("a | top service", 8, "`top` needs a number"),
-        ("a | count() | count()", 14, "side by side"),
         ("a | count() | srot count", 14, "did you mean sort?"),
         ("a | count() by \"x", 15, "not closed"),
         ("kind:sapn | count()", 5, "did you mean span?"),
@@ -145,12 +150,14 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
 
 #[test]
 fn a_pipe_has_column_names() {
+    let store = crate::test_store::TestStore::of(&[]);
     let columns = |query: &str| {
-        super::Query::read(query)
-            .unwrap_or_else(|error| panic!("{query}: {error}"))
-            .pipe
-            .expect("a pipe")
-            .column_names()
+        let request = crate::AggregateRequest {
+            query: super::Query::parse(query).unwrap(),
+            ..Default::default()
+        };
+        let table = store.runtime.block_on(store.engine().aggregate(&Default::default(), request));
+        table.unwrap().columns.into_iter().map(|column| column.name).collect::<Vec<_>>()
     };
     assert_eq!(columns("a | count()"), ["count"]);
     assert_eq!(

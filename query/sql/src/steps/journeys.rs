@@ -23,6 +23,9 @@ pub trait JourneySource {
     /// At least the records whose journey contains one of the seeds; none if it is expensive to
     /// find them.
     fn reaching(&self, seeds: &Seeds) -> Result<Option<(RecordSet, Coverage)>, SqlError>;
+
+    /// Narrows each `id:X` of a predicate to the records that carry the id, if there are any.
+    fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), SqlError>;
 }
 
 /// The records whose journeys are wanted.

@@ -1,93 +1,32 @@
 //! Runs the steps of a query: compiles them to plans of DataFusion.
 
-#![allow(dead_code)]
-
+mod compile;
+mod compute;
 mod journeys;
+mod pipeline;
 mod tree;
 
-use jiff::tz::TimeZone;
-use needle_storage::model::{RecordId, UnixNanos, Value};
-use needle_storage::predicate::Predicate;
-
+use self::compile::Planner;
+pub(crate) use self::compute::{FoldFunction, OperationFunction};
 pub use self::journeys::*;
+pub use self::pipeline::*;
 pub use self::tree::*;
-use crate::error::{SqlError, refused};
-use crate::execute::Executor;
+use crate::error::SqlError;
 use crate::rows::Rows;
-use crate::table_provider::QuerySource;
-
-/// Steps, and the records that they begin with.
-#[derive(Clone, Debug)]
-pub struct Pipeline<'q> {
-    /// Which records match.
-    pub filter: Predicate,
-    /// What is done with them.
-    pub steps: &'q [Step],
-    /// The earliest time.
-    pub start: Option<UnixNanos>,
-    /// The time after the latest.
-    pub end: Option<UnixNanos>,
-    /// The zone of buckets that name none; UTC by default.
-    pub zone: Option<TimeZone>,
-}
-
-/// What a pipeline runs on. The source collects the coverage of all reads.
-#[derive(Clone, Copy)]
-pub struct Inputs<'a> {
-    /// The records.
-    pub source: &'a QuerySource,
-    /// Memory and other nodes.
-    pub executor: &'a Executor,
-    /// The journeys of the records.
-    pub journeys: &'a dyn JourneySource,
-}
-
-/// Which records of a result are wanted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecordPage {
-    /// All in any order, which needs no memory.
-    All,
-    /// All in any order, without the fields of the steps.
-    Ids,
-    /// The first rows: in the order of the last `sort`, or else by time and record id. The rows
-    /// that `expand` made of one record are in the order of its list.
-    First {
-        /// How many rows.
-        limit: usize,
-        /// Without `sort`: whether the oldest come first.
-        ascending: bool,
-        /// Without `sort`: only records after this position.
-        after: Option<(UnixNanos, RecordId)>,
-    },
-}
-
-/// A stored record with the fields that steps gave it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct RecordRow {
-    /// The record.
-    pub record_id: RecordId,
-    /// Its stored time.
-    pub time: UnixNanos,
-    /// Each name once. [`Value::Empty`] means that a step removed the field.
-    pub fields: Vec<(String, Value)>,
-}
-
-/// Receives some rows of a result.
-pub type RecordVisitor<'a> = dyn FnMut(Vec<RecordRow>) -> Result<(), SqlError> + 'a;
 
 impl Pipeline<'_> {
     /// The result of steps that end in a table, and notes on it.
-    pub fn table(&self, _inputs: Inputs<'_>) -> Result<(Rows, Vec<String>), SqlError> {
-        Err(refused("steps are not supported"))
+    pub fn table(&self, inputs: Inputs<'_>) -> Result<(Rows, Vec<String>), SqlError> {
+        Planner::new(self, inputs).table()
     }
 
     /// Passes the result of steps that end in records to `take`, and returns notes on it.
     pub fn records(
         &self,
-        _inputs: Inputs<'_>,
-        _page: RecordPage,
-        _take: &mut RecordVisitor<'_>,
+        inputs: Inputs<'_>,
+        page: RecordPage,
+        take: &mut RecordVisitor<'_>,
     ) -> Result<Vec<String>, SqlError> {
-        Err(refused("steps are not supported"))
+        Planner::new(self, inputs).records(page, take)
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 use needle_storage::TableColumn;
 use needle_storage::model::Scalar;
-use needle_storage::predicate::{Comparison, Field, Predicate};
+use needle_storage::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
 use serde::{Deserialize, Serialize};
 
 /// One step. It takes the rows of the step before it.
@@ -76,6 +76,12 @@ pub struct StoredField {
 }
 
 impl StoredField {
+    /// The time of a record.
+    pub fn time() -> StoredField {
+        let values = TableColumn::Text(Facet::First(vec![Field::Time]));
+        StoredField { name: "timestamp".to_owned(), values, numbers: vec![Field::Time] }
+    }
+
     /// Whether its numbers are nanoseconds of a duration.
     pub fn is_duration(&self) -> bool {
         self.numbers == [Field::Duration]
@@ -100,6 +106,9 @@ pub enum Condition {
     Not(Box<Condition>),
     /// A value passes a test ([`Predicate::matches_value`]).
     Test(Expression, Predicate),
+    /// A value that `parse` may have read passes the first test. Without that value, the stored
+    /// record passes the second.
+    TestParsed(Expression, Box<[Predicate; 2]>),
     /// Two values are in this order.
     Compare(Expression, Comparison, Expression),
     /// A value is neither null, false, 0 nor empty.
@@ -239,7 +248,7 @@ pub struct AggregateCall {
 }
 
 /// What a function over rows computes. It ignores nulls.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum AggregateFunction {
     /// The number of rows.
     Count,
@@ -342,12 +351,7 @@ impl Step {
             Step::Limit { by, .. } => by.iter().for_each(|key| key.visit(visit)),
             Step::Fields(outputs) => outputs.iter().for_each(|output| output.value.visit(visit)),
             Step::Journeys(_) => {}
-            Step::Aggregate(aggregation) => {
-                let Aggregation { calls, outputs, groups, weight, .. } = aggregation.as_ref();
-                calls.iter().for_each(|(_, call)| call.visit(visit));
-                let values = groups.iter().chain(outputs).map(|output| &output.value);
-                values.chain(weight).for_each(|value| value.visit(visit));
-            }
+            Step::Aggregate(aggregation) => aggregation.visit(visit),
         }
     }
 }
@@ -373,6 +377,11 @@ impl Condition {
     /// One of them; one predicate if they are predicates.
     pub fn any(conditions: Vec<Condition>) -> Condition {
         Condition::joined(conditions, Predicate::Or, Condition::Or)
+    }
+
+    /// The value is not null.
+    pub fn present(value: Expression) -> Condition {
+        Condition::Test(value, Predicate::Field { field: Field::Body, test: FieldTest::Exists })
     }
 
     /// The opposite.
@@ -418,7 +427,9 @@ impl Condition {
                 all.iter().for_each(|inner| inner.visit(visit));
             }
             Condition::Not(inner) => inner.visit(visit),
-            Condition::Test(value, _) | Condition::Holds(value) => value.visit(visit),
+            Condition::Test(value, _)
+            | Condition::TestParsed(value, _)
+            | Condition::Holds(value) => value.visit(visit),
             Condition::Compare(left, _, right) => {
                 left.visit(visit);
                 right.visit(visit);
@@ -456,8 +467,30 @@ impl Expression {
     }
 }
 
+impl Aggregation {
+    /// The columns that order its rows: time, then the first output (largest first), then the
+    /// groups. No two rows are equal in all of them.
+    pub(crate) fn order(&self) -> Vec<(ColumnId, Direction)> {
+        let time = self.buckets.iter().map(|buckets| (buckets.column, Direction::Ascending));
+        let first = self.outputs.first().map(|output| (output.column, Direction::Descending));
+        let groups = self.groups.iter().map(|group| (group.column, Direction::Ascending));
+        time.chain(first).chain(groups).collect()
+    }
+
+    /// Whether it has rows for buckets in which no row lies.
+    pub(crate) fn is_staged(&self) -> bool {
+        self.buckets.as_ref().is_some_and(|buckets| buckets.fill || buckets.over_ns.is_some())
+    }
+
+    pub(crate) fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
+        self.calls.iter().for_each(|(_, call)| call.visit(visit));
+        let values = self.groups.iter().chain(&self.outputs).map(|output| &output.value);
+        values.chain(&self.weight).for_each(|value| value.visit(visit));
+    }
+}
+
 impl AggregateCall {
-    fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
+    pub(crate) fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
         self.argument.iter().for_each(|argument| argument.visit(visit));
         self.filter.iter().for_each(|filter| filter.visit(visit));
     }

@@ -258,7 +258,9 @@ impl<'a> Scanner<'a> {
             && match lexer.value() {
                 _ if value.starts_with('(') => true,
                 Ok(Some((SearchText::Bare { stars, .. }, _))) if stars.is_empty() => {
-                    Parser::new(&format!("{name}:{}", &value[..lexer.end()])).query().is_ok()
+                    Parser::new(&format!("{name}:{}", &value[..lexer.end()]), &Default::default())
+                        .query()
+                        .is_ok()
                 }
                 Ok(Some(_)) => true,
                 _ => false,

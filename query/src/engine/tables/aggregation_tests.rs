@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::{Severity, Value};
+use needle_storage::model::{Severity, Tenant, Value};
 use proptest::prelude::*;
 
-use super::*;
 use crate::test_store::{Row, SECOND, START, TestStore, any_row, texts};
+use crate::{AggregateRequest, Query, Table};
 
 /// Functions with their fields, the fields to group by, and the width of a bucket in seconds.
 type PipeParts = (Vec<(&'static str, &'static str)>, Vec<&'static str>, Option<u64>);
@@ -134,7 +134,7 @@ fn measured(function: &str, field: &str, rows: &[&Row], is_whole: bool, seconds:
 fn percentile_of(sorted: &[f64], share: f64) -> Option<f64> {
     let place = share * (sorted.len().checked_sub(1)? as f64);
     let (below, above) = (sorted[place.floor() as usize], sorted[place.ceil() as usize]);
-    Some(below + (above - below) * (place.fract() * 1e6).floor() / 1e6)
+    Some(below + (above - below) * place.fract())
 }
 
 /// The expected rows of the result, in any order.
@@ -153,9 +153,13 @@ fn expected_rows(rows: &[Row], (functions, by, every): &PipeParts) -> Vec<Vec<St
     }
     let (first, last) =
         (rows.iter().map(|row| row.second).min(), rows.iter().map(|row| row.second).max());
-    let all_seconds = (last.unwrap_or(0) - first.unwrap_or(0)).max(1) as f64;
-    let seconds = every.map_or(all_seconds, |seconds| seconds as f64);
+    let range = START / SECOND + first.unwrap_or(0)..START / SECOND + last.unwrap_or(0) + 1;
     let with_functions = |(mut group, of_group): (Vec<String>, Vec<&Row>)| {
+        let covered = every.map_or(range.clone(), |width| {
+            let start = (START / SECOND + of_group[0].second) / width * width;
+            start.max(range.start)..range.end.min(start + width)
+        });
+        let seconds = (covered.end - covered.start) as f64;
         group.extend(functions.iter().map(|(function, field)| {
             measured(function, field, &of_group, is_whole(field, rows), seconds)
         }));
@@ -164,14 +168,11 @@ fn expected_rows(rows: &[Row], (functions, by, every): &PipeParts) -> Vec<Vec<St
     groups.into_iter().map(with_functions).collect()
 }
 
-fn memory() -> Executor {
-    Executor::new(64 << 20)
-}
-
-fn aggregation(query: &str) -> Aggregation {
-    let parsed = crate::Query::parse(query).unwrap_or_else(|error| panic!("{query}: {error}"));
+fn table(store: &TestStore, query: &str) -> Table {
+    let parsed = Query::parse(query).unwrap_or_else(|error| panic!("{query}: {error}"));
     let request = AggregateRequest { query: parsed, ..AggregateRequest::default() };
-    parse(&request).unwrap_or_else(|error| panic!("{query}: {error}"))
+    let table = store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request));
+    table.unwrap_or_else(|error| panic!("{query}: {error}"))
 }
 
 proptest! {
@@ -184,12 +185,12 @@ proptest! {
         let test_store = TestStore::of(&rows);
         for pipe in &pipes {
             let query = written(pipe);
-            let aggregation = aggregation(&query);
-            let answer = test_store.run_in_every_state(|source| texts(&super::answer(&aggregation, &source,
-                &memory()).expect("an answer")));
-            let computed = texts(&super::computed(&aggregation, &test_store.source(), &memory())
-                .expect("an answer"));
-            prop_assert_eq!(&answer, &computed, "{} is counted otherwise than computed", query);
+            let answer = test_store.run_in_every_state(|_| texts(&table(&test_store, &query)));
+            // A step before the aggregation rules out the summaries, and a weight the functions of
+            // DataFusion.
+            for same in [format!("| set z = 1 {query}"), format!("{query} weight 1")] {
+                prop_assert_eq!(&answer, &texts(&table(&test_store, &same)), "{}", same);
+            }
             let mut sorted = answer;
             sorted.sort();
             let mut expected = expected_rows(&rows, pipe);
@@ -223,12 +224,7 @@ fn rows_are_sorted_as_requested_and_always_in_the_same_order() {
         .chain([row("till", 71)]);
     let rows: Vec<Row> = rows.collect();
     let test_store = TestStore::of(&rows);
-    let answer = |query: &str| {
-        texts(
-            &super::answer(&aggregation(query), &test_store.source(), &memory())
-                .expect("an answer"),
-        )
-    };
+    let answer = |query: &str| texts(&table(&test_store, query));
     let lanes =
         |query: &str| answer(query).into_iter().map(|row| row[0].clone()).collect::<Vec<_>>();
     assert_eq!(
@@ -255,12 +251,7 @@ fn rows_are_sorted_as_requested_and_always_in_the_same_order() {
 #[test]
 fn duration_columns_have_the_type_duration() {
     let test_store = TestStore::of(&[]);
-    let table = super::answer(
-        &aggregation("| p95(duration), max(code), count()"),
-        &test_store.source(),
-        &memory(),
-    )
-    .expect("an answer");
+    let table = table(&test_store, "| p95(duration), max(code), count()");
     let kinds: Vec<(&str, &str)> =
         table.columns.iter().map(|column| (column.name.as_str(), column.kind.as_str())).collect();
     assert_eq!(kinds, [("p95(duration)", "duration"), ("max(code)", "double"), ("count", "int")]);
@@ -280,9 +271,8 @@ fn a_sum_beyond_64_bits_is_a_double_and_counts_by_time_have_each_time() {
         attributes: vec![("big", Value::Int(1 << 62))],
     };
     let answer = |query: &str| {
-        TestStore::of(&[1, 2, 3, 4].map(row)).run_in_every_state(|source| {
-            texts(&super::answer(&aggregation(query), &source, &memory()).expect("an answer"))
-        })
+        let store = TestStore::of(&[1, 2, 3, 4].map(row));
+        store.run_in_every_state(|_| texts(&table(&store, query)))
     };
     assert_eq!(answer("| sum(big)"), [["1.844674e19"]]);
     assert_eq!(answer("| count() by time").len(), 4);

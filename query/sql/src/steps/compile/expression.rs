@@ -1,0 +1,259 @@
+//! Compiles expressions and conditions.
+
+use std::sync::Arc;
+
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
+use needle_storage::model::{Scalar, ValueKind, Within};
+use needle_storage::predicate::{Facet, Field, Predicate};
+use needle_storage::{ColumnPredicate, FieldCounts, RecordColumn, TableColumn, ValueType};
+
+use super::plan::{Input, Kind, Plan, Value};
+use super::planner::{Planned, Planner};
+use crate::columns::kinds;
+use crate::steps::compute::{FoldFunction, Operation, Values, literal};
+use crate::steps::tree::{
+    AggregateFunction, Condition, Expression, Function, Related, StoredField,
+};
+
+/// The key of the self time among the values of relations.
+pub(super) const SELF_TIME: usize = 0;
+
+/// The key of a relation among them.
+pub(super) fn address(related: &Related) -> usize {
+    std::ptr::from_ref(related).addr()
+}
+
+impl Planner<'_> {
+    /// The value of an expression. [`Planner::relate`] has computed its relations.
+    pub(super) fn value(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
+        Ok(match expression {
+            Expression::Literal(value) => Value::of(literal(value), kind_of(value)),
+            Expression::Stored(field) => stored(plan, field),
+            Expression::Column(column) => plan.columns[column].clone(),
+            Expression::Call(function, arguments) => self.call(plan, function, arguments)?,
+            Expression::If(parts) => {
+                let condition = self.condition(plan, &parts.0)?;
+                let (then, otherwise) = (self.value(plan, &parts.1)?, self.value(plan, &parts.2)?);
+                Value::of(Operation::If.of(vec![condition, then.expr, otherwise.expr]), then.kind)
+            }
+            Expression::Total(value) => self.total(plan, value)?,
+            Expression::SelfTime => Value::of(plan.related[&SELF_TIME].clone(), Kind::Duration),
+            Expression::SampleWeight => {
+                let state = plan.read(TableColumn::Record(RecordColumn::TraceState));
+                Value::of(Operation::SampleWeight.of(vec![state]), Kind::Int)
+            }
+            Expression::Related(related) => {
+                Value::of(plan.related[&address(related)].clone(), Kind::Text)
+            }
+        })
+    }
+
+    fn call(
+        &self,
+        plan: &mut Plan,
+        function: &Function,
+        arguments: &[Expression],
+    ) -> Planned<Value> {
+        use Function::*;
+        let is_of_numbers = matches!(
+            function,
+            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2
+        );
+        let compile = |argument| match is_of_numbers {
+            true => self.number(plan, argument),
+            false => self.value(plan, argument),
+        };
+        let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
+        let kind = match function {
+            Coalesce => values.last().map_or(Kind::Text, |value| value.kind),
+            Concat | Lower | Replace(_) | Subnet | Member(_) => Kind::Text,
+            Duration => Kind::Duration,
+            Length | Bytes => Kind::Int,
+            _ => Kind::Double,
+        };
+        let arguments = values.into_iter().map(|value| value.expr).collect();
+        Ok(Value::of(Operation::Call(function.clone()).of(arguments), kind))
+    }
+
+    /// The value of an expression where a number is expected: `status` is then a status code.
+    pub(super) fn number(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
+        match expression {
+            Expression::Stored(field)
+                if !field.is_time() && !field.is_duration() && !field.numbers.is_empty() =>
+            {
+                Ok(Value::of(plan.read(TableColumn::Scalar(field.numbers.clone())), Kind::Double))
+            }
+            other => self.value(plan, other),
+        }
+    }
+
+    /// The numbers of a stored field in an Arrow type, without their unit.
+    pub(super) fn stored_numbers(&self, plan: &mut Plan, field: &StoredField) -> Planned<Value> {
+        let (value_type, kind) = match self.are_integers(&field.numbers)? {
+            true => (ValueType::Int, Kind::Int),
+            false => (ValueType::Double, Kind::Double),
+        };
+        Ok(Value::ordered(plan.read(TableColumn::Value(field.numbers.clone(), value_type)), kind))
+    }
+
+    /// Whether all values of some fields are integers.
+    pub(super) fn are_integers(&self, fields: &[Field]) -> Planned<bool> {
+        for field in fields {
+            let is_integer = matches!(field, Field::Duration | Field::Severity | Field::Time);
+            if !is_integer && !has_only_integers(field, self.known_fields()?) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The key that equal values of an expression share, and the value that stands for them if that
+    /// is not the key.
+    pub(super) fn key(
+        &self,
+        plan: &mut Plan,
+        expression: &Expression,
+    ) -> Planned<(Expr, Option<Value>)> {
+        if let Expression::Stored(field) = expression {
+            let values = plan.read(field.values.clone());
+            return Ok(match &field.values {
+                TableColumn::Id(ids) => (
+                    plan.read(TableColumn::Identity(ids.clone())),
+                    Some(Value::of(values, Kind::Text)),
+                ),
+                _ => (values, None),
+            });
+        }
+        let value = self.value(plan, expression)?;
+        if value.is_ordered {
+            return Ok((value.expr, None));
+        }
+        let expr = plan.extend(value.expr);
+        Ok((plan.extend(Operation::Identity.of(vec![expr.clone()])), Some(Value { expr, ..value })))
+    }
+
+    /// A column in the order of a value.
+    pub(super) fn sort_key(&self, plan: &mut Plan, expression: &Expression) -> Planned<Expr> {
+        let value = match expression {
+            Expression::Stored(field) if field.is_duration() => self.stored_numbers(plan, field)?,
+            other => self.value(plan, other)?,
+        };
+        Ok(plan.extend(if value.is_ordered {
+            value.expr
+        } else {
+            Operation::SortKey.of(vec![value.expr])
+        }))
+    }
+
+    fn total(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
+        if let Input::Planned(table) = &plan.input {
+            let table = self.computed(LogicalPlanBuilder::new(table.clone()), plan.is_local)?;
+            (plan.input, plan.is_local) = (Input::Computed(table), true);
+        }
+        let value = self.number(plan, expression)?;
+        let column = plan.extend(value.expr);
+        let sum = FoldFunction::of(AggregateFunction::Sum).call(vec![column]);
+        let summed = plan.build(self.inputs.source)?.aggregate(Vec::<Expr>::new(), [sum])?;
+        let rows = self.collect(summed, plan.is_local)?;
+        let batch = rows.batches().iter().find(|batch| batch.num_rows() > 0);
+        let total = batch.map(|batch| Values(batch.column(0)).get(0)).unwrap_or_default();
+        Ok(Value::of(literal(&total), value.kind))
+    }
+
+    /// A condition as booleans that are never null.
+    pub(super) fn condition(&self, plan: &mut Plan, condition: &Condition) -> Planned<Expr> {
+        let mut each = |conditions: &[Condition]| -> Planned<Vec<Expr>> {
+            conditions.iter().map(|inner| self.condition(plan, inner)).collect()
+        };
+        Ok(match condition {
+            Condition::And(all) => balanced(each(all)?, Expr::and).unwrap_or(lit(true)),
+            Condition::Or(any) => balanced(each(any)?, Expr::or).unwrap_or(lit(false)),
+            Condition::Not(inner) => !self.condition(plan, inner)?,
+            Condition::Stored(predicate) if plan.has_records() => {
+                let predicate = self.prepared(predicate)?;
+                plan.read(TableColumn::Matches(ColumnPredicate(Arc::new(predicate))))
+            }
+            Condition::Stored(predicate) => lit(predicate.matches_value(&Scalar::Null)),
+            Condition::Test(value, test) => {
+                Operation::Test(test.clone()).of(vec![self.value(plan, value)?.expr])
+            }
+            Condition::TestParsed(value, tests) => {
+                let [of_value, of_record] = tests.as_ref().clone();
+                let value = self.value(plan, value)?.expr;
+                let value = plan.extend(value);
+                let passes = Operation::Test(of_value).of(vec![value.clone()]);
+                let matches = self.condition(plan, &Condition::Stored(of_record))?;
+                value.clone().is_not_null().and(passes).or(value.is_null().and(matches))
+            }
+            Condition::Compare(left, comparison, right) => {
+                let values = vec![self.value(plan, left)?.expr, self.value(plan, right)?.expr];
+                Operation::Compare(*comparison).of(values)
+            }
+            Condition::Holds(value) => Operation::Holds.of(vec![self.value(plan, value)?.expr]),
+        })
+    }
+
+    /// A predicate as it would run before the first `|`.
+    pub(super) fn prepared(&self, predicate: &Predicate) -> Planned<Predicate> {
+        let mut predicate = predicate.clone();
+        self.inputs.journeys.prefer_ids(&mut predicate)?;
+        Ok(predicate)
+    }
+}
+
+/// The values of a stored field, each with its own type.
+fn stored(plan: &mut Plan, field: &StoredField) -> Value {
+    if field.is_time() {
+        return Value::ordered(plan.record_time(), Kind::Time);
+    }
+    if field.is_duration() {
+        let nanos = plan.read(TableColumn::Value(field.numbers.clone(), ValueType::Int));
+        return Value::of(Operation::AsDuration.of(vec![nanos]), Kind::Duration);
+    }
+    let column = match &field.values {
+        // These are texts. A level would be its number as a scalar.
+        TableColumn::Text(Facet::First(fields))
+            if !matches!(
+                fields.as_slice(),
+                [Field::Severity, ..] | [Field::Service | Field::Body]
+            ) =>
+        {
+            TableColumn::Scalar(fields.clone())
+        }
+        other => other.clone(),
+    };
+    Value::of(plan.read(column), Kind::Text)
+}
+
+fn has_only_integers(field: &Field, known: &FieldCounts) -> bool {
+    let (keys, places) = match field {
+        Field::Attribute(keys) => (keys, vec![&known.attributes]),
+        Field::Resource(keys) => (keys, vec![&known.resource]),
+        Field::Any(keys) => (keys, vec![&known.attributes, &known.resource]),
+        Field::Anywhere(keys) if !known.may_hold_within(Within::Members, keys, false) => (
+            keys,
+            vec![&known.attributes, &known.resource, &known.scope, &known.events, &known.links],
+        ),
+        _ => return false,
+    };
+    let kinds = places.into_iter().flat_map(|place| kinds(keys, place));
+    let mut kinds = kinds.filter(|kind| *kind != ValueKind::Empty).peekable();
+    !known.more && kinds.peek().is_some() && kinds.all(|kind| kind == ValueKind::Int)
+}
+
+fn kind_of(value: &Scalar<'_>) -> Kind {
+    match value {
+        Scalar::Number(_) => Kind::Double,
+        Scalar::Duration(_) => Kind::Duration,
+        _ => Kind::Text,
+    }
+}
+
+/// Joins expressions as a tree of little depth, because DataFusion walks it recursively.
+fn balanced(mut parts: Vec<Expr>, join: fn(Expr, Expr) -> Expr) -> Option<Expr> {
+    if parts.len() < 2 {
+        return parts.pop();
+    }
+    let second = parts.split_off(parts.len() / 2);
+    Some(join(balanced(parts, join)?, balanced(second, join)?))
+}

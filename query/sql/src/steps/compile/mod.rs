@@ -1,0 +1,19 @@
+//! Compiles steps to a plan of DataFusion.
+//!
+//! Some values are needed before a plan can be finished: those of relations, totals, and the ends of
+//! an open time range. The planner computes each of them with a plan of its own.
+
+mod aggregate;
+mod buckets;
+mod expression;
+mod kinship;
+mod plan;
+mod planner;
+mod rarest;
+mod relations;
+mod result;
+mod same;
+mod step;
+mod summary;
+
+pub(super) use planner::Planner;

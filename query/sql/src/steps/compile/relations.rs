@@ -1,0 +1,232 @@
+//! Computes the relations of a step for the present records, and gives their values to the plan.
+//!
+//! The journeys of the records come in chunks. For each chunk, a plan finds the records that match
+//! the condition of a relation. The relations within that condition are computed in the same way.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::logical_expr::Expr;
+use needle_storage::model::{Number, RecordId, Scalar};
+use needle_storage::predicate::{Predicate, RecordSet};
+
+use super::expression::{SELF_TIME, address};
+use super::kinship::{Kin, Matches};
+use super::plan::{Plan, TimeRange};
+use super::planner::{Planned, Planner};
+use crate::steps::compute::{Fold, Operation, RelatedValues, Values, holds};
+use crate::steps::journeys::{JourneyDetail, JourneyTree};
+use crate::steps::tree::{
+    AggregateFunction, Expression, Kinship, Part, Related, Relation, Visitor,
+};
+
+/// Calls a visitor with the parts of a step.
+pub(super) type Parts<'t, 'p> = dyn Fn(&mut Visitor<'t, '_>) + 'p;
+
+/// The value of a relation for a record without related records.
+pub(super) fn value_of_none(related: &Related) -> Scalar<'static> {
+    related.call.as_ref().map_or(Scalar::Bool(false), |call| Fold::new(call.function).result())
+}
+
+impl Planner<'_> {
+    /// Computes the relations and self times in some parts of a step.
+    pub(super) fn relate<'t>(&self, plan: &mut Plan, parts: &Parts<'t, '_>) -> Planned<()> {
+        let (mut relations, mut needs_self_time) = (Vec::<&Related>::new(), false);
+        parts(&mut |part| match part {
+            Part::Value(Expression::Related(related)) => {
+                if relations.iter().all(|known| address(known) != address(related)) {
+                    relations.push(related);
+                }
+                false
+            }
+            other => {
+                needs_self_time |= matches!(other, Part::Value(Expression::SelfTime));
+                true
+            }
+        });
+        // What an earlier step has computed holds for the rows that are left.
+        relations.retain(|related| !plan.related.contains_key(&address(related)));
+        needs_self_time &= !plan.related.contains_key(&SELF_TIME);
+        let mut of_journeys = Vec::new();
+        for related in relations {
+            match &related.relation {
+                Relation::Journey(kinship) => of_journeys.push((related, *kinship)),
+                Relation::Same(key, field) => {
+                    let value = self.same(plan, related, key, field)?;
+                    plan.related.insert(address(related), value);
+                }
+            }
+        }
+        if !of_journeys.is_empty() || needs_self_time {
+            self.relate_in_journeys(plan, &of_journeys, needs_self_time)?;
+        }
+        Ok(())
+    }
+
+    fn relate_in_journeys(
+        &self,
+        plan: &mut Plan,
+        relations: &[(&Related, Kinship)],
+        needs_self_time: bool,
+    ) -> Planned<()> {
+        let needs_tree =
+            needs_self_time || relations.iter().any(|(_, kinship)| kinship.needs_tree());
+        let detail = if needs_tree { JourneyDetail::Tree } else { JourneyDetail::Members };
+        let mut values: Vec<_> = relations
+            .iter()
+            .map(|(related, _)| self.related_values(value_of_none(related)))
+            .collect();
+        let mut self_times = self.related_values(Scalar::Null);
+        let seeds = self.seeds(plan)?;
+        let coverage = self.inputs.journeys.journeys(&seeds, detail, &mut |trees| {
+            let members = trees.iter().flat_map(|tree| &tree.members);
+            let members: Arc<RecordSet> =
+                Arc::new(members.map(|member| (member.record_id, member.time)).collect());
+            for ((related, kinship), values) in relations.iter().zip(&mut values) {
+                let matches = self.matches(related, &members, plan.range)?;
+                for tree in trees {
+                    let results = self.in_journey(
+                        tree,
+                        related,
+                        *kinship,
+                        &matches,
+                        !plan.is_within_relation,
+                    )?;
+                    let seeds = tree.members.iter().filter(|member| member.is_seed);
+                    seeds
+                        .zip(results)
+                        .try_for_each(|(seed, value)| add(values, seed.record_id, value))?;
+                }
+            }
+            for tree in trees.iter().filter(|_| needs_self_time) {
+                for span in tree.members.iter().filter(|member| member.is_seed && member.is_span) {
+                    let nanos = Number::Int(tree.nodes[span.node as usize].self_time_ns);
+                    add(&mut self_times, span.record_id, Scalar::Duration(nanos))?;
+                }
+            }
+            Ok(())
+        })?;
+        self.inputs.source.note(coverage);
+        let keys = relations.iter().map(|(related, _)| address(related));
+        for (key, values) in
+            keys.zip(values).chain(needs_self_time.then_some((SELF_TIME, self_times)))
+        {
+            let record_id = plan.record_id();
+            let value = looked_up(plan, values, record_id);
+            plan.related.insert(key, value);
+        }
+        Ok(())
+    }
+
+    pub(super) fn related_values(&self, default: Scalar<'static>) -> RelatedValues {
+        let memory = self.memory.new_empty();
+        RelatedValues { by_record: HashMap::default(), by_key: HashMap::default(), default, memory }
+    }
+
+    /// The plan of the records that count for a relation, among those of a scan.
+    pub(super) fn related_records(&self, related: &Related, mut plan: Plan) -> Planned<Plan> {
+        plan.is_within_relation = true;
+        plan.is_local = true;
+        self.keep(&mut plan, &related.condition)?;
+        if let Some(call) = &related.call {
+            self.relate(&mut plan, &|visit| call.visit(visit))?;
+        }
+        Ok(plan)
+    }
+
+    /// The members of some journeys that count for a relation.
+    fn matches(
+        &self,
+        related: &Related,
+        members: &Arc<RecordSet>,
+        range: TimeRange,
+    ) -> Planned<Matches> {
+        let mut plan = Plan::of_records(Predicate::Among(members.clone()), TimeRange::default());
+        plan.range = range;
+        let mut plan = self.related_records(related, plan)?;
+        let mut columns = vec![plan.record_id()];
+        if let Some(call) = &related.call {
+            call.filter.iter().try_for_each(|filter| self.keep(&mut plan, filter))?;
+            let (value, is_duration) = self.argument(&mut plan, call)?;
+            columns.push(if is_duration {
+                Operation::AsDuration.of(vec![value.expr])
+            } else {
+                value.expr
+            });
+        }
+        let (mut matches, memory) = (Matches::default(), self.memory.new_empty());
+        self.scan(&plan, columns, &mut |batch| {
+            let mut bytes = 0;
+            for row in 0..batch.num_rows() {
+                let record_id = Values(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
+                let value = batch
+                    .columns()
+                    .get(1)
+                    .map_or(Scalar::Bool(true), |values| Values(values).get(row));
+                bytes += entry_bytes(&value);
+                matches.insert(RecordId(record_id), value.into_owned());
+            }
+            memory.try_grow(bytes)?;
+            Ok(true)
+        })?;
+        Ok(matches)
+    }
+
+    /// The value of a relation for each seed of a journey; none if no member matches.
+    fn in_journey(
+        &self,
+        tree: &JourneyTree,
+        related: &Related,
+        kinship: Kinship,
+        matches: &Matches,
+        is_noted: bool,
+    ) -> Planned<Vec<Scalar<'static>>> {
+        let results = |function, follows_inferred| {
+            Kin { tree, matches, function, follows_inferred, work_bytes: 0 }.results(kinship)
+        };
+        let found = |follows_inferred| -> Planned<Vec<bool>> {
+            Ok(results(AggregateFunction::Count, follows_inferred)?.iter().map(holds).collect())
+        };
+        let mut doubts = self.doubts.borrow_mut();
+        if !tree.members.iter().any(|member| matches.contains_key(&member.record_id)) {
+            let seeds = tree.members.iter().filter(|member| member.is_seed);
+            doubts.open += if is_noted && tree.is_open { seeds.count() } else { 0 };
+            return Ok(Vec::new());
+        }
+        let are_found = found(true)?;
+        if is_noted && tree.is_open {
+            doubts.open += are_found.iter().filter(|is_found| !**is_found).count();
+        }
+        if is_noted && kinship.needs_tree() && tree.nodes.iter().any(|node| node.is_inferred) {
+            doubts.inferred += are_found
+                .iter()
+                .zip(found(false)?)
+                .filter(|(with, without)| **with != *without)
+                .count();
+        }
+        match &related.call {
+            Some(call) => results(call.function, true),
+            None => Ok(are_found.into_iter().map(Scalar::Bool).collect()),
+        }
+    }
+}
+
+/// The column with the values of a relation, by a record id or a key.
+pub(super) fn looked_up(plan: &mut Plan, values: RelatedValues, key: Expr) -> Expr {
+    plan.is_local = true;
+    plan.extend(Operation::Lookup(Arc::new(values)).of(vec![key]))
+}
+
+/// The memory of a value in a hash table, which may be half empty.
+pub(super) fn entry_bytes(value: &Scalar<'_>) -> usize {
+    let text = if let Scalar::Text(text) | Scalar::Json(text) = value { text.len() } else { 0 };
+    2 * size_of::<(RecordId, Scalar<'_>)>() + text
+}
+
+fn add(values: &mut RelatedValues, record_id: RecordId, value: Scalar<'static>) -> Planned<()> {
+    if value != values.default {
+        values.memory.try_grow(entry_bytes(&value))?;
+        values.by_record.insert(record_id.0 as i64, value);
+    }
+    Ok(())
+}

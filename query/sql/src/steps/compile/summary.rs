@@ -1,0 +1,277 @@
+//! Counts records and adds up integers without creating rows, by the histogram of the storage
+//! crate. It groups by dictionary codes, where DataFusion hashes the text of each row.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, BinaryViewArray, RecordBatch, StringArray, TimestampNanosecondArray};
+use arrow::compute::{SortColumn, SortOptions, lexsort_to_indices, take_record_batch};
+use datafusion::common::DataFusionError;
+use datafusion::logical_expr::ident;
+use needle_storage::model::{Number, Scalar, ScalarBuilder, UnixNanos};
+use needle_storage::predicate::Facet;
+use needle_storage::{Group, Histogram, IntegerStats, TableColumn, TimeBuckets};
+
+use super::plan::{Input, Kind, Plan, TimeRange, Value};
+use super::planner::{Planned, Planner};
+use crate::limits::SUMMARY_BUCKETS_MAX;
+use crate::rows::Rows;
+use crate::steps::compute::{Values, sort_key};
+use crate::steps::tree::{
+    AggregateCall, AggregateFunction, Aggregation, ColumnId, Direction, Expression, Output, Step,
+    StoredField, TIME_COLUMN,
+};
+
+/// The records in one time bucket and with one value.
+#[derive(Default)]
+struct Cell<'g> {
+    time: UnixNanos,
+    value: Option<&'g str>,
+    count: u64,
+    integers: Option<&'g IntegerStats>,
+}
+
+impl Planner<'_> {
+    /// The columns time, group and calls of an aggregation of stored records; none if they have to
+    /// be computed from rows.
+    pub(super) fn summarized(
+        &self,
+        aggregation: &Aggregation,
+        range: TimeRange,
+    ) -> Planned<Option<RecordBatch>> {
+        let (Some(by), Some(field)) = (facet(aggregation), numbers(aggregation)) else {
+            return Ok(None);
+        };
+        let Some(buckets) = self.even_buckets(aggregation, range) else { return Ok(None) };
+        // In a cluster, DataFusion spreads the scan over the nodes.
+        if let Some(field) = field
+            && (self.inputs.executor.has_peers() || !self.are_integers(&field.numbers)?)
+        {
+            return Ok(None);
+        }
+        let (source, TimeRange { start, end }) = (self.inputs.source, range);
+        let (predicate, integers) =
+            (self.pipeline.filter.clone(), field.map(|field| field.numbers.clone()));
+        let histogram = Histogram { predicate, start, end, buckets, by, integers };
+        let counts = source.snapshot.histogram(&histogram, &|| source.is_cancelled())?;
+        if !counts.overflow.is_empty() {
+            return Ok(None);
+        }
+        let mut cells: Vec<Cell<'_>> =
+            counts.groups.iter().flat_map(|group| cells(group, buckets)).collect();
+        if cells.is_empty() && aggregation.buckets.is_none() && aggregation.groups.is_empty() {
+            cells.push(Cell::default());
+        }
+        source.note(counts.coverage.clone());
+        Ok(Some(batch(aggregation, &cells)))
+    }
+
+    /// The plan that goes on from the result of [`Planner::summarized`].
+    pub(super) fn table_of_summary(
+        &self,
+        aggregation: &Aggregation,
+        batch: RecordBatch,
+        range: TimeRange,
+    ) -> Planned<Plan> {
+        let column = |ColumnId(column)| ident(column.to_string());
+        let bucket = aggregation.buckets.as_ref().map(|buckets| column(buckets.column));
+        let groups =
+            aggregation.groups.iter().map(|group| Value::of(column(group.column), Kind::Text));
+        let calls = aggregation.calls.iter().map(|(id, call)| Value::of(column(*id), kind(call)));
+        let mut plan =
+            Plan::of(Input::Computed(self.in_memory(batch.schema(), vec![batch])?), range);
+        self.finish_table(&mut plan, aggregation, bucket, groups.collect(), calls.collect())?;
+        Ok(plan)
+    }
+
+    /// The result of a summary that is only sorted and limited, with the name and the kind of each
+    /// column. A plan would take longer than the summary itself.
+    pub(super) fn plain_summary(
+        &self,
+        steps: &[Step],
+        range: TimeRange,
+    ) -> Planned<Option<PlainSummary>> {
+        let Some((Step::Aggregate(aggregation), rest)) = steps.split_first() else {
+            return Ok(None);
+        };
+        let (keys, limit) = match rest {
+            [] => (&[][..], None),
+            [Step::Sort(keys)] => (&keys[..], None),
+            [Step::Limit { count, by }] if by.is_empty() => (&[][..], Some(*count)),
+            [Step::Sort(keys), Step::Limit { count, by }] if by.is_empty() => {
+                (&keys[..], Some(*count))
+            }
+            _ => return Ok(None),
+        };
+        let (Some(columns), Some(order)) =
+            (plain_columns(aggregation), plain_order(aggregation, keys))
+        else {
+            return Ok(None);
+        };
+        let Some(batch) = self.summarized(aggregation, range)? else { return Ok(None) };
+        let sorted_by = |(place, direction)| {
+            let values = Values(batch.column(place));
+            let keys: BinaryViewArray =
+                (0..batch.num_rows()).map(|row| sort_key(&values.get(row))).collect();
+            SortColumn {
+                values: Arc::new(keys),
+                options: Some(SortOptions::new(direction == Direction::Descending, false)),
+            }
+        };
+        let rows = lexsort_to_indices(&order.into_iter().map(sorted_by).collect::<Vec<_>>(), limit);
+        let sorted = rows
+            .and_then(|rows| take_record_batch(&batch, &rows))
+            .map_err(DataFusionError::from)?;
+        Ok(Some((Rows::of(sorted), columns)))
+    }
+
+    /// The time buckets; none if there are too many, or if they differ in width.
+    fn even_buckets(&self, aggregation: &Aggregation, range: TimeRange) -> Option<TimeBuckets> {
+        if aggregation.buckets.is_none() {
+            return Some(TimeBuckets::ONE);
+        }
+        let calendar = self.calendar(aggregation);
+        let (first, last) = self.inputs.source.snapshot.time_bounds().unwrap_or_default();
+        let first = range.start.map_or(first, |start| start.max(first));
+        let last =
+            range.end.map_or(last, |end| UnixNanos(end.0.saturating_sub(1)).min(last)).max(first);
+        let (first, last) =
+            (calendar.start_of(first.saturating_i64()), i64::try_from(last.0).ok()?);
+        let count =
+            usize::try_from(last.checked_sub(first)? / calendar.width_ns).ok()?.checked_add(1)?;
+        let (start, width_ns) =
+            (UnixNanos(first.try_into().ok()?), calendar.width_ns.unsigned_abs());
+        (count <= SUMMARY_BUCKETS_MAX && calendar.is_even(first, last)).then_some(TimeBuckets {
+            first: start,
+            width_ns,
+            count,
+        })
+    }
+}
+
+/// Rows, and the name and the kind of each column.
+pub(super) type PlainSummary = (Rows, Vec<(String, Kind)>);
+
+/// The columns of the table, if its outputs are its calls.
+fn plain_columns(aggregation: &Aggregation) -> Option<Vec<(String, Kind)>> {
+    let Aggregation { calls, outputs, groups, buckets, .. } = aggregation;
+    let time = buckets.iter().map(|_| Some((TIME_COLUMN.to_owned(), Kind::Time)));
+    let groups = groups.iter().map(|group| Some((group.name.clone(), Kind::Text)));
+    let outputs = outputs.iter().enumerate().map(|(place, Output { name, value, .. })| {
+        let (column, call) = calls.get(place)?;
+        matches!(value, Expression::Column(same) if same == column)
+            .then(|| (name.clone(), kind(call)))
+    });
+    time.chain(groups).chain(outputs).collect()
+}
+
+/// The places of the columns that decide the order, if the keys of `sort` are columns.
+fn plain_order(
+    aggregation: &Aggregation,
+    keys: &[(Expression, Direction)],
+) -> Option<Vec<(usize, Direction)>> {
+    let Aggregation { outputs, groups, buckets, .. } = aggregation;
+    let others = groups.iter().chain(outputs).map(|output| output.column);
+    let columns: Vec<ColumnId> =
+        buckets.iter().map(|buckets| buckets.column).chain(others).collect();
+    let place =
+        |(column, direction)| Some((columns.iter().position(|other| *other == column)?, direction));
+    let keys = keys.iter().map(|(key, direction)| match key {
+        Expression::Column(column) => place((*column, *direction)),
+        _ => None,
+    });
+    keys.chain(aggregation.order().into_iter().map(place)).collect()
+}
+
+/// The one field that the functions compute with, if any. `None` if they are not supported here.
+fn numbers(aggregation: &Aggregation) -> Option<Option<&StoredField>> {
+    use AggregateFunction::{Average, Count, Greatest, Least, Sum};
+    if aggregation.weight.is_some() || aggregation.is_staged() {
+        return None;
+    }
+    aggregation.calls.iter().try_fold(None, |known: Option<&StoredField>, (_, call)| match call {
+        AggregateCall { function: Count, argument: None, filter: None, ago_ns: 0 } => Some(known),
+        AggregateCall {
+            function: Sum | Average | Least | Greatest,
+            argument: Some(Expression::Stored(field)),
+            filter: None,
+            ago_ns: 0,
+        } if !field.is_time() => {
+            known.is_none_or(|known| known.numbers == field.numbers).then_some(Some(field))
+        }
+        _ => None,
+    })
+}
+
+/// The field that records are grouped by, if any. `None` if the groups are not supported here.
+fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
+    match aggregation.groups.as_slice() {
+        [] => Some(None),
+        [
+            Output {
+                value: Expression::Stored(StoredField { values: TableColumn::Text(facet), .. }),
+                ..
+            },
+        ] => Some(Some(facet.clone())),
+        _ => None,
+    }
+}
+
+/// The buckets of a group that have records.
+fn cells(group: &Group, buckets: TimeBuckets) -> impl Iterator<Item = Cell<'_>> {
+    let counted = group.counts.iter().enumerate().filter(|(_, count)| **count > 0);
+    counted.map(move |(bucket, count)| Cell {
+        time: UnixNanos(buckets.first.0 + buckets.width_ns.saturating_mul(bucket as u64)),
+        value: group.value.as_deref(),
+        count: *count,
+        integers: group.integers.get(bucket).filter(|integers| integers.count > 0),
+    })
+}
+
+/// Each column has the number of its id as its name.
+fn batch(aggregation: &Aggregation, cells: &[Cell<'_>]) -> RecordBatch {
+    let mut columns: Vec<(ColumnId, ArrayRef)> = Vec::new();
+    if let Some(buckets) = &aggregation.buckets {
+        let times = cells.iter().map(|cell| cell.time.saturating_i64());
+        let times = TimestampNanosecondArray::from_iter_values(times).with_timezone("UTC");
+        columns.push((buckets.column, Arc::new(times)));
+    }
+    if let Some(group) = aggregation.groups.first() {
+        columns.push((
+            group.column,
+            Arc::new(cells.iter().map(|cell| cell.value).collect::<StringArray>()),
+        ));
+    }
+    for (column, call) in &aggregation.calls {
+        let mut values = ScalarBuilder::default();
+        let with_unit =
+            if kind(call) == Kind::Duration { Scalar::Duration } else { Scalar::Number };
+        for cell in cells {
+            values.append(&measured(call.function, cell).map(with_unit).unwrap_or_default());
+        }
+        columns.push((*column, values.finish()));
+    }
+    let columns =
+        columns.into_iter().map(|(ColumnId(column), array)| (column.to_string(), array, true));
+    RecordBatch::try_from_iter_with_nullable(columns).expect("each column has a value for each row")
+}
+
+fn measured(function: AggregateFunction, cell: &Cell<'_>) -> Option<Number> {
+    if function == AggregateFunction::Count {
+        return cell.count.try_into().ok().map(Number::Int);
+    }
+    let IntegerStats { count, sum, min, max } = *cell.integers?;
+    Some(match function {
+        AggregateFunction::Sum => sum.try_into().map_or(Number::Double(sum as f64), Number::Int),
+        AggregateFunction::Average => Number::Double(sum as f64 / count as f64),
+        AggregateFunction::Least => Number::Int(min),
+        _ => Number::Int(max),
+    })
+}
+
+fn kind(call: &AggregateCall) -> Kind {
+    match (&call.argument, call.function) {
+        (Some(Expression::Stored(field)), _) if field.is_duration() => Kind::Duration,
+        (_, AggregateFunction::Average) => Kind::Double,
+        _ => Kind::Int,
+    }
+}

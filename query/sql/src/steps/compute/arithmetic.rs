@@ -1,0 +1,206 @@
+//! Computes with numbers, times and durations, and orders values.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+use needle_storage::model::{Number, Scalar};
+use needle_storage::predicate::{Comparison, duration_ns, time};
+
+use super::column::wide;
+use crate::steps::tree::Function;
+
+/// What a number measures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Unit {
+    #[default]
+    None,
+    Duration,
+    Time,
+}
+
+impl Unit {
+    /// The value of a number with this unit.
+    pub(super) fn of(self, number: Number) -> Scalar<'static> {
+        match (self, number) {
+            (_, Number::Double(number)) if !number.is_finite() => Scalar::Null,
+            (Unit::None, _) => Scalar::Number(number),
+            (Unit::Duration, _) => Scalar::Duration(number),
+            (Unit::Time, Number::Int(nanos)) => Scalar::Time(nanos),
+            (Unit::Time, Number::Double(nanos)) => match Number::Double(nanos.round()).narrowed() {
+                Number::Int(nanos) => Scalar::Time(nanos),
+                Number::Double(_) => Scalar::Null,
+            },
+        }
+    }
+}
+
+/// The number of a value, also of one that is written as text.
+pub(super) fn quantity(value: &Scalar<'_>) -> Option<(Unit, Number)> {
+    match value {
+        Scalar::Time(nanos) => Some((Unit::Time, Number::Int(*nanos))),
+        Scalar::Duration(nanos) => Some((Unit::Duration, *nanos)),
+        other => Some((Unit::None, other.number()?)),
+    }
+}
+
+/// The numbers of two values. Beside a time or a duration, a text may be one, too.
+fn quantities(left: &Scalar<'_>, right: &Scalar<'_>) -> Option<[(Unit, Number); 2]> {
+    let of_text = |value: &Scalar<'_>| {
+        let Scalar::Text(text) = value else { return None };
+        let moment = time(text).map(|time| (Unit::Time, Number::Int(time.saturating_i64())));
+        moment.or_else(|| Some((Unit::Duration, Number::Double(duration_ns(text)?).narrowed())))
+    };
+    match (quantity(left), quantity(right)) {
+        (Some(left), Some(right)) => Some([left, right]),
+        (Some(left), None) if left.0 != Unit::None => Some([left, of_text(right)?]),
+        (None, Some(right)) if right.0 != Unit::None => Some([of_text(left)?, right]),
+        _ => None,
+    }
+}
+
+/// `left + right` and the other operators; none for wrong types and for a division by 0.
+pub(super) fn calculate(
+    operator: &Function,
+    left: &Scalar<'_>,
+    right: &Scalar<'_>,
+) -> Option<Scalar<'static>> {
+    use Function::{Add, Divide, Multiply, Remainder, Subtract};
+    let [(left_unit, left), (right_unit, right)] = quantities(left, right)?;
+    let unit = match (operator, left_unit, right_unit) {
+        (_, Unit::None, Unit::None) | (Divide, Unit::Duration, Unit::Duration) => Unit::None,
+        (Add | Subtract | Remainder, Unit::Duration, Unit::Duration)
+        | (Subtract, Unit::Time, Unit::Time)
+        | (Remainder, Unit::Time, Unit::Duration)
+        | (Multiply | Divide, Unit::Duration, Unit::None)
+        | (Multiply, Unit::None, Unit::Duration) => Unit::Duration,
+        (Add | Subtract, Unit::Time, Unit::Duration) | (Add, Unit::Duration, Unit::Time) => {
+            Unit::Time
+        }
+        _ => return None,
+    };
+    // A double has too few digits for the nanoseconds of a time.
+    let whole = |number: Number| match number {
+        Number::Double(nanos) if unit == Unit::Time => Number::Double(nanos.round()).narrowed(),
+        other => other,
+    };
+    let number = match (operator, whole(left), whole(right)) {
+        (Divide, ..) => Number::Double(left.as_f64() / right.as_f64()),
+        (_, Number::Int(left), Number::Int(right)) => {
+            let (left, right) = (i128::from(left), i128::from(right));
+            let exact = match operator {
+                Add => left + right,
+                Subtract => left - right,
+                Multiply => left * right,
+                _ => left.checked_rem(right)?,
+            };
+            wide(exact).number()?
+        }
+        (Add, ..) => Number::Double(left.as_f64() + right.as_f64()),
+        (Subtract, ..) => Number::Double(left.as_f64() - right.as_f64()),
+        (Multiply, ..) => Number::Double(left.as_f64() * right.as_f64()),
+        _ => Number::Double(left.as_f64() % right.as_f64()),
+    };
+    Some(unit.of(number))
+}
+
+/// `abs`, `round`, `floor` or `log2` of a value.
+pub(super) fn of_number(
+    function: &Function,
+    value: &Scalar<'_>,
+    decimals: Option<&Scalar<'_>>,
+) -> Option<Scalar<'static>> {
+    let (unit, number) = quantity(value).filter(|(unit, _)| *unit != Unit::Time)?;
+    Some(unit.of(match (function, number, decimals) {
+        (Function::Log2, ..) => return Some(Unit::None.of(Number::Double(number.as_f64().log2()))),
+        (Function::Round, _, Some(decimals)) => {
+            let scale = 10_f64.powf(decimals.number()?.as_f64().round());
+            Number::Double((number.as_f64() * scale).round() / scale)
+        }
+        (Function::Abs, Number::Int(number), _) => wide(i128::from(number).abs()).number()?,
+        (_, Number::Int(_), _) => number,
+        (Function::Abs, Number::Double(number), _) => Number::Double(number.abs()),
+        (Function::Round, Number::Double(number), _) => Number::Double(number.round()).narrowed(),
+        (_, Number::Double(number), _) => Number::Double(number.floor()).narrowed(),
+    }))
+}
+
+/// Whether two values are in an order: as numbers if both are numbers, as texts if neither is.
+pub(super) fn compare(left: &Scalar<'_>, comparison: Comparison, right: &Scalar<'_>) -> bool {
+    let as_texts = || Some(left.text()?.cmp(&right.text()?));
+    let order: Option<Ordering> = match (left, right) {
+        // Two ids of many digits may be one double.
+        (Scalar::Text(_), Scalar::Text(_)) if comparison == Comparison::Equal => as_texts(),
+        _ if quantity(left).is_none() && quantity(right).is_none() => as_texts(),
+        _ => quantities(left, right)
+            .filter(|[left, right]| (left.0 == Unit::Time) == (right.0 == Unit::Time))
+            .map(|[left, right]| left.1.order(right.1)),
+    };
+    order.is_some_and(|order| comparison.matches(order))
+}
+
+/// Whether a value is neither null, false, 0 nor empty.
+pub(crate) fn holds(value: &Scalar<'_>) -> bool {
+    match value {
+        Scalar::Null => false,
+        Scalar::Bool(truth) => *truth,
+        Scalar::Number(number) | Scalar::Duration(number) => number.as_f64() != 0.0,
+        Scalar::Text(text) => !text.is_empty(),
+        Scalar::Time(_) | Scalar::Json(_) => true,
+    }
+}
+
+/// The text that equal values share: 200, 200.0 and "200" are one value.
+pub(super) fn identity<'a>(value: &'a Scalar<'_>) -> Option<Cow<'a, str>> {
+    match value {
+        Scalar::Number(number) | Scalar::Duration(number) => {
+            Some(Scalar::Number(number.narrowed()).text()?.into_owned().into())
+        }
+        other => other.text(),
+    }
+}
+
+/// Bytes whose order is that of the values: numbers as numbers, also in a text, and then the other
+/// texts. Null has none.
+pub(crate) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
+    let Some((_, number)) = quantity(value) else {
+        return Some([&[1], value.text()?.as_bytes()].concat());
+    };
+    // With these bits flipped, doubles are ordered as unsigned integers (IEEE 754, totalOrder).
+    let nearest = number.as_f64() + 0.0;
+    let bits = if nearest < 0.0 { !nearest.to_bits() } else { nearest.to_bits() | 1 << 63 };
+    // An integer is at most 512 from its nearest double.
+    let rest = match number {
+        Number::Int(exact) => i128::from(exact) - nearest as i128,
+        Number::Double(_) => 0,
+    };
+    let rest = u16::try_from(rest + 1_024).expect("a double has 53 of 63 bits");
+    let text = if let Scalar::Text(text) = value { text.as_bytes() } else { &[] };
+    Some([&[0][..], &bits.to_be_bytes(), &rest.to_be_bytes(), text].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_sort_exactly_and_before_words() {
+        let sorted = [
+            Scalar::double(-1e300),
+            Scalar::int(i64::MIN),
+            Scalar::double(-0.5),
+            Scalar::int(0),
+            Scalar::Text("9".into()),
+            Scalar::double(9.5),
+            Scalar::Text("100".into()),
+            Scalar::int(i64::MAX - 1),
+            Scalar::int(i64::MAX),
+            Scalar::double(1e19),
+            Scalar::Text("".into()),
+            Scalar::Text("a".into()),
+        ];
+        let keys: Vec<_> = sorted.iter().map(sort_key).collect();
+        assert!(keys.is_sorted_by(|one, next| one < next), "{keys:?}");
+        assert_eq!(sort_key(&Scalar::double(-0.0)), sort_key(&Scalar::int(0)));
+        assert_eq!(sort_key(&Scalar::Null), None);
+    }
+}

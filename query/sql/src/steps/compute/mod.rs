@@ -1,0 +1,20 @@
+//! Computes with scalars: the functions that the plans of steps call.
+
+mod arithmetic;
+mod calendar;
+mod column;
+mod fold;
+mod fold_function;
+mod operation;
+mod operation_function;
+mod text_format;
+mod text_functions;
+
+pub(super) use arithmetic::{holds, sort_key};
+pub(super) use calendar::{Calendar, Windows};
+pub(super) use column::Values;
+pub(super) use fold::{Fold, Sample};
+pub(crate) use fold_function::FoldFunction;
+pub(super) use operation::{Operation, RelatedValues, literal};
+pub(crate) use operation_function::OperationFunction;
+pub(super) use text_format::parsed_fields;

@@ -1,0 +1,360 @@
+//! Computes the functions of one row, for a batch of rows at a time.
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+
+use arrow::array::{
+    ArrayRef, BinaryViewArray, BinaryViewBuilder, BooleanArray, Int64Builder, ListArray,
+    ListBuilder, StringViewBuilder, TimestampNanosecondArray, TimestampNanosecondBuilder,
+};
+use arrow::buffer::OffsetBuffer;
+use arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::common::{DataFusionError, Result, ScalarValue, resources_err};
+use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::logical_expr::{Expr, lit};
+use needle_storage::model::{Number, Scalar, ScalarBuilder};
+use needle_storage::predicate::{Comparison, Predicate};
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+
+use super::arithmetic::{Unit, calculate, compare, holds, identity, of_number, sort_key};
+use super::calendar::{Calendar, Windows};
+use super::column::Values;
+use super::text_format::{FieldWriter, member, members};
+use super::text_functions;
+use crate::limits::COMPUTED_BYTES_MAX;
+use crate::steps::tree::{Function, TextFormat};
+
+/// A function of the values of one row. Unless it says otherwise, it returns scalars.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Operation {
+    Call(Function),
+    /// The second argument if the first is true, otherwise the third.
+    If,
+    /// A number as a duration.
+    AsDuration,
+    /// The weight of a trace state.
+    SampleWeight,
+    /// The fields of a text, for [`Function::Member`].
+    Parse(TextFormat),
+    /// Booleans: whether a value passes a test.
+    Test(Predicate),
+    /// Booleans: whether two values are in an order.
+    Compare(Comparison),
+    /// Booleans: whether a value counts as true.
+    Holds,
+    /// Texts that equal values share.
+    Identity,
+    /// Bytes in the order of the values.
+    SortKey,
+    /// Lists: the members of a value.
+    Members,
+    /// Lists: the numbers from 0 on, one for each member of a list.
+    Places,
+    /// Times: the start of the bucket of a time that is moved by so much.
+    Bucket(Calendar, i64),
+    /// Lists: the starts of the buckets between two times.
+    BucketsBetween(Windows),
+    /// The rate of a count: in the bucket with a start, or in the whole time range.
+    Rate(Windows),
+    /// The value of a relation, by record id or by key. It exists on one node only.
+    #[serde(skip)]
+    Lookup(Arc<RelatedValues>),
+}
+
+/// The values of a relation.
+#[derive(Debug)]
+pub(crate) struct RelatedValues {
+    pub(crate) by_record: HashMap<i64, Scalar<'static>, ahash::RandomState>,
+    pub(crate) by_key: HashMap<Box<str>, Scalar<'static>, ahash::RandomState>,
+    /// The value of all others.
+    pub(crate) default: Scalar<'static>,
+    pub(crate) memory: MemoryReservation,
+}
+
+/// The expression of a constant.
+pub(crate) fn literal(value: &Scalar<'_>) -> Expr {
+    let mut bytes = Vec::new();
+    value.encode(&mut bytes);
+    lit(ScalarValue::BinaryView(Some(bytes).filter(|bytes| !bytes.is_empty())))
+}
+
+/// An operation with its regular expression, which is compiled when it is first needed.
+#[derive(Debug)]
+pub(crate) struct Compiled {
+    operation: Operation,
+    regex: OnceLock<Regex>,
+}
+
+impl Compiled {
+    pub(super) fn of(operation: Operation) -> Compiled {
+        Compiled { operation, regex: OnceLock::new() }
+    }
+
+    fn regex(&self, pattern: &str) -> Result<&Regex> {
+        if let Some(regex) = self.regex.get() {
+            return Ok(regex);
+        }
+        let regex = Regex::new(pattern).map_err(|error| DataFusionError::External(error.into()))?;
+        Ok(self.regex.get_or_init(|| regex))
+    }
+
+    pub(super) fn return_type(&self) -> DataType {
+        let time = DataType::Timestamp(TimeUnit::Nanosecond, Some("UTC".into()));
+        match self.operation {
+            Operation::Test(_) | Operation::Compare(_) | Operation::Holds => DataType::Boolean,
+            Operation::Identity => DataType::Utf8View,
+            Operation::Members => DataType::new_list(DataType::BinaryView, true),
+            Operation::Places => DataType::new_list(DataType::Int64, true),
+            Operation::Bucket(..) => time,
+            Operation::BucketsBetween(_) => DataType::new_list(time, true),
+            _ => DataType::BinaryView,
+        }
+    }
+}
+
+/// The columns of a call, each with the factor for a row: 0 for a constant.
+pub(super) struct Arguments(pub(super) Vec<(ArrayRef, usize)>);
+
+impl Arguments {
+    fn get(&self, argument: usize, row: usize) -> Scalar<'_> {
+        let (array, factor) = &self.0[argument];
+        Values(array).get(row * factor)
+    }
+
+    fn time(&self, argument: usize, row: usize) -> Option<i64> {
+        if let Scalar::Time(time) = self.get(argument, row) { Some(time) } else { None }
+    }
+
+    fn all(&self, row: usize) -> impl Iterator<Item = Scalar<'_>> {
+        (0..self.0.len()).map(move |argument| self.get(argument, row))
+    }
+}
+
+/// The bytes that a function has made of one batch. No memory pool counts them.
+#[derive(Default)]
+struct Made(usize);
+
+impl Made {
+    fn add(&mut self, bytes: usize) -> Result<()> {
+        self.0 = self.0.saturating_add(bytes);
+        if self.0 > COMPUTED_BYTES_MAX { resources_err!("the values of a step") } else { Ok(()) }
+    }
+}
+
+impl Compiled {
+    pub(super) fn apply(
+        &self,
+        arguments: &Arguments,
+        rows: std::ops::Range<usize>,
+    ) -> Result<ArrayRef> {
+        let first = |row| arguments.get(0, row);
+        let truths = |test: &dyn Fn(usize) -> bool| -> ArrayRef {
+            Arc::new(BooleanArray::from(rows.clone().map(test).collect::<Vec<_>>()))
+        };
+        Ok(match &self.operation {
+            Operation::Test(test) => truths(&|row| test.matches_value(&first(row))),
+            Operation::Compare(order) => {
+                truths(&|row| compare(&first(row), *order, &arguments.get(1, row)))
+            }
+            Operation::Holds => truths(&|row| holds(&first(row))),
+            Operation::Identity => {
+                let mut texts = StringViewBuilder::with_capacity(rows.len());
+                rows.for_each(|row| texts.append_option(identity(&first(row))));
+                Arc::new(texts.finish())
+            }
+            Operation::SortKey => {
+                Arc::new(rows.map(|row| sort_key(&first(row))).collect::<BinaryViewArray>())
+            }
+            Operation::Parse(format) => self.parse(format, rows.map(first))?,
+            Operation::Members => member_lists(rows.map(first))?,
+            Operation::Places => places(&arguments.0[0].0),
+            Operation::Bucket(calendar, shift_ns) => {
+                let times = rows.map(|row| Some(arguments.time(0, row)?.saturating_add(*shift_ns)));
+                buckets(calendar, times)
+            }
+            Operation::BucketsBetween(windows) => {
+                let mut lists =
+                    ListBuilder::new(TimestampNanosecondBuilder::new().with_timezone("UTC"));
+                for row in rows {
+                    let bounds = arguments.time(0, row).zip(arguments.time(1, row));
+                    let starts =
+                        bounds.into_iter().flat_map(|(first, until)| windows.starts(first, until));
+                    lists.append_value(starts.map(Some));
+                }
+                Arc::new(lists.finish())
+            }
+            operation => {
+                let (mut values, mut made) = (ScalarBuilder::default(), Made::default());
+                for row in rows {
+                    values.append(
+                        &self.scalar(operation, arguments, row, &mut made)?.unwrap_or_default(),
+                    );
+                }
+                values.finish()
+            }
+        })
+    }
+
+    fn scalar<'a>(
+        &'a self,
+        operation: &'a Operation,
+        arguments: &'a Arguments,
+        row: usize,
+        made: &mut Made,
+    ) -> Result<Option<Scalar<'a>>> {
+        let first = || arguments.get(0, row);
+        Ok(match operation {
+            Operation::Call(function) => return self.call(function, arguments, row, made),
+            Operation::If => Some(arguments.get(if holds(&first()) { 1 } else { 2 }, row)),
+            Operation::AsDuration => first().number().map(|nanos| Unit::Duration.of(nanos)),
+            Operation::SampleWeight => {
+                let weight = first().text().and_then(|state| text_functions::sample_weight(&state));
+                Some(Scalar::Number(weight.unwrap_or(Number::Int(1))))
+            }
+            Operation::Rate(windows) => {
+                let seconds = match arguments.0.len() {
+                    1 => Some(windows.shown.end.saturating_sub(windows.shown.start) as f64 / 1e9),
+                    _ => arguments.time(1, row).map(|start| windows.seconds(start)),
+                };
+                let rate = |(count, seconds): (Number, f64)| {
+                    if seconds > 0.0 { count.as_f64() / seconds } else { 0.0 }
+                };
+                first().number().zip(seconds).map(rate).map(Scalar::double)
+            }
+            Operation::Lookup(values) => {
+                let known = match first() {
+                    Scalar::Number(Number::Int(record_id)) => values.by_record.get(&record_id),
+                    Scalar::Text(key) => values.by_key.get(key.as_ref()),
+                    _ => None,
+                };
+                let value = known.unwrap_or(&values.default);
+                if let Scalar::Text(text) | Scalar::Json(text) = value {
+                    made.add(text.len())?;
+                }
+                Some(value.clone())
+            }
+            _ => None,
+        })
+    }
+
+    fn call<'a>(
+        &self,
+        function: &Function,
+        arguments: &'a Arguments,
+        row: usize,
+        made: &mut Made,
+    ) -> Result<Option<Scalar<'a>>> {
+        use Function::*;
+        if let Member(name) = function {
+            let (array, factor) = &arguments.0[0];
+            return Ok(Some(member(Values(array).bytes(row * factor), name, COMPUTED_BYTES_MAX)));
+        }
+        let (first, second) = (arguments.get(0, row), arguments.all(row).nth(1));
+        let text = |text: String| Scalar::Text(text.into());
+        Ok(match function {
+            Add | Subtract | Multiply | Divide | Remainder => {
+                second.and_then(|second| calculate(function, &first, &second))
+            }
+            Abs | Round | Floor | Log2 => of_number(function, &first, second.as_ref()),
+            Coalesce => arguments.all(row).find(|value| *value != Scalar::Null),
+            Concat => {
+                let mut joined = String::new();
+                for value in arguments.all(row) {
+                    let Some(part) = value.text() else { return Ok(None) };
+                    made.add(part.len())?;
+                    joined += &part;
+                }
+                Some(text(joined))
+            }
+            Lower => first.text().map(|value| text(value.to_lowercase())),
+            Length => first.text().and_then(|value| value.len().try_into().ok()).map(Scalar::int),
+            Replace(pattern) => match first.text().zip(second.as_ref().and_then(Scalar::text)) {
+                Some((value, by)) => {
+                    let result = text_functions::replace(
+                        self.regex(pattern)?,
+                        &value,
+                        &by,
+                        COMPUTED_BYTES_MAX,
+                    );
+                    made.add(result.as_ref().map_or(usize::MAX, String::len))?;
+                    result.map(text)
+                }
+                None => None,
+            },
+            Duration => text_functions::duration(&first),
+            Bytes => first.text().and_then(|value| text_functions::bytes(&value)),
+            Subnet => first
+                .text()
+                .zip(second.and_then(|bits| bits.number()))
+                .and_then(|(address, bits)| text_functions::subnet(&address, bits))
+                .map(text),
+            Member(_) => None,
+        })
+    }
+
+    fn parse<'a>(
+        &self,
+        format: &TextFormat,
+        texts: impl Iterator<Item = Scalar<'a>>,
+    ) -> Result<ArrayRef> {
+        let (mut rows, mut made) = (BinaryViewBuilder::new(), Made::default());
+        for text in texts {
+            let mut fields = FieldWriter::new(COMPUTED_BYTES_MAX);
+            match (format, text.text()) {
+                (_, None) => {}
+                (TextFormat::Json, Some(text)) => fields.json(&text),
+                (TextFormat::Logfmt, Some(text)) => fields.logfmt(&text),
+                (TextFormat::Regex(pattern, names), Some(text)) => {
+                    fields.groups(self.regex(pattern)?, names, &text);
+                }
+            }
+            made.add(fields.bytes.len())?;
+            rows.append_value(&fields.bytes);
+        }
+        Ok(Arc::new(rows.finish()))
+    }
+}
+
+fn member_lists<'a>(values: impl Iterator<Item = Scalar<'a>>) -> Result<ArrayRef> {
+    /// Each member becomes a row, with a view of 16 bytes in each of about four columns.
+    const ROW_BYTES: usize = 64;
+    let (mut all, mut lengths, mut made) = (ScalarBuilder::default(), Vec::new(), Made::default());
+    for value in values {
+        let members = members(value);
+        made.add(members.len() * ROW_BYTES)?;
+        members.iter().for_each(|member| all.append(member));
+        lengths.push(members.len());
+    }
+    let item = Arc::new(Field::new_list_field(DataType::BinaryView, true));
+    Ok(Arc::new(ListArray::new(item, OffsetBuffer::from_lengths(lengths), all.finish(), None)))
+}
+
+fn places(lists: &ArrayRef) -> ArrayRef {
+    use arrow::array::AsArray as _;
+    let mut places = ListBuilder::new(Int64Builder::new());
+    for length in lists.as_list::<i32>().offsets().lengths() {
+        places.append_value((0..).take(length).map(Some));
+    }
+    Arc::new(places.finish())
+}
+
+fn buckets(calendar: &Calendar, times: impl Iterator<Item = Option<i64>>) -> ArrayRef {
+    // Most rows are in the bucket of the row before them, and a zone is slow to ask.
+    let mut last = 0..0;
+    let offset_ns = calendar.fixed_offset_ns();
+    let mut start_of = |time: i64| match offset_ns {
+        Some(offset_ns) => {
+            time.saturating_sub(time.saturating_add(offset_ns).rem_euclid(calendar.width_ns))
+        }
+        None => {
+            if !last.contains(&time) {
+                let start = calendar.start_of(time);
+                last = start..calendar.end_of(start);
+            }
+            last.start
+        }
+    };
+    let starts: TimestampNanosecondArray = times.map(|time| time.map(&mut start_of)).collect();
+    Arc::new(starts.with_timezone("UTC"))
+}

@@ -1,0 +1,164 @@
+//! Reads fields from a text for the step `parse`, and the members of lists and objects.
+//!
+//! The fields of a row are one binary value: [`FIELDS`], and then each name and its scalar.
+
+use needle_storage::model::{Number, Scalar};
+use regex::Regex;
+use serde_json::Value as Json;
+
+use super::column::{parts, write_part};
+
+/// No scalar begins with this letter.
+const FIELDS: u8 = b'm';
+
+/// Collects the fields of one text.
+pub(super) struct FieldWriter {
+    pub(super) bytes: Vec<u8>,
+    /// Nested keys repeat their beginning, so the fields may be much longer than the text.
+    bytes_max: usize,
+}
+
+impl FieldWriter {
+    pub(super) fn new(bytes_max: usize) -> FieldWriter {
+        FieldWriter { bytes: vec![FIELDS], bytes_max }
+    }
+
+    fn add(&mut self, name: &str, value: &Scalar<'_>) {
+        if *value != Scalar::Null && self.bytes.len() <= self.bytes_max {
+            write_part(&mut self.bytes, |out| out.extend(name.as_bytes()));
+            write_part(&mut self.bytes, |out| value.encode(out));
+        }
+    }
+
+    /// Reads an object. The keys of nested objects are joined by dots.
+    pub(super) fn json(&mut self, text: &str) {
+        if let Ok(members) = serde_json::from_str(text) {
+            self.object(&mut String::new(), &members);
+        }
+    }
+
+    fn object(&mut self, path: &mut String, members: &serde_json::Map<String, Json>) {
+        let length = path.len();
+        for (key, value) in members {
+            path.push_str(key);
+            if let Json::Object(inner) = value {
+                path.push('.');
+                self.object(path, inner);
+            } else {
+                self.add(path, &of_json(value));
+            }
+            path.truncate(length);
+        }
+    }
+
+    /// Reads `key=value` and `key="a \"text\""`, and skips other words.
+    pub(super) fn logfmt(&mut self, mut text: &str) {
+        while let Some((before, after)) = text.split_once('=') {
+            let key = before.rsplit(char::is_whitespace).next().unwrap_or(before);
+            let (value, length) = match quoted(after) {
+                Some((value, length)) => (Scalar::Text(value.into()), length),
+                None => {
+                    let word = after.split(char::is_whitespace).next().unwrap_or(after);
+                    (of_text(word), word.len())
+                }
+            };
+            if !key.is_empty() {
+                self.add(key, &value);
+            }
+            text = &after[length..];
+        }
+    }
+
+    /// Reads the named groups of the first match.
+    pub(super) fn groups(&mut self, regex: &Regex, names: &[Option<String>], text: &str) {
+        let Some(groups) = regex.captures(text) else { return };
+        for (name, group) in names.iter().zip(groups.iter().skip(1)) {
+            if let (Some(name), Some(group)) = (name, group) {
+                self.add(name, &of_text(group.as_str()));
+            }
+        }
+    }
+}
+
+/// The fields that a [`FieldWriter`] has collected. Of two with one name, the last counts.
+pub(crate) fn parsed_fields(bytes: &[u8]) -> impl Iterator<Item = (&[u8], Scalar<'_>)> {
+    encoded_fields(bytes).map(|(name, value)| (name, Scalar::decode(value)))
+}
+
+fn encoded_fields(bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let mut parts = parts(bytes.strip_prefix(&[FIELDS]).unwrap_or_default());
+    std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
+}
+
+/// A field of parsed fields, or of a scalar that is an object.
+pub(super) fn member<'a>(bytes: &'a [u8], name: &str, bytes_max: usize) -> Scalar<'a> {
+    if let Scalar::Json(json) = Scalar::decode(bytes) {
+        let mut fields = FieldWriter::new(bytes_max);
+        fields.json(&json);
+        return member(&fields.bytes, name, bytes_max).into_owned();
+    }
+    let named = encoded_fields(bytes).filter(|(other, _)| *other == name.as_bytes());
+    named.last().map_or(Scalar::Null, |(_, value)| Scalar::decode(value))
+}
+
+/// The members of a list, also of one that is written as text. Another value is its own member.
+pub(super) fn members(value: Scalar<'_>) -> Vec<Scalar<'_>> {
+    match &value {
+        Scalar::Null => Vec::new(),
+        Scalar::Json(text) | Scalar::Text(text) if text.starts_with('[') => {
+            let list = serde_json::from_str::<Vec<Json>>(text);
+            list.map_or_else(
+                |_| vec![value],
+                |list| list.iter().map(|json| of_json(json).into_owned()).collect(),
+            )
+        }
+        _ => vec![value],
+    }
+}
+
+fn of_json(json: &Json) -> Scalar<'_> {
+    match json {
+        Json::Null => Scalar::Null,
+        Json::Bool(truth) => Scalar::Bool(*truth),
+        Json::Number(number) => match number.as_i64() {
+            Some(integer) => Scalar::int(integer),
+            None if number.is_u64() => Scalar::Text(number.to_string().into()),
+            None => number.as_f64().map_or(Scalar::Null, Scalar::double),
+        },
+        Json::String(text) => Scalar::Text(text.into()),
+        Json::Array(_) | Json::Object(_) => Scalar::Json(json.to_string().into()),
+    }
+}
+
+/// A number, unless that would change an id: `007`, `+49`, `12e45` and integers beyond 64 bits stay
+/// text.
+fn of_text(text: &str) -> Scalar<'_> {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    let number = match digits.as_bytes() {
+        [b'0', b'0'..=b'9', ..] => None,
+        [b'0'..=b'9', ..] if digits.contains(['.', '-', '+']) => Number::parse(text),
+        [b'0'..=b'9', ..] => text.parse().ok().map(Number::Int),
+        _ => None,
+    };
+    number.map_or(Scalar::Text(text.into()), Scalar::Number)
+}
+
+/// The text between the quotes at the start, and the length with them.
+fn quoted(text: &str) -> Option<(String, usize)> {
+    let mut chars = text.strip_prefix('"')?.char_indices();
+    let mut value = String::new();
+    while let Some((at, c)) = chars.next() {
+        match c {
+            '"' => return Some((value, at + 2)),
+            '\\' => match chars.next().map(|(_, escaped)| escaped) {
+                Some('n') => value.push('\n'),
+                Some('t') => value.push('\t'),
+                Some(escaped @ ('"' | '\\')) => value.push(escaped),
+                other => value.extend(std::iter::once('\\').chain(other)),
+            },
+            _ => value.push(c),
+        }
+    }
+    // A line that was cut off has no closing quote.
+    Some((value, text.len()))
+}

@@ -1,0 +1,89 @@
+//! Computes the functions that read or make a text.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use needle_storage::model::{Number, Scalar};
+use needle_storage::predicate::{duration_ns, number};
+use regex::Regex;
+
+/// A text with all matches replaced; none if it would be longer than `bytes_max`. In the
+/// replacement, `$1` and `${name}` are groups if the regular expression has any.
+pub(super) fn replace(
+    regex: &Regex,
+    text: &str,
+    replacement: &str,
+    bytes_max: usize,
+) -> Option<String> {
+    let (mut result, mut copied) = (String::new(), 0);
+    let groups_named = if regex.captures_len() > 1 { replacement.matches('$').count() } else { 0 };
+    if groups_named == 0 {
+        for found in regex.find_iter(text) {
+            result.extend([&text[copied..found.start()], replacement]);
+            copied = found.end();
+            (result.len() <= bytes_max).then_some(())?;
+        }
+    } else {
+        for groups in regex.captures_iter(text) {
+            let found = groups.get(0)?;
+            (result.len() + groups_named * found.len() <= bytes_max).then_some(())?;
+            result += &text[copied..found.start()];
+            groups.expand(replacement, &mut result);
+            copied = found.end();
+        }
+    }
+    Some(result + &text[copied..])
+}
+
+/// The duration of `1.5s` or `1m 30s`.
+pub(super) fn duration(value: &Scalar<'_>) -> Option<Scalar<'static>> {
+    Some(Scalar::Duration(match value {
+        Scalar::Duration(nanos) => *nanos,
+        other => Number::Double(duration_ns(other.text()?.trim())?.round()).narrowed(),
+    }))
+}
+
+/// The bytes of `512`, `1.5 kB` (1,500) or `2MiB`, by the prefixes of IEC 80000-13 in any case.
+pub(super) fn bytes(text: &str) -> Option<Scalar<'static>> {
+    let text = text.trim().to_ascii_lowercase();
+    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+    let unit = &text[digits.len()..];
+    let unit = unit.strip_suffix("bytes").or_else(|| unit.strip_suffix('b')).unwrap_or(unit);
+    let (prefix, base) =
+        unit.strip_suffix('i').map_or((unit, 1_000_f64), |prefix| (prefix, 1_024.0));
+    let power =
+        (0..).zip(["", "k", "m", "g", "t", "p", "e"]).find(|(_, known)| *known == prefix)?.0;
+    let bytes = number(digits.trim_end())? * base.powi(power);
+    bytes.is_finite().then(|| Scalar::Number(Number::Double(bytes.round()).narrowed()))
+}
+
+/// `10.1.2.0/24` for `10.1.2.3` and 24. The address may have a port.
+pub(super) fn subnet(text: &str, bits: Number) -> Option<String> {
+    let Number::Int(bits) = bits.narrowed() else { return None };
+    let bits = u32::try_from(bits).ok()?;
+    let with_port = || text.parse().ok().map(|address: SocketAddr| address.ip());
+    let network: IpAddr = match text.parse().ok().or_else(with_port)?.to_canonical() {
+        IpAddr::V4(address) => {
+            let mask = u32::MAX.checked_shl(32_u32.checked_sub(bits)?).unwrap_or(0);
+            Ipv4Addr::from_bits(address.to_bits() & mask).into()
+        }
+        IpAddr::V6(address) => {
+            let mask = u128::MAX.checked_shl(128_u32.checked_sub(bits)?).unwrap_or(0);
+            Ipv6Addr::from_bits(address.to_bits() & mask).into()
+        }
+    };
+    Some(format!("{network}/{bits}"))
+}
+
+/// 1 divided by the probability with which a span was sampled, if its trace state says it.
+///
+/// `th` in the entry `ot` is the share of rejected spans as up to 14 hex digits after the point
+/// (OpenTelemetry specification, "TraceState: Probability Sampling").
+pub(super) fn sample_weight(trace_state: &str) -> Option<Number> {
+    const DIGITS: usize = 14;
+    const ALL: u64 = 1 << (4 * DIGITS);
+    let entry = trace_state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
+    let digits = entry.split(';').find_map(|pair| pair.strip_prefix("th:"))?;
+    let missing = DIGITS.checked_sub(digits.len())?;
+    let rejected = u64::from_str_radix(digits, 16).ok()? << (4 * missing);
+    Some(Number::Double(ALL as f64 / (ALL - rejected) as f64).narrowed())
+}

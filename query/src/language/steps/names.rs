@@ -1,0 +1,143 @@
+//! Lists the steps, functions and relations, each with an example of its form and a line of help.
+
+use needle_sql::steps::{AggregateFunction, Function, Kinship};
+
+/// A name of the language.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Entry<T> {
+    pub(crate) name: &'static str,
+    /// How it is written.
+    pub(crate) form: &'static str,
+    pub(crate) help: &'static str,
+    pub(super) meaning: T,
+}
+
+const fn entry<T>(form: &'static str, meaning: T, help: &'static str) -> Entry<T> {
+    let mut length = 0;
+    while length < form.len() && !matches!(form.as_bytes()[length], b' ' | b'(') {
+        length += 1;
+    }
+    Entry { name: form.split_at(length).0, form, help, meaning }
+}
+
+/// The entry with a name, in any case.
+pub(super) fn find<T>(entries: &'static [Entry<T>], name: &str) -> Option<&'static Entry<T>> {
+    entries.iter().find(|entry| entry.name.eq_ignore_ascii_case(name))
+}
+
+pub(super) fn names<T>(entries: &[Entry<T>]) -> impl Iterator<Item = &'static str> {
+    entries.iter().map(|entry| entry.name)
+}
+
+/// A step that begins with its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StepKind {
+    Where,
+    Set,
+    Parse,
+    Expand,
+    Sort,
+    Limit,
+    Top,
+    Fields,
+    Journeys,
+}
+
+pub(crate) static STEPS: [Entry<StepKind>; 9] = [
+    entry("where level:error", StepKind::Where, "keeps what matches"),
+    entry("set a = b / c", StepKind::Set, "adds or replaces fields"),
+    entry("parse 'took <ms> ms'", StepKind::Parse, "reads fields from a text, json or logfmt"),
+    entry("expand tags", StepKind::Expand, "a row for each member of a list"),
+    entry("sort -duration", StepKind::Sort, "orders the rows"),
+    entry("limit 10", StepKind::Limit, "the first rows, of all or `by` group"),
+    entry("top 10 path", StepKind::Top, "the most frequent values"),
+    entry("fields service, body", StepKind::Fields, "a table of these columns"),
+    entry("journeys", StepKind::Journeys, "a row for each journey of the records"),
+];
+
+/// Any other `pN` is a percentile, too.
+pub(crate) static AGGREGATES: [Entry<AggregateFunction>; 14] = {
+    use AggregateFunction::*;
+    [
+        entry("count()", Count, "the number of rows, or of those with a field"),
+        entry("rate()", Rate, "rows per second"),
+        entry("sum(duration)", Sum, "the sum"),
+        entry("avg(duration)", Average, "the mean"),
+        entry("min(duration)", Least, "the smallest number"),
+        entry("max(duration)", Greatest, "the largest number"),
+        entry("distinct(user)", Distinct, "the number of different values"),
+        entry("p50(duration)", Percentile(0.5), "the median"),
+        entry("p90(duration)", Percentile(0.9), "the 90th percentile"),
+        entry("p95(duration)", Percentile(0.95), "the 95th percentile"),
+        entry("p99(duration)", Percentile(0.99), "the 99th percentile"),
+        entry("stddev(duration)", Deviation, "the standard deviation"),
+        entry("first(body)", First, "the earliest value"),
+        entry("last(body)", Last, "the latest value"),
+    ]
+};
+
+/// The function over rows with a name.
+pub(super) fn aggregate(name: &str) -> Option<AggregateFunction> {
+    let percentile = || {
+        let digits = name.strip_prefix(['p', 'P'])?;
+        let is_plain = digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+        let percent: f64 = digits.parse().ok().filter(|_| is_plain)?;
+        Some(AggregateFunction::Percentile(percent / 100.0))
+    };
+    find(&AGGREGATES, name).map(|entry| entry.meaning).or_else(percentile)
+}
+
+/// A function of one row.
+#[derive(Clone, Debug)]
+pub(crate) enum FunctionKind {
+    /// Its arguments are expressions: at least so many, and at most so many.
+    Plain(Function, usize, usize),
+    If,
+    Replace,
+    Total,
+    SelfTime,
+    SampleWeight,
+}
+
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 16] = {
+    use FunctionKind::*;
+    [
+        entry("if(status:error, 1, 0)", If, "one of two values"),
+        entry("coalesce(a, b)", Plain(Function::Coalesce, 1, 64), "the first value that exists"),
+        entry("concat(a, '-', b)", Plain(Function::Concat, 1, 64), "texts, joined"),
+        entry("lower(user)", Plain(Function::Lower, 1, 1), "a text in lower case"),
+        entry("length(body)", Plain(Function::Length, 1, 1), "the bytes of a text"),
+        entry(r"replace(path, /\d+/, 'N')", Replace, "a text with all matches replaced"),
+        entry("abs(offset)", Plain(Function::Abs, 1, 1), "a number without its sign"),
+        entry("round(share, 2)", Plain(Function::Round, 1, 2), "a rounded number"),
+        entry("floor(size)", Plain(Function::Floor, 1, 1), "the next lower integer"),
+        entry("log2(size)", Plain(Function::Log2, 1, 1), "the logarithm to base 2"),
+        entry("duration(took)", Plain(Function::Duration, 1, 1), "the duration of `1.5s`"),
+        entry("bytes(size)", Plain(Function::Bytes, 1, 1), "the bytes of `1.5 MiB`"),
+        entry("subnet(ip, 24)", Plain(Function::Subnet, 2, 2), "the network of an address"),
+        entry("total(count)", Total, "the sum over all rows"),
+        entry("self_time()", SelfTime, "the time of a span in which no child ran"),
+        entry("sample_weight()", SampleWeight, "how many spans a sampled span stands for"),
+    ]
+};
+
+/// The meaning is none for `same`.
+pub(crate) static RELATIONS: [Entry<Option<Kinship>>; 10] = [
+    entry("journey(level:error)", Some(Kinship::All), "a record of its journey"),
+    entry("earlier(paid)", Some(Kinship::Earlier), "an earlier record of its journey"),
+    entry("later(paid)", Some(Kinship::Later), "a later record of its journey"),
+    entry("node(level:error)", Some(Kinship::Node), "the span or a log of its node"),
+    entry("parent(service:web)", Some(Kinship::Parent), "a record of the node above"),
+    entry("ancestor(service:web)", Some(Kinship::Ancestor), "a record of any node above"),
+    entry("child(has:error)", Some(Kinship::Child), "a record of a node below"),
+    entry("descendant(has:error)", Some(Kinship::Descendant), "a record of any node below"),
+    entry("sibling(has:error)", Some(Kinship::Sibling), "a record of another child of its parent"),
+    entry("same(order, paid)", None, "a record with its value of a field"),
+];
+
+/// Whether a name before a parenthesis is a call.
+pub(super) fn is_callable(name: &str) -> bool {
+    aggregate(name).is_some()
+        || find(&FUNCTIONS, name).is_some()
+        || find(&RELATIONS, name).is_some()
+}

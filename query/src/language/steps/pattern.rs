@@ -1,0 +1,33 @@
+//! Turns the pattern of `parse 'took <ms> ms'` into a regular expression.
+
+/// The regular expression of a pattern, and the name of each of its groups. The error says what is
+/// wrong with the pattern.
+pub(super) fn translate(pattern: &str) -> Result<(String, Vec<Option<String>>), String> {
+    let (mut regex, mut names) = ("(?s)".to_owned(), Vec::new());
+    let mut rest = pattern;
+    while let Some((before, name, after)) = next_name(rest) {
+        if before.is_empty() && !names.is_empty() {
+            return Err(format!("nothing stands before <{name}>: put text between two names"));
+        }
+        let name = (name != "_").then(|| name.to_owned());
+        if let Some(twice) = name.as_ref().filter(|_| names.contains(&name)) {
+            return Err(format!("<{twice}> stands twice: give one of them another name"));
+        }
+        regex += &regex::escape(before);
+        regex += if after.is_empty() { "(.*)" } else { "(.*?)" };
+        names.push(name);
+        rest = after;
+    }
+    Ok((regex + &regex::escape(rest), names))
+}
+
+/// The first `<name>`, with the text around it. Other angle brackets are text.
+fn next_name(text: &str) -> Option<(&str, &str, &str)> {
+    text.match_indices('<').find_map(|(at, _)| {
+        let inner = &text[at + 1..];
+        let length = inner.find(|c: char| !(c.is_alphanumeric() || "_.-@".contains(c)))?;
+        let after = inner[length..].strip_prefix('>')?;
+        let starts_well = inner.starts_with(|c: char| c.is_alphabetic() || "_@".contains(c));
+        starts_well.then_some((&text[..at], &inner[..length], after))
+    })
+}
