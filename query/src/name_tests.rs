@@ -11,7 +11,7 @@ use crate::test_store::{Row, TestStore, WITHOUT_RESOURCE, texts};
 
 const UUID: &str = "7d3f9a52-11c0-4f0e-9a7b-2f6f0b1c2d3e";
 
-fn log(key: &'static str, json: &str) -> Row {
+pub(crate) fn log(key: &'static str, json: &str) -> Row {
     Row {
         span: false,
         second: 1,
@@ -25,7 +25,7 @@ fn log(key: &'static str, json: &str) -> Row {
     }
 }
 
-fn span(duration_ns: i64) -> Row {
+pub(crate) fn span(duration_ns: i64) -> Row {
     let attributes = Vec::new();
     Row { span: true, service: "till", text: "GET", duration_ns, attributes, ..log("", "0") }
 }
@@ -206,4 +206,23 @@ fn an_id_is_read_from_the_attribute_of_its_name() {
     assert_eq!(rows(&store, "| count() by request"), [[UUID, "2"], ["GET /cart", "1"]]);
     assert_eq!(rows(&store, "| count() by request_id"), [[UUID, "2"], ["none", "1"]]);
     assert_eq!(rows(&store, "| count() by correlation_id"), [["c-7", "2"], ["none", "1"]]);
+}
+
+#[test]
+fn the_spellings_of_an_id_are_one_value() {
+    let with = |id, text| Row { request: Some(id), text, ..log("n", "1") };
+    let store = TestStore::of(&[
+        with(UUID, "placed"),
+        with("order-7", "placed"),
+        with("7D3F9A5211C04F0E9A7B2F6F0B1C2D3E", "paid"),
+        with("req-7d3f9a52-11c0-9f0e-9a7b-2f6f0b1c2d3e", "sent"),
+    ]);
+    for name in ["request", "request_id", "id"] {
+        assert_eq!(rows(&store, &format!("| distinct({name})")), [["2"]], "{name}");
+        let counted = rows(&store, &format!("| count() by {name}"));
+        assert_eq!((counted.len(), counted[0][1].as_str()), (2, "3"), "{name}");
+        assert_eq!(store.count(&format!("{name}:{}", counted[0][0])).count, 3, "{name}");
+        let unpaid = format!("placed | where -same({name}, paid) | count() by {name}");
+        assert_eq!(rows(&store, &unpaid), [["order-7", "1"]]);
+    }
 }

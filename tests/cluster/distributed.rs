@@ -10,9 +10,10 @@ use crate::records::lines;
 const DISTRIBUTED: &str = "needle_cluster_distributed_queries_total";
 const REPEATED: &str = "needle_cluster_repeated_queries_total";
 
-const STATEMENTS: [&str; 8] = [
+const STATEMENTS: [&str; 9] = [
     "select service, count(*), sum(ms), max(timestamp) from logs group by 1 order by 1",
     "select count(*) from logs",
+    "select max(attributes -> 'ms'), sum(json_get_int(attributes, 'ms')) from logs",
     "select count(distinct request_id), median(ms) from logs where body ~ 'step [12]'",
     "select body, attributes, request_ids from logs order by ms desc, body limit 7",
     "select distinct upper(severity) from logs where ms > 40 and service like 'c%' order by 1",
@@ -76,7 +77,7 @@ fn several_nodes_compute_the_answers_of_one_machine() {
             one.get(path, &parameters).expect(200)["rows"]
         );
     }
-    assert_eq!([DISTRIBUTED, REPEATED].map(|name| asked.metric(name)), [10, 0]);
+    assert_eq!([DISTRIBUTED, REPEATED].map(|name| asked.metric(name)), [11, 0]);
 }
 
 #[test]

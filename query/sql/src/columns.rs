@@ -1,10 +1,10 @@
-//! Defines the columns of the SQL tables: those of all records, and attributes by their keys.
+//! Defines the columns of the SQL tables that all records have.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use needle_storage::model::{Signal, ValueKind};
 use needle_storage::predicate::{Facet, Field};
-use needle_storage::{FieldCounts, RecordColumn, TableColumn, ValueType};
+use needle_storage::{RecordColumn, TableColumn};
 
 /// A column with its name.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,8 +23,9 @@ pub(crate) enum ColumnKind {
     Json,
     /// A duration in nanoseconds.
     Duration,
-    /// An attribute. `doubles` is whether some of its values are doubles.
-    Attribute { doubles: bool },
+    /// An attribute. `doubles` is whether some of its values are doubles, and `is_mixed` whether it
+    /// is a text in which some are numbers.
+    Attribute { doubles: bool, is_mixed: bool },
 }
 
 /// Where an attribute key is searched for.
@@ -103,38 +104,6 @@ pub(crate) fn key_name(place: KeyPlace, key: &str) -> String {
     }
 }
 
-/// The column for an attribute key. Its type is that of all values, or text if they differ.
-pub(crate) fn of_key(place: KeyPlace, key: &str, known: &FieldCounts) -> NamedColumn {
-    let keys = vec![key.to_owned()];
-    let attribute_kinds = kinds(&keys, &known.attributes).filter(|_| place != KeyPlace::Resource);
-    let resource_kinds = kinds(&keys, &known.resource).filter(|_| place != KeyPlace::Attributes);
-    let kinds: Vec<ValueKind> = attribute_kinds.chain(resource_kinds).collect();
-    let field = match (place, known.attributes.contains_key(key), known.resource.contains_key(key))
-    {
-        (KeyPlace::Attributes, ..) => Field::Attribute(keys),
-        (KeyPlace::Resource, ..) => Field::Resource(keys),
-        // Skip the part in which no record has the key. If there are too many keys to know, search
-        // both.
-        (KeyPlace::Either, true, false) if !known.more => Field::Attribute(keys),
-        (KeyPlace::Either, false, true) if !known.more => Field::Resource(keys),
-        (KeyPlace::Either, ..) => Field::Any(keys),
-    };
-    let are_all = |wanted: &[ValueKind]| {
-        !kinds.is_empty() && !known.more && kinds.iter().all(|kind| wanted.contains(kind))
-    };
-    let column = if are_all(&[ValueKind::Int]) {
-        TableColumn::Value(vec![field], ValueType::Int)
-    } else if are_all(&[ValueKind::Int, ValueKind::Double]) {
-        TableColumn::Value(vec![field], ValueType::Double)
-    } else if are_all(&[ValueKind::Bool]) {
-        TableColumn::Value(vec![field], ValueType::Bool)
-    } else {
-        TableColumn::Text(Facet::First(vec![field]))
-    };
-    let doubles = known.more || kinds.contains(&ValueKind::Double);
-    NamedColumn { name: key_name(place, key), column, values: ColumnKind::Attribute { doubles } }
-}
-
 /// The types of the values under some keys.
 pub(crate) fn kinds<'a>(
     keys: &[String],
@@ -148,12 +117,9 @@ pub(crate) fn kinds<'a>(
         .map(|letter| ValueKind::from_letter(u8::try_from(*letter).unwrap_or(b's')))
 }
 
-/// The columns for all attribute keys in use, except for keys with the name of another column.
-pub(crate) fn of_all_keys(signal: Signal, known: &FieldCounts) -> Vec<NamedColumn> {
-    let taken = of_records(signal);
-    let keys: BTreeSet<&String> = known.attributes.keys().chain(known.resource.keys()).collect();
-    let free = keys.into_iter().filter(|key| taken.iter().all(|column| column.name != **key));
-    free.map(|key| of_key(KeyPlace::Either, key, known)).collect()
+/// Whether all records of a signal have a column with this name.
+pub(crate) fn has_column(signal: Signal, name: &str) -> bool {
+    of_records(signal).iter().any(|column| column.name == name)
 }
 
 #[cfg(test)]

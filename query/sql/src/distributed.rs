@@ -32,6 +32,7 @@ use url::Url;
 use crate::session::{self, QueryMemoryPool};
 use crate::steps::{FoldFunction, OperationFunction};
 use crate::table_provider::{RecordsExec, ScanTask};
+use crate::{json, numbers};
 
 /// A node that is silent for this long has failed. A hung one keeps its connections open.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -72,6 +73,8 @@ impl QueryPeers {
             // datafusion-distributed comes first and accepts all (`ComposedPhysicalExtensionCodec`).
             builder.scalar_functions().get_or_insert_default().push(OperationFunction::of_worker());
             builder.aggregate_functions().get_or_insert_default().extend(FoldFunction::of_worker());
+            let own = json::functions().chain(numbers::functions()).map(Arc::new);
+            builder.scalar_functions().get_or_insert_default().extend(own);
             std::future::ready(Ok(builder
                 .with_distributed_channel_resolver(own_channels.clone())
                 .build()))

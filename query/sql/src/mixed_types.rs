@@ -1,92 +1,255 @@
-//! Lets a statement compute with an attribute that has numbers in some records and text in others.
-//! Its column is text. Where the statement uses it as a number, other values count as NULL.
+//! Lets a statement compute with a *mixed* value: an attribute that has numbers in some records and
+//! text in others. Its column is text, and the metadata of the column marks it. So the mark follows
+//! the value through aliases, subqueries and groups.
+//!
+//! The type rules of DataFusion decide each use. If an operation does not take the text as it is
+//! but takes a number, it gets the number, and other values count as NULL. So do operations that
+//! only order their operands. `ORDER BY` puts the numbers first, and then the texts.
 
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CastKind, DataType, ExactNumberInfo, Expr, FunctionArg, FunctionArgExpr,
-    FunctionArguments, Value,
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field};
+use datafusion::common::tree_node::{
+    Transformed, TreeNode as _, TreeNodeRecursion, TreeNodeRewriter as _,
 };
-use needle_storage::model::ValueKind;
-use needle_storage::{FieldCounts, TableColumn};
+use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{
+    BinaryExpr, Expr, ExprSchemable as _, LogicalPlan, Operator, SortExpr,
+};
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 
-use crate::columns::{self, KeyPlace};
-use crate::statement::{AttributeKeys, key_of, query_of};
-use crate::walk::{Part, walk};
+use crate::json;
+use crate::numbers::{self, NumberType, Widening};
 
-/// Functions that take numbers only.
-const NUMERIC_FUNCTIONS: [&str; 10] = [
-    "abs",
-    "approx_median",
-    "approx_percentile_cont",
-    "avg",
-    "ceil",
-    "floor",
-    "median",
-    "round",
-    "stddev",
-    "sum",
-];
+/// Key in the metadata of a mixed column: whether its numbers are known to include doubles.
+const MIXED_KEY: &str = "needle.mixed";
 
-/// Converts such attributes where they are used as numbers.
-pub(crate) fn cast_numbers(statement: &mut Statement, keys: &AttributeKeys, known: &FieldCounts) {
-    let mixed: Vec<_> = keys.iter().filter(|(place, key)| is_mixed(*place, key, known)).collect();
-    let Some(query) = query_of(statement).filter(|_| !mixed.is_empty()) else { return };
-    walk(query, &mut |part| {
-        let Part::Expression(expression) = part else { return };
-        for operand in numeric_operands(expression) {
-            if key_of(operand).is_some_and(|key| mixed.contains(&&key)) {
-                *operand = Expr::Cast {
-                    kind: CastKind::TryCast,
-                    expr: Box::new(operand.clone()),
-                    data_type: DataType::Double(ExactNumberInfo::None),
-                    array: false,
-                    format: None,
-                };
-            }
+/// The metadata that marks a column as mixed.
+pub(crate) fn mark(has_doubles: bool) -> HashMap<String, String> {
+    [(MIXED_KEY.to_owned(), if has_doubles { "double" } else { "int" }.to_owned())].into()
+}
+
+/// Whether a column is marked as mixed.
+pub(crate) fn is_marked(field: &Field) -> bool {
+    field.metadata().contains_key(MIXED_KEY)
+}
+
+/// Converts the mixed values in one step of a plan where they are used as numbers.
+pub(crate) fn convert(step: LogicalPlan, widening: Widening) -> Result<Transformed<LogicalPlan>> {
+    let uses = Uses { schema: merge_schema(&step.inputs()), widening };
+    let names = NamePreserver::new(&step);
+    let is_sort = matches!(step, LogicalPlan::Sort(_));
+    let step = step.map_expressions(|expression| {
+        if uses.source_of(&expression).is_none() {
+            return Ok(Transformed::no(expression));
         }
-    });
+        let name = (!is_sort).then(|| names.save(&expression));
+        let converted =
+            expression.transform_up(|part| uses.converted(part).map(Transformed::yes))?;
+        Ok(match name {
+            Some(name) => converted.update_data(|converted| name.restore(converted)),
+            None => converted,
+        })
+    })?;
+    step.transform_data(|mut step| {
+        let LogicalPlan::Sort(sort) = &mut step else { return Ok(Transformed::no(step)) };
+        let is_changed = uses.order(&mut sort.expr);
+        Ok(Transformed::new_transformed(step, is_changed))
+    })
 }
 
-fn is_mixed(place: KeyPlace, key: &String, known: &FieldCounts) -> bool {
-    let keys = std::slice::from_ref(key);
-    let mut kinds =
-        columns::kinds(keys, &known.attributes).chain(columns::kinds(keys, &known.resource));
-    matches!(columns::of_key(place, key, known).column, TableColumn::Text(_))
-        && kinds.any(|kind| matches!(kind, ValueKind::Int | ValueKind::Double))
+/// The uses of mixed values in the expressions of one step.
+struct Uses {
+    schema: DFSchema,
+    widening: Widening,
 }
 
-/// The parts of an expression that have to be numbers.
-fn numeric_operands(expression: &mut Expr) -> Vec<&mut Expr> {
-    use BinaryOperator::{Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus};
-    match expression {
-        Expr::BinaryOp { left, op, right } => match op {
-            Plus | Minus | Multiply | Divide | Modulo => vec![left, right],
-            Eq | NotEq | Gt | GtEq | Lt | LtEq if is_number(left) || is_number(right) => {
-                vec![left, right]
-            }
-            _ => Vec::new(),
-        },
-        Expr::Between { expr, low, high, .. } if is_number(low) && is_number(high) => vec![expr],
-        Expr::InList { expr, list, .. } if list.iter().all(is_number) => vec![expr],
-        Expr::Function(function) => {
-            let is_numeric =
-                NUMERIC_FUNCTIONS.contains(&function.name.to_string().to_lowercase().as_str());
-            let FunctionArguments::List(list) = &mut function.args else { return Vec::new() };
-            match list.args.first_mut() {
-                Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) if is_numeric => {
-                    vec![first]
+impl Uses {
+    /// An operation, with numbers in place of its mixed operands if it needs them.
+    fn converted(&self, mut operation: Expr) -> Result<Expr> {
+        let mut operands_max = usize::MAX;
+        match &mut operation {
+            Expr::OuterReferenceColumn(field, _) if self.marked(field).is_some() => {
+                if field.data_type().is_null() {
+                    *field = Arc::new(field.as_ref().clone().with_data_type(DataType::Utf8View));
                 }
-                _ => Vec::new(),
+                return Ok(operation);
             }
+            Expr::Alias(_)
+            | Expr::Cast(_)
+            | Expr::TryCast(_)
+            | Expr::BinaryExpr(BinaryExpr { op: Operator::And | Operator::Or, .. }) => {
+                return Ok(operation);
+            }
+            // WITHIN GROUP repeats its first argument as its order.
+            Expr::AggregateFunction(call) if call.func.supports_within_group_clause() => {}
+            Expr::AggregateFunction(call) => {
+                self.order(&mut call.params.order_by);
+                operands_max = call.params.args.len();
+            }
+            Expr::WindowFunction(call) => {
+                if !call.params.window_frame.can_accept_multi_orderby() {
+                    // A range of values needs exactly one key.
+                    for key in &mut call.params.order_by {
+                        key.expr = self.number_of(&key.expr).unwrap_or_else(|| key.expr.clone());
+                    }
+                }
+                self.order(&mut call.params.order_by);
+                operands_max = call.params.args.len();
+            }
+            _ => {}
         }
-        _ => Vec::new(),
+        let numeric = self.with_numbers(&operation, operands_max)?;
+        let needs_numbers = |_: &Expr| orders(&operation) || !self.is_accepted(&operation);
+        Ok(numeric.filter(needs_numbers).filter(|it| self.is_accepted(it)).unwrap_or(operation))
+    }
+
+    /// An operation with numbers in place of the mixed texts among its first operands, if any.
+    fn with_numbers(&self, operation: &Expr, operands_max: usize) -> Result<Option<Expr>> {
+        let all = operands(operation);
+        let is_ordered = orders(operation);
+        let is_exact = is_comparison(operation) && all.iter().any(|it| is_large_integer(it));
+        let type_of = |operand: &&Expr| {
+            let source = if is_ordered { self.value_of(operand) } else { self.source_of(operand) };
+            let number_type = source.filter(|_| self.is_text(operand))?;
+            Some(if is_exact { NumberType::Decimal } else { number_type })
+        };
+        let types: Vec<Option<NumberType>> = all.iter().take(operands_max).map(type_of).collect();
+        if types.iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        let mut types = types.into_iter();
+        let numeric = operation.clone().map_children(|operand| {
+            Ok(Transformed::yes(match types.next().flatten() {
+                Some(number_type) => numbers::in_text(operand, number_type),
+                None => operand,
+            }))
+        });
+        Ok(Some(numeric?.data))
+    }
+
+    /// Whether an operation takes its operands without turning a text into a number, or a number
+    /// into a text.
+    fn is_accepted(&self, operation: &Expr) -> bool {
+        let are_numbers = |operation: &Expr| -> Vec<Option<bool>> {
+            let types = operands(operation).into_iter().map(|it| it.get_type(&self.schema).ok());
+            types.map(|it| it.filter(|it| !it.is_null()).map(|it| it.is_numeric())).collect()
+        };
+        let coerced = TypeCoercionRewriter::new(&self.schema).f_up(operation.clone());
+        coerced.is_ok_and(|coerced| {
+            let mut pairs = are_numbers(operation).into_iter().zip(are_numbers(&coerced.data));
+            pairs.all(|(before, after)| before.is_none() || before == after)
+        })
+    }
+
+    /// Sorts each mixed key by its numbers, and then by its texts. False if there is none.
+    fn order(&self, keys: &mut Vec<SortExpr>) -> bool {
+        let length = keys.len();
+        let parts = |key: SortExpr| {
+            let Some(number) = self.number_of(&key.expr) else { return vec![key] };
+            let nulls = key.expr.clone().is_null().sort(!key.nulls_first, false);
+            vec![nulls, number.sort(key.asc, false), key]
+        };
+        *keys = std::mem::take(keys).into_iter().flat_map(parts).collect();
+        keys.len() > length
+    }
+
+    /// The number in a mixed value.
+    fn number_of(&self, value: &Expr) -> Option<Expr> {
+        let number_type = self.value_of(value).filter(|_| self.is_text(value))?;
+        Some(numbers::in_text(value.clone(), number_type))
+    }
+
+    /// The type of the numbers, if an expression passes a mixed value on unchanged.
+    fn value_of(&self, expression: &Expr) -> Option<NumberType> {
+        let passes_on = match expression {
+            Expr::Alias(_) | Expr::Case(_) => true,
+            Expr::ScalarFunction(call) => ["coalesce", "nullif", "nvl"].contains(&call.name()),
+            _ => false,
+        };
+        if passes_on {
+            operands(expression).into_iter().filter_map(|operand| self.value_of(operand)).max()
+        } else {
+            self.own(expression)
+        }
+    }
+
+    /// The type of the numbers, if an expression is computed from a mixed value.
+    fn source_of(&self, expression: &Expr) -> Option<NumberType> {
+        let mut widest = None;
+        _ = expression.apply(|part| {
+            widest = widest.max(self.own(part));
+            Ok(TreeNodeRecursion::Continue)
+        });
+        widest
+    }
+
+    fn own(&self, expression: &Expr) -> Option<NumberType> {
+        match expression {
+            Expr::Column(column) => {
+                self.marked(self.schema.qualified_field_from_column(column).ok()?.1)
+            }
+            Expr::OuterReferenceColumn(field, _) => self.marked(field),
+            Expr::ScalarFunction(call) if call.name() == json::ANY_VALUE => {
+                Some(self.number_type(false))
+            }
+            _ => None,
+        }
+    }
+
+    fn marked(&self, field: &Field) -> Option<NumberType> {
+        field.metadata().get(MIXED_KEY).map(|numbers| self.number_type(numbers == "double"))
+    }
+
+    fn number_type(&self, has_doubles: bool) -> NumberType {
+        if has_doubles || self.widening.texts { NumberType::Double } else { NumberType::Int }
+    }
+
+    fn is_text(&self, expression: &Expr) -> bool {
+        expression.get_type(&self.schema).is_ok_and(|data_type| data_type.is_string())
     }
 }
 
-fn is_number(expression: &Expr) -> bool {
+fn operands(operation: &Expr) -> Vec<&Expr> {
+    let mut all = Vec::new();
+    _ = operation.apply_children(|operand| {
+        all.push(operand);
+        Ok(TreeNodeRecursion::Continue)
+    });
+    all
+}
+
+/// Whether an operation takes operands of any type and uses only their order.
+fn orders(operation: &Expr) -> bool {
+    use Operator::{Gt, GtEq, Lt, LtEq};
+    let name = match operation {
+        Expr::BinaryExpr(BinaryExpr { op: Lt | LtEq | Gt | GtEq, .. }) | Expr::Between(_) => {
+            return true;
+        }
+        Expr::AggregateFunction(call) => call.func.name(),
+        Expr::WindowFunction(call) => call.fun.name(),
+        Expr::ScalarFunction(call) => call.name(),
+        _ => return false,
+    };
+    ["min", "max", "least", "greatest"].contains(&name)
+}
+
+fn is_comparison(operation: &Expr) -> bool {
+    match operation {
+        Expr::BinaryExpr(BinaryExpr { op, .. }) => !op.is_numerical_operators(),
+        other => matches!(other, Expr::Between(_) | Expr::InList(_)),
+    }
+}
+
+/// Whether a literal is an integer that a double would round.
+fn is_large_integer(expression: &Expr) -> bool {
     match expression {
-        Expr::Value(value) => matches!(value.value, Value::Number(..)),
-        Expr::UnaryOp { expr, .. } | Expr::Nested(expr) => is_number(expr),
-        _ => false,
+        Expr::Literal(ScalarValue::Int64(Some(number)), _) => {
+            number.unsigned_abs() >= 1 << f64::MANTISSA_DIGITS
+        }
+        other => matches!(other, Expr::Literal(ScalarValue::UInt64(_), _)),
     }
 }

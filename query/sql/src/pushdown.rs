@@ -162,10 +162,13 @@ fn comparison(column: &NamedColumn, operator: Operator, literal: &ScalarValue) -
             service(operator, text(literal)?)
         }
         TableColumn::Text(Facet::First(fields)) => {
-            let doubles = column.values == ColumnKind::Attribute { doubles: true };
+            let doubles = matches!(column.values, ColumnKind::Attribute { doubles: true, .. });
             text_comparison(fields, operator, text(literal)?, doubles)
         }
         TableColumn::Text(Facet::Signal) => None,
+        TableColumn::Value(fields, _) if fields.as_slice() == [Field::Duration] => {
+            record_comparison(RecordColumn::Duration, operator, literal)
+        }
         TableColumn::Value(fields, value_type) => {
             number_comparison(fields, *value_type, operator, literal)
         }
@@ -237,6 +240,7 @@ fn text_comparison(
 ) -> TranslatedFilter {
     let [field] = fields else { return None };
     match operator {
+        _ if matches!(field, Field::OfPlainLog(_)) => None,
         // Predicates do not search doubles for text such as `NaN`, while SQL converts them to text.
         Operator::Eq if *field == Field::Severity => Some((level(wanted), false)),
         Operator::Eq if !wanted.is_empty() && (!doubles || number(wanted).is_some()) => {

@@ -1,5 +1,6 @@
 //! Runs SQL statements on the tables `logs` and `spans`. `docs/query-language.md` is the reference.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::prelude::{SQLOptions, SessionContext};
@@ -11,33 +12,44 @@ use needle_storage::{FieldCounts, ReadError};
 use crate::columns::{self, ColumnKind, KeyPlace, NamedColumn};
 use crate::error::{self, SqlError};
 use crate::execute::{self, Executor};
+use crate::names::{self, NameResolver};
+use crate::numbers::Widening;
 use crate::rows::{Rows, kind_of};
-use crate::statement::{self, AttributeKeys, StatementKind};
+use crate::statement::{self, AttributeKeys, StatementKind, TableUse};
 use crate::table_provider::{QuerySource, RecordsTable};
-use crate::{mixed_types, session, window_functions};
+use crate::{planning, session, syntax, window_functions};
 
 /// Runs a statement.
 pub fn run_statement(
     source: &QuerySource,
     executor: &Executor,
     text: &str,
+    resolver: NameResolver,
 ) -> Result<Rows, SqlError> {
     match statement::read(text)? {
         StatementKind::Tables => Ok(Rows::of_texts(
             ["table"],
             Signal::ALL.iter().map(|signal| [signal.as_str().to_owned()]),
         )),
-        StatementKind::Columns(signal) => columns_of(source, signal),
-        StatementKind::Rows(statement) => rows(source, executor, text, *statement),
+        StatementKind::Columns(signal) => columns_of(source, signal, resolver),
+        StatementKind::Rows(statement) => rows(source, executor, text, *statement, resolver),
     }
 }
 
 /// The names and types of a table's columns: those of all records, then the attribute keys in use.
-fn columns_of(source: &QuerySource, signal: Signal) -> Result<Rows, SqlError> {
+fn columns_of(
+    source: &QuerySource,
+    signal: Signal,
+    resolver: NameResolver,
+) -> Result<Rows, SqlError> {
     let (known, coverage) = source.snapshot.known_fields(&|| source.is_cancelled())?;
-    let columns =
-        columns::of_records(signal).into_iter().chain(columns::of_all_keys(signal, &known));
-    let described = columns.map(|column| [column.name.clone(), column.kind().to_owned()]);
+    let keys: BTreeSet<&String> = known.attributes.keys().chain(known.resource.keys()).collect();
+    let mut columns = columns::of_records(signal);
+    let free: Vec<_> =
+        keys.into_iter().filter(|key| columns.iter().all(|it| it.name != **key)).collect();
+    columns
+        .extend(free.iter().filter_map(|key| names::of_name(signal, key, &resolver(key), &known)));
+    let described = columns.iter().map(|column| [column.name.clone(), column.kind().to_owned()]);
     source.note(coverage);
     Ok(Rows::of_texts(["column", "type"], described))
 }
@@ -47,36 +59,50 @@ fn rows(
     executor: &Executor,
     text: &str,
     mut statement: Statement,
+    resolver: NameResolver,
 ) -> Result<Rows, SqlError> {
-    let keys = statement::keys(&mut statement);
-    let known = known_fields(source, &keys)?;
+    syntax::replace_arrows(&mut statement);
+    let (keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
+    let known = known_fields(source, &keys, &tables)?;
     if !keys.is_empty() {
         statement::expand_wildcards(&mut statement);
-        mixed_types::cast_numbers(&mut statement, &keys, &known);
     }
-    execute::run(source, executor, text, async || {
-        let failed = |error| error::of(&error, text);
-        let context = session::context(&executor.memory).map_err(failed)?;
-        register(&context, source, &keys, &known).map_err(failed)?;
-        let plan = context.state().statement_to_plan(statement).await.map_err(failed)?;
-        let reads = SQLOptions::new()
-            .with_allow_ddl(false)
-            .with_allow_dml(false)
-            .with_allow_statements(false);
-        reads.verify_plan(&plan).map_err(failed)?;
-        window_functions::check(&plan)?;
-        Ok((context, plan))
-    })
+    let columns_of = |signal| table_columns(signal, &keys, &tables, &known, resolver);
+    let mut widening = Widening::default();
+    loop {
+        let rows = execute::run(source, executor, text, async || {
+            let failed = |error| error::of(&error, text);
+            let context = session::context(&executor.memory).map_err(failed)?;
+            register(&context, source, &columns_of).map_err(failed)?;
+            let plan = planning::plan(&context, &statement, widening).await.map_err(failed)?;
+            let reads = SQLOptions::new()
+                .with_allow_ddl(false)
+                .with_allow_dml(false)
+                .with_allow_statements(false);
+            reads.verify_plan(&plan).map_err(failed)?;
+            window_functions::check(&plan)?;
+            Ok((context, plan))
+        });
+        match rows.as_ref().err().and_then(|error| widening.after(error)) {
+            Some(wider) => widening = wider,
+            None => return rows,
+        }
+    }
 }
 
 /// The existing fields, if the statement uses attributes.
-fn known_fields(source: &QuerySource, keys: &AttributeKeys) -> Result<FieldCounts, ReadError> {
-    let has_every_record = |key: &str| {
-        Signal::ALL
-            .iter()
-            .any(|signal| columns::of_records(*signal).iter().any(|column| column.name == key))
+fn known_fields(
+    source: &QuerySource,
+    keys: &AttributeKeys,
+    tables: &TableUse,
+) -> Result<FieldCounts, ReadError> {
+    let is_fixed = |(place, key): &(KeyPlace, String)| {
+        let is_taken = |signal: &Signal| is_taken(*signal, key, tables);
+        *place == KeyPlace::Either
+            && Signal::ALL.iter().any(is_taken)
+            && tables.signals.iter().all(is_taken)
     };
-    if keys.iter().all(|(place, key)| *place == KeyPlace::Either && has_every_record(key)) {
+    if keys.iter().all(is_fixed) {
         return Ok(FieldCounts::default());
     }
     let (known, coverage) = source.snapshot.known_fields(&|| source.is_cancelled())?;
@@ -84,27 +110,45 @@ fn known_fields(source: &QuerySource, keys: &AttributeKeys) -> Result<FieldCount
     Ok(known)
 }
 
-/// Registers the two tables, with columns for the attribute keys in the statement.
+/// Whether a name is a column of all records of a table, or of the one that it is joined with: in
+/// a join of `logs` and `spans`, `status` alone is that of the spans.
+fn is_taken(signal: Signal, name: &str, tables: &TableUse) -> bool {
+    columns::has_column(signal, name)
+        || (tables.unqualified.contains(name)
+            && tables.signals.iter().any(|other| columns::has_column(*other, name)))
+}
+
+/// The columns of all records, and those for the other names in the statement.
+fn table_columns(
+    signal: Signal,
+    keys: &AttributeKeys,
+    tables: &TableUse,
+    known: &FieldCounts,
+    resolver: NameResolver,
+) -> Vec<NamedColumn> {
+    let named = keys.iter().filter_map(|(place, key)| match place {
+        KeyPlace::Either if is_taken(signal, key, tables) => None,
+        KeyPlace::Either => names::of_name(signal, key, &resolver(key), known),
+        _ => Some(names::of_key(*place, key, known)),
+    });
+    let mut columns = columns::of_records(signal);
+    for column in named {
+        if columns.iter().all(|other| other.name != column.name) {
+            columns.push(column);
+        }
+    }
+    columns
+}
+
+/// Registers the two tables.
 fn register(
     context: &SessionContext,
     source: &QuerySource,
-    keys: &AttributeKeys,
-    known: &FieldCounts,
+    columns_of: &dyn Fn(Signal) -> Vec<NamedColumn>,
 ) -> datafusion::common::Result<()> {
     for signal in Signal::ALL {
-        let mut columns = columns::of_records(signal);
-        for (place, key) in keys {
-            let is_there = *place != KeyPlace::Either
-                || known.attributes.contains_key(key)
-                || known.resource.contains_key(key);
-            if is_there
-                && columns.iter().all(|column| column.name != columns::key_name(*place, key))
-            {
-                columns.push(columns::of_key(*place, key, known));
-            }
-        }
-        let table =
-            RecordsTable::new(source.clone(), Predicate::Signal(signal), None, None, columns);
+        let (predicate, columns) = (Predicate::Signal(signal), columns_of(signal));
+        let table = RecordsTable::new(source.clone(), predicate, None, None, columns);
         context.register_table(signal.as_str(), Arc::new(table))?;
     }
     Ok(())

@@ -17,6 +17,7 @@ use datafusion::logical_expr::{Expr, GetFieldAccess};
 use datafusion::prelude::SessionContext;
 
 use crate::columns::{KeyPlace, key_name};
+use crate::json;
 
 /// The memory that all queries share for their computations.
 #[derive(Clone, Debug)]
@@ -46,9 +47,11 @@ pub(crate) fn context(memory: &QueryMemoryPool) -> Result<SessionContext> {
         .with_create_default_catalog_and_schema(true)
         .with_default_catalog_and_schema("needle", "public");
     config.options_mut().sql_parser.collect_spans = true;
+    // The check includes the metadata of columns, which not every physical expression passes on.
+    config.options_mut().execution.skip_physical_aggregate_schema_check = true;
     let scalar = SessionStateDefaults::default_scalar_functions().into_iter();
-    let safe =
-        scalar.filter(|function| !is_excluded(function.name(), function.aliases())).collect();
+    let safe = scalar.filter(|function| !is_excluded(function.name(), function.aliases()));
+    let safe = safe.chain(json::functions().map(Arc::new)).collect();
     let mut planners: Vec<Arc<dyn ExprPlanner>> = vec![Arc::new(KeyPlanner)];
     planners.extend(SessionStateDefaults::default_expr_planners());
     let state = SessionStateBuilder::new()

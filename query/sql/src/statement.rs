@@ -153,6 +153,36 @@ pub(crate) fn keys(statement: &mut Statement) -> AttributeKeys {
     keys
 }
 
+/// The tables of a statement, and how it refers to their columns.
+#[derive(Debug, Default)]
+pub(crate) struct TableUse {
+    /// The tables that it names.
+    pub(crate) signals: Vec<Signal>,
+    /// The names without a table, if a SELECT reads several tables.
+    pub(crate) unqualified: BTreeSet<String>,
+}
+
+/// Finds the tables of a statement.
+pub(crate) fn tables(statement: &mut Statement) -> TableUse {
+    let (mut tables, mut is_joined) = (TableUse::default(), false);
+    let Some(query) = query_of(statement) else { return tables };
+    walk(query, &mut |part| match part {
+        Part::Select(select) => {
+            let joined = select.from.iter().flat_map(|from| &from.joins).map(|join| &join.relation);
+            let all: Vec<_> = select.from.iter().map(|from| &from.relation).chain(joined).collect();
+            is_joined |= all.len() > 1;
+            tables.signals.extend(all.into_iter().filter_map(|relation| match relation {
+                TableFactor::Table { name, .. } => signal(&name.to_string()),
+                _ => None,
+            }));
+        }
+        Part::Expression(Expr::Identifier(name)) => _ = tables.unqualified.insert(plain_name(name)),
+        _ => {}
+    });
+    tables.unqualified.retain(|_| is_joined);
+    tables
+}
+
 fn names_in(root: &mut impl VisitMut) -> AttributeKeys {
     let mut names = AttributeKeys::new();
     walk(root, &mut |part| {
@@ -164,7 +194,7 @@ fn names_in(root: &mut impl VisitMut) -> AttributeKeys {
 }
 
 /// The attribute that an expression may name.
-pub(crate) fn key_of(expression: &Expr) -> Option<(KeyPlace, String)> {
+fn key_of(expression: &Expr) -> Option<(KeyPlace, String)> {
     match expression {
         Expr::Identifier(name) => Some((KeyPlace::Either, plain_name(name))),
         Expr::CompoundIdentifier(names) => Some((KeyPlace::Either, plain_name(names.last()?))),

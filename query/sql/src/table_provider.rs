@@ -30,6 +30,7 @@ use parking_lot::Mutex;
 
 use crate::columns::{ColumnKind, NamedColumn};
 use crate::limits::{SCAN_BATCHES_WAITING, SCAN_THREADS_MAX};
+use crate::mixed_types;
 use crate::pushdown::{self, RowCondition};
 use crate::rows::VALUES_KEY;
 
@@ -130,6 +131,9 @@ fn schema(columns: &[NamedColumn]) -> SchemaRef {
         let values = match column.values {
             ColumnKind::Json => "json",
             ColumnKind::Duration => "duration",
+            ColumnKind::Attribute { doubles, is_mixed: true } => {
+                return field.with_metadata(mixed_types::mark(doubles));
+            }
             ColumnKind::Plain | ColumnKind::Attribute { .. } => return field,
         };
         field.with_metadata([(VALUES_KEY.to_owned(), values.to_owned())].into())

@@ -14,7 +14,7 @@ use crate::response::{
 use crate::stitch::StitchOptions;
 
 impl QueryEngine {
-    /// How long matching spans took, over time.
+    /// How long matching records took, over time.
     pub async fn latency(
         &self,
         tenant: &Tenant,

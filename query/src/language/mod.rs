@@ -29,7 +29,9 @@ mod tests;
 pub use describe::{Clause, Completion, Description, ResultKind, Suggestion, Term, describe};
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
-pub(crate) use fields::{NAMES, facet, has_other_meaning, is_attribute, is_on_status_of_logs};
+pub(crate) use fields::{
+    NAMES, facet, has_other_meaning, is_attribute, is_on_status_of_logs, places,
+};
 pub use habits::{condition_text, quoted_text, regex_text};
 pub use marks::{Mark, MarkKind};
 pub(crate) use mentions::{Mention, mentions};

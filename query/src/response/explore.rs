@@ -5,7 +5,7 @@ use needle_storage::model::UnixNanos;
 use super::{Completeness, InferredFrom};
 use crate::language::Query;
 
-/// A query for how long spans took over time.
+/// A query for how long records took over time.
 #[derive(Clone, Debug, Default)]
 pub struct LatencyRequest {
     /// In the query language; empty is every span.
@@ -18,7 +18,7 @@ pub struct LatencyRequest {
     pub buckets: Option<usize>,
 }
 
-/// How many spans took how long, over time.
+/// How many records took how long, over time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LatencyAnswer {
     /// Where the first bucket of time begins; none where there are no buckets.
@@ -36,7 +36,7 @@ pub struct LatencyAnswer {
     pub completeness: Completeness,
 }
 
-/// Spans of about the same duration.
+/// Records of about the same duration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LatencyBand {
     /// From this duration on, inclusive.

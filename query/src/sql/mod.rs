@@ -2,11 +2,13 @@
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod value_tests;
 
 use needle_sql::{Executor, QuerySource, SqlError, run_statement};
 
 use crate::error::QueryError;
-use crate::language::{LanguageError, in_query, nearest};
+use crate::language::{LanguageError, in_query, nearest, places};
 use crate::search::completeness;
 use crate::table::Table;
 
@@ -16,7 +18,8 @@ pub(crate) fn answer(
     executor: &Executor,
     text: &str,
 ) -> Result<Table, QueryError> {
-    let rows = run_statement(source, executor, text).map_err(|error| query_error(error, text))?;
+    let rows = run_statement(source, executor, text, |name| places(name).unwrap_or_default())
+        .map_err(|error| query_error(error, text))?;
     Ok(Table::new(rows, completeness(&source.coverage())))
 }
 
@@ -44,9 +47,6 @@ pub(crate) fn query_error(error: SqlError, text: &str) -> QueryError {
 /// `; did you mean X?`, if a known column is similar.
 fn suggestion(name: &str, known: &[String]) -> String {
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
-    // The query language says `duration` for `duration_ns`.
-    let has_unit =
-        |column: &&str| column.strip_prefix(name).is_some_and(|unit| unit.starts_with('_'));
-    let meant = nearest(name, &known).or_else(|| known.iter().copied().find(has_unit));
+    let meant = nearest(name, &known);
     meant.map_or_else(String::new, |column| format!("; did you mean {column}?"))
 }

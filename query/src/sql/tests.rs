@@ -247,7 +247,7 @@ fn an_error_has_a_position() {
     let store = shop();
     for (statement, place, hint) in [
         ("SELECT servce FROM logs", "servce", "did you mean service?"),
-        ("SELECT max(duration) FROM spans", "duration", "did you mean duration_ns?"),
+        ("SELECT max(duration_n) FROM spans", "duration_n", "did you mean duration_ns?"),
         ("SELECT *\nFROM logs WHERE \"http.ruote\" = 'x'", "\"http.ruote\"", "attribute"),
         ("SELECT service FORM logs", "logs", "invalid SQL"),
         ("SELECT 'abc FROM logs", "'abc", "invalid SQL"),

@@ -18,7 +18,7 @@ use crate::state::Web;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct LatencyParameters {
-    /// In the query language; empty or `*` is every span.
+    /// In the query language; empty or `*` is every record with a duration.
     #[param(example = "service:checkout is:root")]
     q: Option<String>,
     /// From this time on, inclusive: RFC 3339 or unix nanoseconds.
@@ -30,7 +30,7 @@ pub(crate) struct LatencyParameters {
     buckets: Option<String>,
 }
 
-/// How many spans took how long, over time: the numbers of a heat map.
+/// How many records took how long, over time: the numbers of a heat map.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct LatencyAnswer {
     /// Where the first bucket of time begins; null when there is no record and no time range.
@@ -49,20 +49,20 @@ pub(crate) struct LatencyAnswer {
     completeness: Completeness,
 }
 
-/// Spans of about the same duration.
+/// Records of about the same duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct LatencyBand {
     /// From this duration on, inclusive.
     from_ns: i64,
     /// Up to this duration, exclusive.
     to_ns: i64,
-    /// Spans, by bucket of time.
+    /// Spans, and logs that state a duration, by bucket of time.
     counts: Vec<u64>,
-    /// Spans with status error, by bucket of time.
+    /// Those with status or level error, by bucket of time.
     errors: Vec<u64>,
 }
 
-/// How long matching spans took, over time.
+/// How long matching records took, over time.
 #[utoipa::path(
     get,
     path = "/api/v1/latency",
