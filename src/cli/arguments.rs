@@ -119,6 +119,11 @@ impl OutputArguments {
             terminal::note(text);
         }
     }
+
+    /// Prints the notes of a server, unless the command is quiet.
+    pub(crate) fn notes(&self, notes: &[String]) {
+        notes.iter().for_each(|note| self.note(&terminal::visible(note)));
+    }
 }
 
 /// A format of records.

@@ -15,6 +15,8 @@ use crate::exit::TimedOut;
 
 /// Records of one page.
 const PAGE_RECORDS: usize = 1000;
+/// The default of `web.search_limit_max`.
+const SORTED_RECORDS_MAX: usize = 100_000;
 /// Approximate size of a page, if records are large.
 const PAGE_BYTES: usize = 8 << 20;
 /// Timeout for connecting. `--timeout` limits the whole command.
@@ -344,6 +346,11 @@ pub(crate) struct Search {
 }
 
 impl Search {
+    /// Whether a step decides the order. Such records have one page.
+    pub(crate) fn is_sorted(&self) -> bool {
+        needle_query::Query::parse(&self.query).is_ok_and(|query| query.sorts())
+    }
+
     fn parameters(&self) -> Parameters {
         let mut parameters = vec![("q", self.query.clone())];
         parameters.extend(self.range.parameters());
@@ -360,6 +367,8 @@ pub(crate) struct Pages<'a> {
     pub(crate) cursor: Option<String>,
     started: bool,
     page_records: usize,
+    /// For sorted records: how many are wanted on their only page.
+    sorted_records: Option<usize>,
     /// Completeness of the pages read so far.
     pub(crate) completeness: super::response_reader::Completeness,
     /// Notes of the server on the query.
@@ -367,7 +376,8 @@ pub(crate) struct Pages<'a> {
 }
 
 impl Client {
-    /// All matching records in order. `expected` limits the size of the first page.
+    /// All matching records in order. `expected` limits the size of the first page, which is
+    /// the only one after `sort`.
     pub(crate) fn search(&self, search: &Search, expected: Option<usize>) -> Pages<'_> {
         let mut parameters = search.parameters();
         parameters.push(("order", if search.newest_first { "desc" } else { "asc" }.to_owned()));
@@ -378,6 +388,9 @@ impl Client {
             cursor: None,
             started: false,
             page_records: expected.map_or(PAGE_RECORDS, |expected| expected.clamp(1, PAGE_RECORDS)),
+            sorted_records: search
+                .is_sorted()
+                .then(|| expected.unwrap_or(SORTED_RECORDS_MAX).min(SORTED_RECORDS_MAX)),
             completeness: super::response_reader::Completeness::default(),
             notes: Vec::new(),
         }
@@ -453,11 +466,21 @@ impl Pages<'_> {
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
         let page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
+        // A server may allow only small pages, so a large one is requested only if it is needed.
+        let wanted = self.sorted_records.filter(|wanted| *wanted > self.page_records);
+        if let Some(wanted) = wanted.filter(|_| page.records.len() == self.page_records) {
+            self.page_records = wanted;
+            return self.turn();
+        }
         self.started = true;
         self.cursor = page.next_cursor;
         self.page = page.records.into_iter();
         self.completeness.merge(page.completeness);
-        self.notes.extend(page.notes);
+        for note in page.notes {
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
         Ok(())
     }
 }

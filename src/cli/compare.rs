@@ -64,6 +64,7 @@ pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     let answer: Compared = client.ask("/api/v1/compare", &parameters)?;
     rows::print(&command.output, &rows::parse::<Field>(&answer.fields)?, |rows, _| table(rows))?;
     notes(command, &answer);
+    command.output.notes(&answer.notes);
     Ok(verdict(!answer.fields.is_empty(), &answer.completeness, command.allow_partial))
 }
 
@@ -74,8 +75,9 @@ fn others_of_kind(
     query: &str,
     range: TimeRange,
 ) -> anyhow::Result<Option<String>> {
-    // The server explains why it cannot compare everything.
-    if matches!(query.trim(), "" | "*") {
+    // The server explains why it cannot compare everything. It also finds the others of a query with
+    // steps, which no query can name.
+    if matches!(query.trim(), "" | "*") || needle_query::Query::pipe_position(query).is_some() {
         return Ok(None);
     }
     let count = |kind: &str| {

@@ -62,6 +62,7 @@ fn list_fields(
     if answer.more {
         command.output.note("not all fields are listed: narrow them with --query or --since");
     }
+    command.output.notes(&answer.notes);
     Ok(verdict(!answer.fields.is_empty(), &answer.completeness, command.allow_partial))
 }
 
@@ -89,6 +90,7 @@ fn list_values(
             with --query or --since",
         );
     }
+    command.output.notes(&answer.notes);
     Ok(verdict(!answer.values.is_empty(), &answer.completeness, command.allow_partial))
 }
 

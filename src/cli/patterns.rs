@@ -57,11 +57,6 @@ pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
     print(&Client::new(&command.server)?, &parameters, &command.output, command.allow_partial)
 }
 
-/// The query before a `| patterns` at its end.
-pub(crate) fn piped(query: &str) -> Option<&str> {
-    query.trim_end().strip_suffix("patterns")?.trim_end().strip_suffix('|').map(str::trim_end)
-}
-
 /// Requests patterns and prints them.
 pub(crate) fn print(
     client: &Client,
@@ -96,6 +91,7 @@ pub(crate) fn print_answer(
             different messages: narrow the query"
         ));
     }
+    arguments.notes(&answer.notes);
     Ok(verdict(!found.is_empty(), &answer.completeness, allow_partial))
 }
 

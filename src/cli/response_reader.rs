@@ -200,6 +200,13 @@ impl Record {
     }
 }
 
+/// Reverses records that came newest first. The rows that `expand` made of one record keep their
+/// order.
+pub(crate) fn oldest_first(records: &mut [(Box<RawValue>, Record)]) {
+    records.reverse();
+    records.chunk_by_mut(|one, other| one.1.key() == other.1.key()).for_each(<[_]>::reverse);
+}
+
 /// A JSON value as plain text: strings without quotes, all else as JSON.
 pub(crate) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -421,6 +428,8 @@ pub(crate) struct Fields {
     pub(crate) more: bool,
     #[serde(default)]
     pub(crate) completeness: Completeness,
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
 }
 
 /// An answer of `GET /api/v1/fields/{name}/values`.
@@ -432,6 +441,8 @@ pub(crate) struct FieldValues {
     pub(crate) exact: bool,
     #[serde(default)]
     pub(crate) completeness: Completeness,
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
 }
 
 /// An answer of `GET /api/v1/patterns`.
@@ -444,6 +455,8 @@ pub(crate) struct Patterns {
     pub(crate) beyond: u64,
     #[serde(default)]
     pub(crate) completeness: Completeness,
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
 }
 
 /// An answer of `GET /api/v1/compare`.
@@ -458,6 +471,8 @@ pub(crate) struct Compared {
     pub(crate) more: bool,
     #[serde(default)]
     pub(crate) completeness: Completeness,
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
 }
 
 /// A field that was not compared.
@@ -496,6 +511,8 @@ pub(crate) struct Graph {
     pub(crate) inferred_from: InferredFrom,
     #[serde(default)]
     pub(crate) completeness: Completeness,
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
 }
 
 /// A service or another peer.

@@ -156,6 +156,13 @@ impl Column {
             ("timestamp", Value::String(time)) => {
                 time.parse::<Timestamp>().map_or_else(|_| shown(time), |time| clock(time, zone))
             }
+            // Such a column has the values of a field as they were sent, and 4711 may be an id.
+            ("json", Value::Number(number)) => number.to_string(),
+            (_, Value::Array(members))
+                if members.iter().all(Value::is_string) && !members.is_empty() =>
+            {
+                shown(&members.iter().map(plain).collect::<Vec<_>>().join(", "))
+            }
             (_, Value::Number(number)) => match (number.as_u64(), number.as_i64()) {
                 (Some(number), _) => commas(number),
                 (None, Some(number)) => format!("-{}", commas(number.unsigned_abs())),

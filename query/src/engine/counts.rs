@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_sql::steps::RecordPage;
-use needle_storage::model::{Record, RecordId, Value};
+use needle_storage::model::{Record, RecordId, Signal, Value};
 use needle_storage::predicate::{Predicate, RecordSet};
 use needle_storage::{Coverage, FieldComparison, RecordPlace, RecordSets, template_of};
 
@@ -12,6 +12,7 @@ use super::context::QueryContext;
 use super::selection::{Selection, derived_row};
 use crate::compare::ComparePlan;
 use crate::error::QueryError;
+use crate::language::Query;
 use crate::patterns::{PatternsPlan, Sample};
 use crate::response::{CompareAnswer, CompareRequest, PatternsAnswer, PatternsRequest};
 
@@ -93,9 +94,29 @@ pub(super) fn compare(
         }
         baseline => {
             let baseline = baseline.map(Selection::stored).transpose()?;
-            let sets = RecordSets { selected: selected.stored()?, baseline, start, end };
+            let mut sets = RecordSets { selected: selected.stored()?, baseline, start, end };
+            if sets.baseline.is_none() && Query::pipe_position(request.query.text()).is_some() {
+                sets.baseline = others_of_kind(context, &sets)?;
+            }
             context.snapshot.compare(&sets, &cancelled)?
         }
     };
     Ok(plan.answer(compared))
+}
+
+/// If only logs are selected, the other logs, and the same for spans: otherwise the fields of the
+/// other kind would be the largest differences. No query can name the records that steps drop.
+fn others_of_kind(
+    context: &QueryContext,
+    sets: &RecordSets,
+) -> Result<Option<Predicate>, QueryError> {
+    let mut kinds = Vec::new();
+    for kind in Signal::ALL.map(Predicate::Signal) {
+        let of_kind = Predicate::And(vec![kind.clone(), sets.selected.clone()]);
+        let (count, _) =
+            context.snapshot.count(&of_kind, sets.start, sets.end, &context.cancelled())?;
+        kinds.extend((count > 0).then_some(kind));
+    }
+    let others = Predicate::Not(Box::new(sets.selected.clone()));
+    Ok(<[_; 1]>::try_from(kinds).ok().map(|[kind]| Predicate::And(vec![kind, others])))
 }

@@ -148,3 +148,6 @@ impl Derivation for Selection {
 pub(super) fn derived_row(RecordRow { record_id, time, fields }: RecordRow) -> DerivedRow {
     DerivedRow { record_id, time, fields }
 }
+
+#[cfg(test)]
+mod tests;

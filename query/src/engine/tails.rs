@@ -33,7 +33,7 @@ impl QueryEngine {
         backfill: usize,
         heartbeat: Duration,
     ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
-        query.expect_records()?;
+        query.expect_row_by_row()?;
         if backfill > TAIL_BACKFILL_MAX {
             return Err(QueryError::Parameter(format!(
                 "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \

@@ -1,11 +1,50 @@
-//! Tells what the steps of a query do to its records, so that a route can choose how to read them.
+//! Tells what the steps of a query do, so that a route can choose how to read their records, and a
+//! client how to show them.
 
-use needle_sql::steps::{Expression, Function, Part, Step, TextFormat};
+use jiff::tz::TimeZone;
+use needle_sql::steps::{AggregateFunction, Expression, Function, Output, Part, Step, TextFormat};
 use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
 
+/// The buckets of a table that has a row for each of them with records.
+#[derive(Clone, Debug)]
+pub struct TimeSeries {
+    /// The width of a bucket.
+    pub width_ns: i64,
+    /// The zone that the query names.
+    pub zone: Option<TimeZone>,
+    /// For each computed column, whether it is 0 without records.
+    pub counts: Vec<bool>,
+}
+
 impl Query {
+    /// The buckets of the result, unless a step after the aggregation can remove some.
+    pub fn time_series(&self) -> Option<TimeSeries> {
+        use AggregateFunction::{Count, Distinct, Rate};
+        let last = self.steps.iter().rfind(|step| !matches!(step, Step::Sort(_)))?;
+        let Step::Aggregate(aggregation) = last else { return None };
+        let is_count = |output: &Output| {
+            aggregation.calls.iter().any(|(column, call)| {
+                matches!(output.value, Expression::Column(shown) if shown == *column)
+                    && matches!(call.function, Count | Rate | Distinct)
+            })
+        };
+        let buckets = aggregation.buckets.as_ref()?;
+        let counts = aggregation.outputs.iter().map(is_count).collect();
+        Some(TimeSeries { width_ns: buckets.width_ns, zone: buckets.zone.clone(), counts })
+    }
+
+    /// Whether the zone of a request can change the buckets. Zones differ by quarters of an hour.
+    pub fn depends_on_zone(&self) -> bool {
+        const QUARTER_NS: i64 = 15 * 60 * 1_000_000_000;
+        self.steps.iter().any(|step| {
+            let Step::Aggregate(aggregation) = step else { return false };
+            let buckets = aggregation.buckets.as_ref();
+            buckets.is_some_and(|it| it.zone.is_none() && QUARTER_NS % it.width_ns != 0)
+        })
+    }
+
     /// Whether steps follow the filter.
     pub fn has_steps(&self) -> bool {
         !self.steps.is_empty()

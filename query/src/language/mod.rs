@@ -27,6 +27,7 @@ mod semantics_tests;
 mod tests;
 
 pub use describe::{Clause, Completion, Description, ResultKind, Suggestion, Term, describe};
+pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
 pub(crate) use fields::{

@@ -159,6 +159,23 @@ impl Query {
         }
     }
 
+    /// Refuses a query that a tail cannot run on each new record.
+    pub(crate) fn expect_row_by_row(&self) -> Result<(), QueryError> {
+        let (what, position) = match (&self.first_dependent, self.table_at, self.patterns_at) {
+            (Some((name, at)), table_at, _) if table_at.is_none_or(|table_at| *at < table_at) => {
+                (format!("`{name}` needs"), *at)
+            }
+            (_, Some(position), _) => ("a table needs".to_owned(), position),
+            (_, None, Some(position)) => ("`patterns` needs".to_owned(), position),
+            _ => return Ok(()),
+        };
+        let message = format!(
+            "{what} other records, but a tail sees one at a time: remove it, or search a time \
+             range instead"
+        );
+        Err(self.error(position, &message))
+    }
+
     /// The same query for the route that returns patterns anyway.
     pub(crate) fn without_patterns(&self) -> Query {
         Query { patterns_at: None, ..self.clone() }

@@ -101,7 +101,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     let range = command.time.range(&Zoned::now())?;
     let client = Client::new(&command.server)?;
     let search = Search { query, range, newest_first: false };
-    let mut pages = client.search(&search, Some(FIRST_PAGE_RECORDS));
+    let mut pages = client.search(&search, (!search.is_sorted()).then_some(FIRST_PAGE_RECORDS));
     pages.cursor.clone_from(&command.cursor);
     let mut export = Export {
         output,
@@ -121,6 +121,16 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
             )),
             None => error,
         });
+    }
+    if search.is_sorted() && !pages.notes.is_empty() {
+        let matches = client.count(&search)?.count;
+        if matches > export.records {
+            bail!(
+                "exported only {records} of {matches}, because sorted records have one page: leave \
+                 out `sort`, or add `| limit {}`",
+                export.records
+            );
+        }
     }
     if !command.quiet {
         note(&format!("exported {records}"));

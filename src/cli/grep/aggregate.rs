@@ -1,8 +1,11 @@
 //! `needle grep '... | count() by service'`: prints numbers instead of records.
 
 use anyhow::bail;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use needle_query::Query;
 
-use super::super::client::Client;
+use super::super::client::{Client, Parameters};
 use super::super::table::Table;
 use super::{GrepCommand, hints, range};
 use crate::exit::ExitStatus;
@@ -11,16 +14,42 @@ use crate::exit::ExitStatus;
 pub(super) fn run(
     command: &GrepCommand,
     client: &Client,
-    query: &str,
+    query: &Query,
 ) -> anyhow::Result<ExitStatus> {
     refuse_flags_of_records(command)?;
-    let mut parameters = range(command)?.parameters();
-    parameters.push(("q", query.to_owned()));
-    let table: Table = client.ask("/api/v1/aggregate", &parameters)?;
-    let table = if command.chart { table.charted() } else { table };
-    let status = table.print(&command.output, command.allow_partial)?;
+    let parameters = [range(command)?.parameters(), parameters(command, query)].concat();
+    let status = print(command, query, client.ask("/api/v1/aggregate", &parameters)?)?;
     hints::print_searched_time(command);
     Ok(status)
+}
+
+/// The query, and the zone in which times are shown if its buckets begin at other times than in
+/// UTC. Released servers know no zone, and are asked without one where that gives the same answer.
+pub(super) fn parameters(command: &GrepCommand, query: &Query) -> Parameters {
+    let zone = zone_name(&command.output.timezone).filter(|_| query.depends_on_zone());
+    let zone = zone.map(|zone| ("timezone", zone));
+    [("q", query.text().to_owned())].into_iter().chain(zone).collect()
+}
+
+/// None for UTC. A zone without a name is sent as its present offset.
+fn zone_name(zone: &TimeZone) -> Option<String> {
+    let offset = || Timestamp::now().to_zoned(zone.clone()).strftime("%:z").to_string();
+    let name = zone.iana_name().map_or_else(offset, str::to_owned);
+    (!matches!(name.as_str(), "UTC" | "Etc/UTC" | "+00:00")).then_some(name)
+}
+
+/// Prints the table of a query, as a chart if the flags ask for one.
+pub(super) fn print(
+    command: &GrepCommand,
+    query: &Query,
+    table: Table,
+) -> anyhow::Result<ExitStatus> {
+    let table = if command.chart {
+        table.charted(query.time_series(), &command.output.timezone)
+    } else {
+        table
+    };
+    table.print(&command.output, command.allow_partial)
 }
 
 /// Refuses flags that only apply to records.
@@ -34,7 +63,9 @@ pub(super) fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<(
     ];
     match flags.iter().find(|(_, given)| *given) {
         Some((flag, _)) => {
-            bail!("{flag} does not work with `| ...`: use a step such as `| limit 10` instead")
+            bail!(
+                "{flag} does not work with a pipe that makes a table: use a step such as `| limit 10` instead"
+            )
         }
         None => Ok(()),
     }

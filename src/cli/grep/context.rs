@@ -136,8 +136,10 @@ fn overlaps(window: &Window, lines: &[Line]) -> bool {
 fn join(window: &mut Window, lines: Vec<Line>) {
     for line in lines {
         match window.lines.iter_mut().find(|known| known.key == line.key) {
-            Some(known) => known.hit |= line.hit,
-            None => window.lines.push(line),
+            // Steps can give a match other fields, and `expand` makes several of one record.
+            Some(known) if line.hit && !known.hit => *known = line,
+            Some(_) if !line.hit => {}
+            _ => window.lines.push(line),
         }
     }
     // Both lists are sorted; a stable sort keeps the order of records with the same time.

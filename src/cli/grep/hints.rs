@@ -71,6 +71,15 @@ fn explain_nothing(
         reasons.push(newest_elsewhere(command, record.timestamp));
         return Ok(reasons);
     }
+    if let Some(position) = Query::pipe_position(&search.query) {
+        let filter = Search { query: search.query[..position].to_owned(), ..search.clone() };
+        if client.search(&filter, Some(1)).next().transpose()?.is_some() {
+            reasons.push(
+                "records match the text before the first |, but none passes the steps".to_owned(),
+            );
+            return Ok(reasons);
+        }
+    }
     let mut causes = unknown_services(client, &search.query)?;
     causes.extend(begun_ids(client, &search.query));
     if !causes.is_empty() {

@@ -1,6 +1,6 @@
 //! `-R`: prints the whole journey around every match, in time order across services.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::value::RawValue;
@@ -37,7 +37,8 @@ pub(crate) fn print(
     context: (usize, usize),
     search: &Search,
 ) -> anyhow::Result<PrintSummary> {
-    let marked: BTreeSet<String> = hits.records.iter().map(|(_, record)| record.key()).collect();
+    let by_key: BTreeMap<_, _> = hits.records.iter().rev().map(|hit| (hit.1.key(), hit)).collect();
+    let marked: BTreeSet<String> = by_key.keys().cloned().collect();
     let mut printed: BTreeSet<String> = BTreeSet::new();
     let mut completeness = hits.completeness.clone();
     let (mut journeys, mut without) = (0_u64, 0_u64);
@@ -55,7 +56,14 @@ pub(crate) fn print(
             continue;
         };
         journeys += 1;
-        let entries = entries(&journey)?;
+        let mut entries = entries(&journey)?;
+        for entry in &mut entries {
+            // A match is shown with the fields that steps have set.
+            if let Some((raw, record)) = by_key.get(&entry.record.key()) {
+                entry.record = Record { timestamp: entry.record.timestamp, ..record.clone() };
+                entry.raw.clone_from(raw);
+            }
+        }
         printed.extend(entries.iter().map(|entry| entry.record.key()));
         completeness.merge(response_reader::Completeness {
             missing_parents: 0,

@@ -15,11 +15,11 @@ use jiff::{Timestamp, ToSpan, Zoned};
 use serde_json::value::RawValue;
 
 use super::arguments::{
-    OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange,
+    OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
 };
 use super::client::{Client, Search};
 use super::output::{LineKind, Printer, commas, shown, verdict};
-use super::response_reader::{Completeness, Record};
+use super::response_reader::{Completeness, Record, oldest_first};
 use super::{patterns, tail};
 use crate::exit::ExitStatus;
 use crate::terminal;
@@ -35,6 +35,7 @@ const LIMIT_DEFAULT: usize = 200;
   needle grep -e 'conn(ection)? refused' -C 3
   needle grep req-7f3a9c1e --json | jq .body
   needle grep 'level>=warn | count() by service every 1m' --since 1h --chart
+  needle grep \"| parse 'took <ms> ms' | where ms>500 | sort -ms\"
   kubectl logs deploy/payments | needle grep --stdin -R ERROR
 
 Quote queries with > or |, because the shell reads these characters.
@@ -130,14 +131,13 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
 }
 
 fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Result<ExitStatus> {
-    let piped = patterns::piped(written);
-    if piped.is_none() && needle_query::Query::pipe_position(written).is_some() {
-        return aggregate::run(command, client, written);
+    let parsed = parse_query(written)?;
+    if parsed.makes_table() {
+        return aggregate::run(command, client, &parsed);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");
-    let query = piped.unwrap_or(written).to_owned();
-    let range = range(command)?;
-    if piped.is_some() {
+    let (query, range) = (written.to_owned(), range(command)?);
+    if parsed.asks_for_patterns() {
         return print_patterns(command, client, query, &range);
     }
     let search = Search { query, range, newest_first: false };
@@ -209,7 +209,7 @@ pub(crate) struct PrintSummary {
     pub(crate) notes: Vec<String>,
 }
 
-/// Matches, oldest first.
+/// Matches, oldest first or in the order of `sort`.
 pub(crate) struct Hits {
     pub(crate) records: Vec<(Box<RawValue>, Record)>,
     pub(crate) cut_off: bool,
@@ -268,6 +268,7 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
 }
 
 /// The newest matches within the limit, oldest first. Without a limit, all, read oldest first.
+/// After `sort`, the first matches in its order.
 fn hits(client: &Client, search: &Search, limit: usize) -> anyhow::Result<Hits> {
     let search = Search { newest_first: limit > 0, ..search.clone() };
     let mut pages = client.search(&search, (limit > 0).then_some(limit));
@@ -277,8 +278,8 @@ fn hits(client: &Client, search: &Search, limit: usize) -> anyhow::Result<Hits> 
         let record = serde_json::from_str(raw.get())?;
         records.push((raw, record));
     }
-    if search.newest_first {
-        records.reverse();
+    if search.newest_first && !search.is_sorted() {
+        oldest_first(&mut records);
     }
     Ok(Hits {
         records,

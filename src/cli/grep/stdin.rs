@@ -6,6 +6,7 @@
 mod context;
 mod records;
 mod requests;
+mod steps;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use needle_storage::model::CanonicalId;
 
+use super::super::arguments::parse_query;
 use super::super::output::{LineKind, Printer};
 use super::super::send::{self, Pace, Reader};
 use super::{GrepCommand, hints, query};
@@ -35,8 +37,9 @@ const PACE: Pace = Pace {
 pub(crate) fn run(command: &GrepCommand) -> anyhow::Result<ExitStatus> {
     hints::before_reading_stdin(command)?;
     let written = query::whole(command)?;
-    if needle_query::Query::pipe_position(&written).is_some() {
-        return summary::run(command, &written);
+    let parsed = parse_query(&written)?;
+    if parsed.makes_table() || parsed.asks_for_patterns() {
+        return summary::run(command, &parsed);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");
     let mut printer = Printer::new(&command.output)?;
@@ -122,7 +125,14 @@ impl PipedRecord {
             let is_highlighted = mark != LineKind::Context;
             let safe = if printer.output.terminal { visible_lines(line) } else { line.to_owned() };
             let text = if is_highlighted { printer.formatter().highlighted(&safe) } else { safe };
-            printer.output.line(&format!("{}{text}", if index == 0 { first } else { others }))?;
+            let line = match index {
+                0 if self.fields.is_empty() => format!("{first}{text}"),
+                0 => {
+                    format!("{first}{text}  {}", printer.formatter().dimmed(&visible(&self.fields)))
+                }
+                _ => format!("{others}{text}"),
+            };
+            printer.output.line(&line)?;
         }
         Ok(())
     }

@@ -40,6 +40,8 @@ pub(crate) struct RecordFormatter {
     pub(crate) paint: TextStyler,
     /// Searched text to highlight.
     pub(crate) highlight: Option<Regex>,
+    /// The attributes that the steps of the query set. They come first, so that they are not cut.
+    pub(crate) set_names: Vec<String>,
     /// Width of the terminal, to which attributes are cut. `None` prints everything.
     pub(crate) columns: Option<usize>,
 }
@@ -90,7 +92,7 @@ impl RecordFormatter {
         let first = self.wrapped(&first, before, indentation);
         let mut lines: Vec<String> = first.iter().map(|line| self.highlighted(line)).collect();
         lines[0].insert_str(0, &format!("{level} {service}"));
-        let details = details(record, with_ids);
+        let details = details(record, with_ids, &self.set_names);
         let last = lines.len() - 1;
         let used = if last == 0 { before } else { indentation } + width(&first[last]) + 2;
         let left = self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(used));
@@ -122,6 +124,11 @@ impl RecordFormatter {
             }
             None => vec![line.to_owned()],
         }
+    }
+
+    /// A text in the style of attributes.
+    pub(crate) fn dimmed(&self, text: &str) -> String {
+        self.paint.on(DIM, text)
     }
 
     /// The text with the searched words in colour.
@@ -282,7 +289,7 @@ fn visible_with_tabs(line: &str) -> String {
 }
 
 /// Request ids, then attributes, then the trace id: what comes last is cut first.
-fn details(record: &Record, with_ids: bool) -> String {
+fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
     let is_id = |value: &Value| match value {
         Value::String(text) => {
             record.request_ids.contains(text) || record.trace_id.as_ref() == Some(text)
@@ -296,9 +303,11 @@ fn details(record: &Record, with_ids: bool) -> String {
         }
         _ => false,
     };
-    let attributes = record
-        .attributes
-        .iter()
+    let (set, stored): (Vec<_>, Vec<_>) =
+        record.attributes.iter().partition(|(key, _)| set_names.contains(key));
+    let set = set.into_iter().map(|(key, value)| (key.as_str(), plain(value)));
+    let attributes = stored
+        .into_iter()
         // The original line says the same as the text, and the path is the same in every line.
         .filter(|(key, _)| !matches!(key.as_str(), "log.record.original" | "log.file.path"))
         .filter(|(_, value)| !is_id(value))
@@ -308,7 +317,8 @@ fn details(record: &Record, with_ids: bool) -> String {
     let is_new = |id: &&String| with_ids && !text.contains(id.as_str());
     let requests = record.request_ids.iter().filter(is_new).map(|id| ("request_id", id.clone()));
     let trace = record.trace_id.iter().filter(is_new).map(|id| ("trace_id", id.clone()));
-    let pairs: Vec<String> = requests
+    let pairs: Vec<String> = set
+        .chain(requests)
         .chain(attributes)
         .chain(trace)
         .map(|(key, value)| format!("{}={}", visible(key), quoted(&value)))

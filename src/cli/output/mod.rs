@@ -68,9 +68,11 @@ impl Printer {
         Ok(Printer::to(arguments.paged_stdout()?, arguments))
     }
 
-    /// Highlights the words that `query` searches for.
+    /// Highlights the words that `query` searches for, and the fields that its steps set.
     pub(crate) fn highlight(&mut self, query: &str) {
         self.formatter.highlight = highlight::searched_text(query);
+        let query = needle_query::Query::parse(query).unwrap_or_default();
+        self.formatter.set_names = query.written_names().into_iter().map(str::to_owned).collect();
     }
 
     /// To somewhere else.
@@ -79,6 +81,7 @@ impl Printer {
             formatter: RecordFormatter {
                 paint: output.paint,
                 highlight: None,
+                set_names: Vec::new(),
                 columns: arguments.columns(&output),
             },
             service_columns: 0,

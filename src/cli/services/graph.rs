@@ -31,6 +31,7 @@ pub(super) fn run(
     for note in notes(&graph) {
         command.output.note(&note);
     }
+    command.output.notes(&graph.notes);
     Ok(verdict(!graph.edges.is_empty(), &graph.completeness, command.allow_partial))
 }
 

@@ -17,7 +17,7 @@ use super::arguments::{
 };
 use super::client::{Client, Search};
 use super::output::{LineKind, Printer, commas};
-use super::response_reader::Record;
+use super::response_reader::{Record, oldest_first};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal;
 use sse::{Event, EventStream};
@@ -168,14 +168,15 @@ impl Tail {
             let record: Record = serde_json::from_str(raw.get())?;
             self.printed.insert(record.key());
             if search.newest_first {
-                records.push(raw);
+                records.push((raw, record));
             } else {
                 self.printer.record(&raw, LineKind::None)?;
             }
             self.seen += 1;
         }
-        self.printer.align(records.iter().map(AsRef::as_ref));
-        for raw in records.iter().rev() {
+        self.printer.align(records.iter().map(|(raw, _)| raw.as_ref()));
+        oldest_first(&mut records);
+        for (raw, _) in &records {
             self.printer.record(raw, LineKind::None)?;
         }
         Ok(())
@@ -222,7 +223,7 @@ impl Tail {
                 let raw: Box<RawValue> = serde_json::from_str(&event.data)
                     .context("the server sent a record that cannot be read")?;
                 let is_printed = !self.printed.is_empty()
-                    && self.printed.remove(&serde_json::from_str::<Record>(raw.get())?.key());
+                    && self.printed.contains(&serde_json::from_str::<Record>(raw.get())?.key());
                 if !is_printed {
                     self.printer.record(&raw, LineKind::None)?;
                     self.seen += 1;

@@ -331,6 +331,7 @@ impl<'a> Waterfall<'a> {
         let mut has_inferred = false;
         let mut hidden = 0;
         let formatter = RecordFormatter {
+            set_names: Vec::new(),
             paint: self.paint,
             highlight: None,
             columns: self.look.is_shortened.then_some(self.look.columns),

@@ -6,7 +6,7 @@ use anyhow::bail;
 use jiff::{Timestamp, Zoned};
 use needle_ingest::{IngestSettings, Previewer};
 use needle_storage::model::{
-    LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, ValueKind,
+    LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, Value, ValueKind,
 };
 use needle_storage::predicate::Predicate;
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
@@ -14,9 +14,11 @@ use serde_json::value::RawValue;
 
 use super::super::super::arguments::TimeRange;
 use super::super::super::arguments::parse_query;
+use super::super::super::output::{logfmt_pairs, shown};
 use super::super::super::send::{LineBody, LineOptions, Reader, for_each_body};
 use super::super::GrepCommand;
 use super::PACE;
+use super::steps::{Outcome, ReadRecord, Steps};
 use crate::terminal::note;
 
 /// A record of the pipe.
@@ -28,11 +30,21 @@ pub(super) struct PipedRecord {
     pub(super) json: Option<Box<RawValue>>,
     /// Its request ids and its trace id, if they are needed.
     pub(super) ids: Vec<String>,
+    /// The fields that steps have set, as they are printed behind its first line.
+    pub(super) fields: String,
+    /// Its position after `sort`; otherwise 0.
+    pub(super) rank: usize,
 }
 
 /// Reads records and applies the query.
 pub(super) struct RecordReader {
     predicate: Predicate,
+    steps: Option<Steps>,
+    /// Whether a step decides the order of the matches.
+    is_sorted: bool,
+    /// Whether the records stay in their order nevertheless, because others are printed with them.
+    keeps_order: bool,
+    is_quiet: bool,
     range: TimeRange,
     previewer: Previewer,
     prints_lines: bool,
@@ -42,6 +54,8 @@ pub(super) struct RecordReader {
 
 /// Takes each record, and `None` when all that have arrived were passed on.
 type TakeRecord<'t> = dyn FnMut(Option<PipedRecord>) -> anyhow::Result<ControlFlow<()>> + 't;
+
+type MakeRecord<'m, T> = dyn Fn(String, bool, &dyn Fn() -> Record) -> anyhow::Result<T> + 'm;
 
 impl RecordReader {
     /// Reads the query and the time range.
@@ -53,9 +67,14 @@ impl RecordReader {
         let now = Zoned::now().with_time_zone(command.output.timezone.clone());
         let query = parse_query(query)?;
         query.notes().iter().for_each(|text| command.output.note(text));
+        let range = command.time.range(&now)?;
         Ok(RecordReader {
             predicate: query.filter().clone(),
-            range: command.time.range(&now)?,
+            steps: Steps::of(&query, range),
+            is_sorted: query.sorts(),
+            keeps_order: command.request || command.context() != (0, 0),
+            is_quiet: command.output.quiet,
+            range,
             previewer: Previewer::new(IngestSettings::default()),
             prints_lines,
             needs_ids: command.ids || command.request,
@@ -65,6 +84,9 @@ impl RecordReader {
 
     /// Passes on all records of `input`, until it ends or `take` breaks.
     pub(super) fn for_each(&self, input: Reader, take: &mut TakeRecord<'_>) -> anyhow::Result<()> {
+        if let Some(steps) = self.steps.as_ref().filter(|steps| steps.need_all) {
+            return self.for_each_at_end(steps, input, take);
+        }
         let mut last_matched = false;
         for_each_body("stdin", input, self.options.clone(), PACE, &mut |mut body| {
             if last_matched && self.prints_lines {
@@ -84,7 +106,86 @@ impl RecordReader {
         })
     }
 
+    /// Keeps the input in memory until its end, for steps whose result depends on all of it.
+    fn for_each_at_end(
+        &self,
+        steps: &Steps,
+        input: Reader,
+        take: &mut TakeRecord<'_>,
+    ) -> anyhow::Result<()> {
+        let mut all: Vec<ReadRecord> = Vec::new();
+        for_each_body("stdin", input, self.options.clone(), PACE, &mut |mut body| {
+            if let Some(last) = all.last_mut().filter(|_| self.prints_lines) {
+                let lines = continuation(&mut body);
+                last.lines.extend(["\n", &lines].into_iter().filter(|_| !lines.is_empty()));
+            }
+            all.extend(self.read(body, &|lines, is_match, record| {
+                Ok(ReadRecord { lines, is_match, record: record() })
+            })?);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        let mut records = self.after_steps(steps, all)?;
+        if self.is_sorted && !self.keeps_order {
+            records.retain(|record| record.is_match);
+            records.sort_by_key(|record| record.rank);
+        }
+        for record in records {
+            if take(Some(record))?.is_break() {
+                return Ok(());
+            }
+        }
+        take(None).map(drop)
+    }
+
     fn records(&self, body: LineBody) -> anyhow::Result<Vec<PipedRecord>> {
+        match &self.steps {
+            Some(steps) => self.after_steps(
+                steps,
+                self.read(body, &|lines, is_match, record| {
+                    Ok(ReadRecord { lines, is_match, record: record() })
+                })?,
+            ),
+            None => {
+                self.read(body, &|lines, is_match, record| self.record(lines, is_match, record))
+            }
+        }
+    }
+
+    /// A match for each row that the steps make. The other records can be their context.
+    fn after_steps(
+        &self,
+        steps: &Steps,
+        read: Vec<ReadRecord>,
+    ) -> anyhow::Result<Vec<PipedRecord>> {
+        let (outcomes, notes) = steps.run(read)?;
+        notes.iter().filter(|_| !self.is_quiet).for_each(|text| note(&shown(text)));
+        let mut records = Vec::new();
+        for Outcome { lines, record, rows } in outcomes {
+            if rows.is_empty() {
+                records.push(self.record(lines, false, || record.clone())?);
+                continue;
+            }
+            for (position, row) in rows {
+                let (body, fields): (Vec<_>, Vec<_>) =
+                    row.fields.iter().partition(|(name, _)| name == "body");
+                let lines = body.first().map_or_else(|| lines.clone(), |(_, body)| body.text());
+                let fields = fields.into_iter().filter(|(_, value)| *value != Value::Empty);
+                records.push(PipedRecord {
+                    fields: logfmt_pairs(
+                        fields
+                            .map(|(name, value)| (name.clone(), value.text()))
+                            .collect::<Vec<_>>(),
+                    ),
+                    rank: if self.is_sorted { position } else { 0 },
+                    ..self.record(lines, true, || row.applied_to(record.clone()))?
+                });
+            }
+        }
+        Ok(records)
+    }
+
+    /// What `make` makes of the lines of each record, of whether it matches, and of the record.
+    fn read<T>(&self, body: LineBody, make: &MakeRecord<'_, T>) -> anyhow::Result<Vec<T>> {
         let first_line = body.first_line;
         let (body, head_lines) = body.joined();
         if body.is_empty() {
@@ -113,7 +214,7 @@ impl RecordReader {
         let records = preview.lines.into_iter().enumerate().map(|(row, lines)| {
             let is_match =
                 self.is_in_range(view.time(row)) && holds(&self.predicate, &view, &texts, row);
-            self.record(lines, is_match, || view.record(row))
+            make(lines, is_match, &|| view.record(row))
         });
         records.collect()
     }
@@ -147,7 +248,7 @@ impl RecordReader {
 
 impl PipedRecord {
     fn of_lines(lines: String, is_match: bool) -> PipedRecord {
-        PipedRecord { lines, is_match, json: None, ids: Vec::new() }
+        PipedRecord { lines, is_match, json: None, ids: Vec::new(), fields: String::new(), rank: 0 }
     }
 }
 

@@ -53,14 +53,13 @@ pub(super) fn print(
     })?;
     let Requests { records, names, .. } = requests;
     let mut order: Vec<usize> = Vec::new();
-    for (_, group) in records.iter().filter(|(record, _)| record.is_match) {
+    let mut matches: Vec<_> = records.iter().filter(|(record, _)| record.is_match).collect();
+    matches.sort_by_key(|(record, _)| record.rank);
+    for (_, group) in &matches {
         order.extend(group.filter(|group| !order.contains(group)));
     }
-    let alone: Vec<&PipedRecord> = records
-        .iter()
-        .filter(|(record, group)| record.is_match && group.is_none())
-        .map(|(record, _)| record)
-        .collect();
+    let alone: Vec<&PipedRecord> =
+        matches.iter().filter(|(_, group)| group.is_none()).map(|(record, _)| record).collect();
     let is_found = !order.is_empty() || !alone.is_empty();
     if command.output.quiet {
         return Ok(is_found);

@@ -13,7 +13,7 @@ use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use jiff::Zoned;
 use needle_ingest::{Ingest, IngestSettings, decoder};
-use needle_query::QueryEngine;
+use needle_query::{Query, QueryEngine};
 use needle_storage::model::Tenant;
 use needle_storage::{Durability, Store, StoreSettings};
 use needle_web::{Web, WebSettings};
@@ -27,7 +27,7 @@ use super::super::super::response_reader::Patterns;
 use super::super::super::send::{self, LineBody, LineOptions, Pace, for_each_body};
 use super::super::super::table::Table;
 use super::super::GrepCommand;
-use super::super::aggregate::refuse_flags_of_records;
+use super::super::aggregate::{self, refuse_flags_of_records};
 use crate::exit::ExitStatus;
 
 /// Nothing is printed before the end of the input, so that its lines are read in large bodies.
@@ -39,12 +39,11 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// The exit code after Ctrl-C, as shells have it.
 const INTERRUPTED: i32 = 130;
 
-/// Runs a query with a pipe.
-pub(super) fn run(command: &GrepCommand, query: &str) -> anyhow::Result<ExitStatus> {
+/// Runs a query that makes a table or patterns.
+pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitStatus> {
     let now = Zoned::now().with_time_zone(command.output.timezone.clone());
     let mut parameters = command.time.range(&now)?.parameters();
-    let selection = patterns::piped(query);
-    if selection.is_none() {
+    if query.makes_table() {
         refuse_flags_of_records(command)?;
     }
     let server = TemporaryServer::start()?;
@@ -54,13 +53,12 @@ pub(super) fn run(command: &GrepCommand, query: &str) -> anyhow::Result<ExitStat
         count += 1;
         server.import(body, count).map(|()| ControlFlow::Continue(()))
     })?;
-    let Some(selection) = selection else {
-        parameters.push(("q", query.to_owned()));
+    if query.makes_table() {
+        parameters.extend(aggregate::parameters(command, query));
         let table: Table = server.get("/api/v1/aggregate", &parameters)?;
-        let table = if command.chart { table.charted() } else { table };
-        return table.print(&command.output, command.allow_partial);
-    };
-    parameters.push(("q", selection.to_owned()));
+        return aggregate::print(command, query, table);
+    }
+    parameters.push(("q", query.text().to_owned()));
     parameters
         .extend(command.limit.filter(|limit| *limit > 0).map(|limit| ("limit", limit.to_string())));
     let found: Patterns = server.get("/api/v1/patterns", &parameters)?;

@@ -140,3 +140,26 @@ fn a_match_is_printed_while_the_pipe_is_open() {
     assert_eq!(try_grep(&["-m1", "error"], input).unwrap().1, "ERROR no stock\n");
     drop(sender);
 }
+
+#[test]
+fn steps_set_fields_behind_the_lines_and_decide_their_order() {
+    let lines = "read took 7 ms\nidle\nwrite took 90 ms\nread took 3 ms\n";
+    let printed = |steps: &str, flags: &[&str]| {
+        let query = format!("| parse 'took <ms> ms' | {steps}");
+        grep(&[&[query.as_str()], flags].concat(), lines).1
+    };
+    assert_eq!(printed("where ms>5", &[]), "read took 7 ms  ms=7\nwrite took 90 ms  ms=90\n");
+    assert_eq!(printed("where ms>5", &["-c"]), "2\n");
+    assert_eq!(printed("where ms>9", &["-B", "1"]), "  idle\n> write took 90 ms  ms=90\n");
+    assert_eq!(printed("where ms>9 | set body = 'slow'", &[]), "slow  ms=90\n");
+    assert_eq!(printed("where ms>0 | sort ms", &["-o", "csv", "--fields", "ms"]), "ms\n3\n7\n90\n");
+}
+
+#[test]
+fn relations_see_the_lines_that_the_filter_does_not_match() {
+    let lines = "level=info request_id=order-4711 msg=placed\n\
+        level=info request_id=order-4712 msg=placed\n\
+        level=error request_id=order-4712 msg=declined\n";
+    let printed = grep(&["placed | where journey(declined)"], lines).1;
+    assert_eq!(printed, "level=info request_id=order-4712 msg=placed\n");
+}
