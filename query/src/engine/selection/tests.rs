@@ -161,8 +161,10 @@ fn patterns_and_their_samples_have_the_body_that_steps_set() {
 fn both_queries_of_a_comparison_have_steps() {
     let side = |service, text| (0..40).map(move |at| Row { service, ..log(at, text, &[]) });
     let span = Row { span: true, ..log(0, "pay", &[]) };
-    let rows: Vec<Row> =
-        side("till", "read took 7 ms").chain(side("shelf", "write took 9 ms")).chain([span]).collect();
+    let rows: Vec<Row> = side("till", "read took 7 ms")
+        .chain(side("shelf", "write took 9 ms"))
+        .chain([span])
+        .collect();
     let store = TestStore::of(&rows);
     let compared = |text: &str, baseline: Option<&str>| {
         let (baseline, query) = (baseline.map(query), query(text));
@@ -191,7 +193,8 @@ fn routes_that_follow_ids_begin_with_the_records_that_pass_the_steps() {
 fn steps_without_memory_are_refused_with_the_name_of_the_limit() {
     let store = store();
     let settings = QuerySettings { sql_memory_bytes_max: 16, ..QuerySettings::default() };
-    let engine = QueryEngine::with_settings(store.store.clone(), settings, &mut Registry::default());
+    let engine =
+        QueryEngine::with_settings(store.store.clone(), settings, &mut Registry::default());
     let tenant = Tenant::default();
     let request = FieldsRequest { query: query("| limit 1 by body"), ..FieldsRequest::default() };
     let errors = [
@@ -239,7 +242,8 @@ fn a_tail_refuses_by_name_what_needs_other_records() {
         ("a | count()", "a table", 2),
     ] {
         let tail = engine.tail(&tenant, query(text), None, 0, Duration::from_secs(1));
-        let Err(QueryError::Language { message, position, .. }) = store.runtime.block_on(tail) else {
+        let Err(QueryError::Language { message, position, .. }) = store.runtime.block_on(tail)
+        else {
             panic!("{text} is not refused")
         };
         assert!(message.contains(name) && position == at, "{text}: {message} at {position}");
