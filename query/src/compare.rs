@@ -374,7 +374,7 @@ mod tests {
 
     #[test]
     fn the_message_of_a_status_goes_with_the_status() {
-        let plan = plan_of(&request("has:error")).expect("a plan");
+        let plan = ComparePlan::of(&request("has:error")).expect("a plan");
         assert!(plan.queries(&ComparedPlace::Column(column::STATUS_MESSAGE)));
     }
 

@@ -144,8 +144,7 @@ impl StepParser<'_> {
             Some(name) => name,
             None => self.scanner.take(self.scanner.word().len(), MarkKind::Text).to_owned(),
         };
-        let offset = || jiff::fmt::temporal::DateTimeParser::new().parse_time_zone(&name);
-        TimeZone::get(&name).or_else(|_| offset()).map_err(|_| {
+        crate::language::zone::zone_of(&name).map_err(|_| {
             let message = format!(
                 "`{}` is not a time zone: write it as in 'Europe/Berlin', 'UTC' or '+05:30'",
                 shown(&name)
