@@ -110,7 +110,7 @@ fn a_first_page_reads_only_the_times_that_it_needs() {
         let page = ask!(store, search, SearchRequest { order: Order::Ascending, ..request });
         page.map(|page| (page.records.len(), page.completeness.state)).unwrap()
     };
-    assert_eq!(state(3), (3, CompletenessState::Complete));
+    assert_eq!(state(2), (2, CompletenessState::Complete));
     assert_eq!(state(10), (4, CompletenessState::Partial));
     let request = HistogramRequest { query: query(TOOK), ..HistogramRequest::default() };
     assert_eq!(ask!(store, histogram, request).unwrap().completeness.shards_failed, 1);

@@ -123,7 +123,7 @@ impl Snapshot {
             let repeats = rows.windows(2).any(|pair| pair[0].record_id == pair[1].record_id);
             if !repeats && rows.iter().all(|row| row.fields.is_empty()) {
                 let stored = Predicate::And(vec![predicate.clone(), among(rows)]);
-                return self.sweep_stored(&stored, columns.clone(), cancelled, sink);
+                return self.sweep_stored(&stored, columns.clone(), cancelled, &mut RowsOnly(sink));
             }
             self.derive(rows, &all_columns, cancelled, &mut |batch| {
                 if !sink.wants(batch.time_min, batch.time_max) {
@@ -184,6 +184,34 @@ impl Snapshot {
 
 fn among(rows: &[DerivedRow]) -> Predicate {
     Predicate::Among(Arc::new(rows.iter().map(|row| (row.record_id, row.time)).collect()))
+}
+
+/// Keeps a sink from counting the summary of a shard: the sink knows only its own predicate, and
+/// the summary also has the records that are not in the chunk.
+struct RowsOnly<'a>(&'a mut dyn RowSink);
+
+impl RowSink for RowsOnly<'_> {
+    fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.0.wants(time_min, time_max)
+    }
+
+    fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.0.bounds_suffice(time_min, time_max)
+    }
+
+    fn take_between(
+        &mut self,
+        view: &RecordsView<'_>,
+        rows: &[u32],
+        min: UnixNanos,
+        max: UnixNanos,
+    ) {
+        self.0.take_between(view, rows, min, max);
+    }
+
+    fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {
+        self.0.take(view, rows, numbers);
+    }
 }
 
 /// Turns stored rows into batches of derived records.
