@@ -59,6 +59,8 @@ impl ComparePlan {
         match predicate {
             // The status codes of spans say why they failed.
             _ if is_on_status_of_logs(predicate) => {}
+            // The method and the path of an access line may tell failed requests from the others.
+            _ if crate::requests::is_resolved(predicate) => self.queried.push(Field::Status),
             Predicate::And(inner) | Predicate::Or(inner) => {
                 inner.iter().for_each(|predicate| self.note(predicate));
             }
@@ -75,6 +77,7 @@ impl ComparePlan {
             | Predicate::HasId(_)
             | Predicate::HasResource
             | Predicate::IsRoot
+            | Predicate::IsRequest { .. }
             | Predicate::Among(_)
             | Predicate::HasException => {}
         }

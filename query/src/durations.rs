@@ -1,9 +1,10 @@
 //! Collects durations and computes their percentiles: exactly while there are few, otherwise from
-//! narrow buckets.
+//! narrow buckets. A percentile is interpolated between the two nearest ranks, as in a pipe.
 
 use std::collections::BTreeMap;
 
-use crate::limits::DURATIONS_EXACT_MAX;
+use crate::limits::{DURATIONS_EXACT_MAX, DURATIONS_SHARED_MAX};
+use crate::response::Percentiles;
 
 /// The width of a bucket is at most this fraction (1/128) of its values. The middle is then off by
 /// at most half of that.
@@ -24,62 +25,59 @@ impl Default for Durations {
     }
 }
 
-/// The percentiles in responses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Percentiles {
-    pub(crate) p50_ns: Option<i64>,
-    pub(crate) p95_ns: Option<i64>,
-    pub(crate) p99_ns: Option<i64>,
-    /// Whether the percentiles are exact. Otherwise they are computed from buckets.
-    pub(crate) exact: bool,
+/// The number of durations that a query keeps beyond [`DURATIONS_EXACT_MAX`] of each collection.
+#[derive(Debug, Default)]
+pub(crate) struct ExactBudget {
+    used: usize,
 }
 
 impl Durations {
-    pub(crate) fn add(&mut self, duration_ns: i64) {
+    pub(crate) fn add(&mut self, duration_ns: i64, budget: &mut ExactBudget) {
         match self {
-            Durations::Exact(all) if all.len() == DURATIONS_EXACT_MAX => {
-                let mut buckets = BTreeMap::new();
-                all.iter()
-                    .for_each(|known_ns| *buckets.entry(bucket_of(*known_ns)).or_default() += 1);
-                *self = Durations::Rounded(buckets);
-                self.add(duration_ns);
+            Durations::Exact(all) if all.len() < DURATIONS_EXACT_MAX => all.push(duration_ns),
+            Durations::Exact(all) if budget.used < DURATIONS_SHARED_MAX => {
+                budget.used += 1;
+                all.push(duration_ns);
             }
-            Durations::Exact(all) => all.push(duration_ns),
+            Durations::Exact(all) => {
+                budget.used -= all.len() - DURATIONS_EXACT_MAX;
+                let mut buckets = BTreeMap::new();
+                for known_ns in all.iter().chain([&duration_ns]) {
+                    *buckets.entry(bucket_of(*known_ns)).or_default() += 1;
+                }
+                *self = Durations::Rounded(buckets);
+            }
             Durations::Rounded(buckets) => *buckets.entry(bucket_of(duration_ns)).or_default() += 1,
         }
     }
 
-    /// The percentiles by nearest rank: the smallest value that is not exceeded by this percentage.
-    pub(crate) fn percentiles(self) -> Percentiles {
-        let exact = matches!(self, Durations::Exact(_));
-        let [p50_ns, p95_ns, p99_ns] = match self {
-            Durations::Exact(mut all) => {
-                all.sort_unstable();
-                [50, 95, 99]
-                    .map(|percent| all.get(rank(all.len() as u64, percent) as usize).copied())
-            }
-            Durations::Rounded(buckets) => {
-                let count = buckets.values().sum();
-                [50, 95, 99].map(|percent| nearest(&buckets, rank(count, percent)))
-            }
+    pub(crate) fn percentiles(mut self) -> Percentiles {
+        let (count, exact) = match &self {
+            Durations::Exact(all) => (all.len() as u64, true),
+            Durations::Rounded(buckets) => (buckets.values().sum(), false),
         };
+        let [p50_ns, p95_ns, p99_ns] = [0.5, 0.95, 0.99].map(|share| {
+            let rank = share * count.checked_sub(1)? as f64;
+            let (low, high) = (self.at(rank as u64)? as f64, self.at(rank.ceil() as u64)? as f64);
+            Some((low + (high - low) * rank.fract()).round() as i64)
+        });
         Percentiles { p50_ns, p95_ns, p99_ns, exact }
     }
-}
 
-/// The index of a percentile among `count` sorted values.
-fn rank(count: u64, percent: u64) -> u64 {
-    (count * percent).div_ceil(100).saturating_sub(1)
-}
-
-/// The middle of the bucket that contains the value at this index.
-fn nearest(buckets: &BTreeMap<u32, u64>, rank: u64) -> Option<i64> {
-    let mut before = 0;
-    let found = buckets.iter().find(|(_, count)| {
-        before += **count;
-        before > rank
-    });
-    found.map(|(bucket, _)| middle_of(*bucket))
+    /// The duration with this index in ascending order, or the middle of its bucket.
+    fn at(&mut self, rank: u64) -> Option<i64> {
+        match self {
+            Durations::Exact(all) => Some(*all.select_nth_unstable(rank as usize).1),
+            Durations::Rounded(buckets) => {
+                let mut before = 0;
+                let found = buckets.iter().find(|(_, count)| {
+                    before += **count;
+                    before > rank
+                });
+                found.map(|(bucket, _)| middle_of(*bucket))
+            }
+        }
+    }
 }
 
 /// Each small duration has its own bucket. Larger ones share a bucket if their leading bits are
@@ -104,18 +102,18 @@ mod tests {
     use super::*;
 
     fn percentiles(durations_ns: impl IntoIterator<Item = i64>) -> Percentiles {
-        let mut durations = Durations::default();
-        durations_ns.into_iter().for_each(|duration_ns| durations.add(duration_ns));
+        let (mut durations, mut budget) = (Durations::default(), ExactBudget::default());
+        durations_ns.into_iter().for_each(|duration_ns| durations.add(duration_ns, &mut budget));
         durations.percentiles()
     }
 
     #[test]
-    fn percentiles_are_by_nearest_rank() {
-        let of_hundred = percentiles(1..=100);
+    fn percentiles_are_interpolated() {
         assert_eq!(
-            of_hundred,
-            Percentiles { p50_ns: Some(50), p95_ns: Some(95), p99_ns: Some(99), exact: true }
+            percentiles([1_000, 100]),
+            Percentiles { p50_ns: Some(550), p95_ns: Some(955), p99_ns: Some(991), exact: true }
         );
+        assert_eq!(percentiles([i64::MIN + 1, i64::MAX]).p50_ns, Some(0));
         assert_eq!(percentiles([7]).p99_ns, Some(7));
         assert_eq!(percentiles([]).p50_ns, None);
         assert_eq!(percentiles([-5, -5, 3]).p50_ns, Some(-5));
@@ -138,7 +136,9 @@ mod tests {
 
     #[test]
     fn many_durations_are_rounded_and_marked_as_such() {
-        let many = (DURATIONS_EXACT_MAX as i64 + 1) * 1_000;
+        let kept = (DURATIONS_EXACT_MAX + DURATIONS_SHARED_MAX) as i64;
+        assert!(percentiles(0..kept).exact);
+        let many = (kept + 1) * 1_000;
         let rounded = percentiles((0..many).step_by(1_000));
         assert!(!rounded.exact);
         for (found, wanted) in [

@@ -8,6 +8,7 @@ mod journey_source;
 mod journeys;
 mod pages;
 mod report;
+mod requests;
 mod selection;
 mod tables;
 mod tails;
@@ -19,7 +20,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use needle_sql::Executor;
 use needle_storage::model::{Tenant, UnixNanos};
-use needle_storage::predicate::{IdKind, IdTest, Predicate};
+use needle_storage::predicate::{IdKind, IdTest};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
@@ -28,12 +29,12 @@ use crate::graph::GraphScope;
 use crate::journey_cache::JourneyCache;
 use crate::language::Query;
 use crate::metrics::Metrics;
+use crate::requests::Reader;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer, HistogramRequest,
-    PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer,
+    PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
 };
-use crate::services::ServiceStats;
 use crate::table::Table;
 use crate::{fields, graph, histogram, neighbor_clocks, search, services, sql};
 use context::QueryContext;
@@ -257,17 +258,14 @@ impl QueryEngine {
     pub async fn services(
         &self,
         tenant: &Tenant,
-        start: Option<UnixNanos>,
-        end: Option<UnixNanos>,
+        request: ServicesRequest,
     ) -> Result<ServicesAnswer, QueryError> {
-        self.run("services", tenant, move |context| {
-            let mut stats = ServiceStats::default();
-            let scan = services::scan(start, end, &Predicate::All);
-            let coverage =
-                context.snapshot.scan_columns(&scan, &context.cancelled(), &mut |view, rows| {
-                    stats.add(view, rows);
-                })?;
-            Ok(stats.answer(start, end, &coverage))
+        self.answer("services", tenant, move |context| {
+            let ServicesRequest { query, start, end } = request;
+            let predicate = context.select(&query, start, end)?.stored()?;
+            let cancelled = context.cancelled();
+            let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
+            Ok(services::answer(reader, &predicate)?)
         })
         .await
     }

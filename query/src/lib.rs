@@ -28,6 +28,7 @@ mod patterns;
 mod peer_names;
 mod prefer_ids;
 mod query_ids;
+mod requests;
 mod response;
 mod search;
 mod services;

@@ -61,9 +61,15 @@ pub(crate) const VALUES: usize = 20;
 /// Largest number of field values that are counted separately.
 pub(crate) const VALUES_MAX: usize = 1_000;
 
-/// Durations of one service, or of the calls between two, that are kept for exact percentiles. More
-/// durations are counted in buckets.
+/// Durations of one service, or of the calls between two, that are always kept for exact
+/// percentiles.
 pub(crate) const DURATIONS_EXACT_MAX: usize = if cfg!(test) { 1_000 } else { 1 << 16 };
+/// Further durations that all of them share in one query. More are counted in buckets.
+pub(crate) const DURATIONS_SHARED_MAX: usize = if cfg!(test) { 2_000 } else { 1 << 22 };
+/// Records that are grouped into requests at a time, unless more lie within one minute.
+pub(crate) const REQUEST_WINDOW_RECORDS: u64 = if cfg!(test) { 40 } else { 1 << 20 };
+/// Requests of entry spans and of ids in logs that `is:request` selects.
+pub(crate) const REQUESTS_LISTED_MAX: usize = if cfg!(test) { 500 } else { 1 << 22 };
 /// Services that are counted separately.
 pub(crate) const SERVICES_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 

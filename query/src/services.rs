@@ -1,14 +1,17 @@
-//! Computes the number of records, the error ratio and the latency of each service.
+//! Computes the numbers of each service: its records, and its requests.
 
 use std::collections::HashMap;
 
-use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, UnixNanos, column};
+use needle_storage::model::{RecordsView, Signal, StatusCode, UnixNanos, column};
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, Coverage};
+use needle_storage::{ColumnScan, ReadError};
 
-use crate::durations::{Durations, Percentiles};
+use crate::durations::{Durations, ExactBudget};
 use crate::limits::SERVICES_MAX;
-use crate::response::{CompletenessState, ServiceSummary, ServicesAnswer};
+use crate::requests::{Reader, RequestStats, Sent, Tally, serves_request};
+use crate::response::{
+    CompletenessState, Percentiles, RequestSummary, ServiceSummary, ServicesAnswer,
+};
 use crate::search::completeness;
 
 /// The columns that are read.
@@ -20,6 +23,39 @@ const COLUMNS: [&str; 6] = [
     column::STATUS_CODE,
     column::DURATION,
 ];
+
+/// The services with records that match a predicate, by name. Rates of records are over the time
+/// range, or where it is open, over that of the matching records.
+pub(crate) fn answer(
+    reader: Reader<'_>,
+    predicate: &Predicate,
+) -> Result<ServicesAnswer, ReadError> {
+    let mut stats = ServiceStats::default();
+    reader.scan(predicate, &COLUMNS, None, &mut |view, rows| stats.add(view, rows))?;
+    let from = reader.start.or(stats.first).unwrap_or_default();
+    let to = reader.end.or(stats.last).unwrap_or(from);
+    let seconds = to.since(from).max(0) as f64 / 1e9;
+
+    let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
+    let mut requests = RequestStats::default();
+    for (name, number) in &stats.numbers {
+        requests.add_served(name, std::mem::take(&mut stats.services[*number].served));
+    }
+    let mut requests = requests.finish(&reader, predicate, census)?;
+
+    let mut completeness = completeness(&reader.coverage());
+    if let Some(beyond) = stats.overflow() {
+        completeness.state = CompletenessState::Partial;
+        completeness.reasons.push(beyond);
+    }
+    let summary = |(name, number): (String, usize)| {
+        let requests = requests.remove(&name).unwrap_or_default();
+        std::mem::take(&mut stats.services[number]).summary(name, seconds, requests)
+    };
+    let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
+    services.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(ServicesAnswer { services, seconds, notes: Vec::new(), completeness })
+}
 
 /// The scan for all records between two times that match a predicate.
 pub(crate) fn scan(
@@ -39,6 +75,7 @@ pub(crate) struct ServiceStats {
     overflow: u64,
     first: Option<UnixNanos>,
     last: Option<UnixNanos>,
+    budget: ExactBudget,
 }
 
 /// The counts of one service.
@@ -48,10 +85,11 @@ pub(crate) struct Service {
     pub(crate) logs: u64,
     pub(crate) errors: u64,
     last_seen: UnixNanos,
+    sent: Sent,
+    /// Its server and consumer spans.
+    served: Tally,
+    /// The durations of its spans, while it has none of those.
     durations: Durations,
-    /// Whether `durations` contains handled requests only. Until the first one, it contains all
-    /// spans.
-    handles_requests: bool,
 }
 
 impl ServiceStats {
@@ -74,7 +112,7 @@ impl ServiceStats {
                 }
             };
             match number {
-                Some(number) => self.services[number].add(view, row, time),
+                Some(number) => self.services[number].add(view, row, time, &mut self.budget),
                 None => self.overflow += 1,
             }
         }
@@ -108,150 +146,56 @@ impl ServiceStats {
             )
         })
     }
-
-    /// The services by name. Rates are over the requested time range, or where it is open, over
-    /// that of the records.
-    pub(crate) fn answer(
-        mut self,
-        start: Option<UnixNanos>,
-        end: Option<UnixNanos>,
-        coverage: &Coverage,
-    ) -> ServicesAnswer {
-        let from = start.or(self.first).unwrap_or_default();
-        let to = end.or(self.last).unwrap_or(from);
-        let seconds = to.since(from).max(0) as f64 / 1e9;
-        let mut completeness = completeness(coverage);
-        if let Some(beyond) = self.overflow() {
-            completeness.state = CompletenessState::Partial;
-            completeness.reasons.push(beyond);
-        }
-        let numbers = std::mem::take(&mut self.numbers).into_iter();
-        let mut services: Vec<ServiceSummary> = numbers
-            .map(|(name, number)| std::mem::take(&mut self.services[number]).summary(name, seconds))
-            .collect();
-        services.sort_by(|a, b| a.name.cmp(&b.name));
-        ServicesAnswer { services, seconds, completeness }
-    }
 }
 
 impl Service {
-    fn add(&mut self, view: &RecordsView<'_>, row: usize, time: UnixNanos) {
+    fn add(
+        &mut self,
+        view: &RecordsView<'_>,
+        row: usize,
+        time: UnixNanos,
+        budget: &mut ExactBudget,
+    ) {
         self.last_seen = self.last_seen.max(time);
-        match view.signal {
-            Signal::Logs => {
-                self.logs += 1;
-                self.errors += u64::from(view.severity(row).is_error());
-            }
-            Signal::Spans => {
-                self.spans += 1;
-                self.errors += u64::from(view.status(row) == Some(StatusCode::ERROR));
-                if let Some(duration_ns) = view.duration_ns(row) {
-                    self.add_duration(view.kind(row).unwrap_or_default(), duration_ns);
-                }
-            }
+        self.sent.add(view, row);
+        if view.signal == Signal::Logs {
+            self.logs += 1;
+            self.errors += u64::from(view.severity(row).is_error());
+            return;
+        }
+        let failed = view.status(row) == Some(StatusCode::ERROR);
+        self.spans += 1;
+        self.errors += u64::from(failed);
+        let duration_ns = view.duration_ns(row);
+        if view.kind(row).is_some_and(serves_request) {
+            self.served.add(time, failed, duration_ns, budget);
+        } else if let Some(duration_ns) = duration_ns.filter(|_| !self.sent.served_spans) {
+            self.durations.add(duration_ns, budget);
         }
     }
 
-    fn add_duration(&mut self, kind: SpanKind, duration_ns: i64) {
-        let handles = matches!(kind, SpanKind::SERVER | SpanKind::CONSUMER);
-        if handles && !self.handles_requests {
-            self.handles_requests = true;
-            self.durations = Durations::default();
-        }
-        if handles || !self.handles_requests {
-            self.durations.add(duration_ns);
-        }
-    }
-
-    fn summary(self, name: String, seconds: f64) -> ServiceSummary {
+    fn summary(self, name: String, seconds: f64, requests: RequestSummary) -> ServiceSummary {
         // A rate over less than a second would not be meaningful.
         const SECONDS_MIN: f64 = 1.0;
-        let records = (self.spans + self.logs) as f64;
-        let Percentiles { p50_ns, p95_ns, p99_ns, exact } = self.durations.percentiles();
+        let records = self.spans + self.logs;
+        let Percentiles { p50_ns, p95_ns, p99_ns, exact } = if self.sent.served_spans {
+            requests.percentiles
+        } else {
+            self.durations.percentiles()
+        };
         ServiceSummary {
             name,
             spans: self.spans,
             logs: self.logs,
             errors: self.errors,
-            rate: records / seconds.max(SECONDS_MIN),
-            error_ratio: self.errors as f64 / records,
+            rate: records as f64 / seconds.max(SECONDS_MIN),
+            error_ratio: self.errors as f64 / records as f64,
             p50_ns,
             p95_ns,
             p99_ns,
             exact,
             last_seen: self.last_seen,
+            requests,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use needle_storage::model::{
-        LogRow, LogsBuilder, RowIds, Severity, SpanId, SpanRow, SpansBuilder, TraceId,
-    };
-
-    use super::*;
-
-    #[test]
-    fn latency_is_that_of_handled_requests() {
-        let mut spans = SpansBuilder::with_capacity(4);
-        spans.set_service(Some("cart"));
-        let ids = RowIds {
-            trace_id: Some(TraceId([1; 16])),
-            span_id: Some(SpanId([1; 8])),
-            ..RowIds::default()
-        };
-        for (kind, duration_ns, status_code) in
-            [(3, 9_000_000_000, 0), (2, 10, 0), (2, 30, 2), (1, 5, 0)]
-        {
-            let start = UnixNanos(1_000_000_000);
-            let end = start.saturating_add_signed(duration_ns);
-            spans.append(&SpanRow {
-                start,
-                end,
-                ids,
-                kind,
-                status_code,
-                name: "x",
-                ..SpanRow::default()
-            });
-        }
-        let mut logs = LogsBuilder::with_capacity(1);
-        logs.set_service(Some("cart"));
-        logs.append(&LogRow {
-            timestamp: UnixNanos(3_000_000_000),
-            severity: Severity::ERROR,
-            ..LogRow::default()
-        });
-        let mut stats = ServiceStats::default();
-        let (spans, logs) = (spans.finish(), logs.finish());
-        stats.add(&RecordsView::new(Signal::Spans, &spans), &[0, 1, 2, 3]);
-        stats.add(&RecordsView::new(Signal::Logs, &logs), &[0]);
-
-        let answer = stats.answer(None, None, &Coverage::default());
-        assert_eq!(answer.seconds, 2.0);
-        let [cart] = answer.services.as_slice() else { panic!("one service") };
-        assert_eq!((cart.name.as_str(), cart.spans, cart.logs, cart.errors), ("cart", 4, 1, 2));
-        assert_eq!((cart.p50_ns, cart.p99_ns), (Some(10), Some(30)));
-        assert_eq!((cart.rate, cart.error_ratio), (2.5, 0.4));
-    }
-
-    #[test]
-    fn services_beyond_the_limit_are_reported_and_known_ones_are_still_counted() {
-        let mut stats = ServiceStats::default();
-        for name in (0..=SERVICES_MAX).map(|n| format!("s{n}")).chain(["s0".to_owned()]) {
-            let mut logs = LogsBuilder::with_capacity(1);
-            logs.set_service(Some(&name));
-            logs.append(&LogRow::default());
-            stats.add(&RecordsView::new(Signal::Logs, &logs.finish()), &[0]);
-        }
-        let answer = stats.answer(None, None, &Coverage::default());
-        assert_eq!((answer.services.len(), answer.services[0].logs), (SERVICES_MAX, 2));
-        assert_eq!(answer.completeness.state, CompletenessState::Partial);
-        assert!(
-            answer.completeness.reasons[0].starts_with("1 records belong to services"),
-            "{:?}",
-            answer.completeness
-        );
     }
 }

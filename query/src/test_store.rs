@@ -287,7 +287,7 @@ impl TestStore {
         self.append_decoded(|signal| decoded(rows, signal), part);
     }
 
-    fn append_decoded(&self, decoded: impl Fn(Signal) -> DecodedRequest, part: u8) {
+    pub(crate) fn append_decoded(&self, decoded: impl Fn(Signal) -> DecodedRequest, part: u8) {
         for (number, signal) in Signal::ALL.into_iter().enumerate() {
             let body = vec![part, number as u8].into();
             let format = BodyFormat::OtlpLogsJson;

@@ -58,6 +58,7 @@ pub(crate) enum Known {
 /// Calls `visit` for every condition that contains no other conditions.
 fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predicate)) {
     match predicate {
+        _ if crate::requests::is_resolved(predicate) => {}
         Predicate::And(inner) | Predicate::Or(inner) => {
             inner.iter().for_each(|inner| for_each_test(inner, visit));
         }

@@ -498,6 +498,16 @@ pub(crate) struct Service {
     #[serde(default = "yes")]
     pub(crate) percentiles_exact: bool,
     pub(crate) last_seen: Option<String>,
+    pub(crate) requests_from: Option<String>,
+    pub(crate) requests: u64,
+    pub(crate) failed_requests: u64,
+    pub(crate) request_rate: Option<f64>,
+    pub(crate) failed_share: Option<f64>,
+    pub(crate) request_p50_ns: Option<i64>,
+    pub(crate) request_p95_ns: Option<i64>,
+    pub(crate) request_p99_ns: Option<i64>,
+    #[serde(default = "yes")]
+    pub(crate) request_percentiles_exact: bool,
 }
 
 /// An answer of `GET /api/v1/services/graph`.

@@ -5,8 +5,8 @@ use std::cell::RefCell;
 use needle_storage::model::{Record, RecordId};
 use needle_storage::{Coverage, ReadError, RecordPlace, Snapshot};
 
+use crate::journey;
 use crate::neighbor_clocks::ClockReader;
-use crate::{graph, journey};
 
 /// What many journeys are read from.
 pub(crate) trait BulkReader: ClockReader {
@@ -34,7 +34,7 @@ impl<'a, R: BulkReader> Reading<'a, R> {
     }
 
     pub(super) fn cover(&self, coverage: Coverage) {
-        graph::cover(&mut self.coverage.borrow_mut(), coverage);
+        self.coverage.borrow_mut().include(coverage);
     }
 
     /// Notes that a journey reached a limit.

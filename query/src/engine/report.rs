@@ -10,8 +10,9 @@ use crate::error::QueryError;
 use crate::response::{
     CompareAnswer, Completeness, CompletenessState, CountAnswer, FieldValuesAnswer, FieldsAnswer,
     GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer, SearchAnswer,
-    TimeSpentAnswer,
+    ServicesAnswer, TimeSpentAnswer,
 };
+use crate::table::Table;
 
 /// The report of one query. Its clones share it.
 #[derive(Clone, Default)]
@@ -96,4 +97,4 @@ macro_rules! answers {
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
 answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
-answers!(JourneysAnswer);
+answers!(JourneysAnswer, ServicesAnswer, Table);

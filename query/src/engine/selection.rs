@@ -40,10 +40,11 @@ impl QueryContext {
     ) -> Result<Selection, QueryError> {
         in_order(start, end)?;
         query.expect_records()?;
+        let query = self.with_requests(query, start, end)?;
         let mut filter = query.filter.clone();
-        self.resolve_ids(query, &mut filter)?;
+        self.resolve_ids(&query, &mut filter)?;
         self.report.add_notes(query.notes.clone());
-        Ok(Selection { context: self.clone(), query: query.clone(), filter, start, end })
+        Ok(Selection { context: self.clone(), query, filter, start, end })
     }
 }
 

@@ -23,7 +23,7 @@ impl QueryEngine {
         tenant: &Tenant,
         request: AggregateRequest,
     ) -> Result<Table, QueryError> {
-        self.run("aggregate", tenant, move |context| context.table(&request)).await
+        self.answer("aggregate", tenant, move |context| context.table(&request)).await
     }
 }
 
@@ -32,6 +32,7 @@ impl QueryContext {
         let AggregateRequest { query, start, end, zone } = request;
         in_order(*start, *end)?;
         query.expect_table()?;
+        let query = &self.with_requests(query, *start, *end)?;
         let mut filter = query.filter.clone();
         self.resolve_ids(query, &mut filter)?;
         let (steps, source) = (&query.steps, self.source());

@@ -34,6 +34,7 @@ impl QueryEngine {
         heartbeat: Duration,
     ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
         query.expect_row_by_row()?;
+        query.expect_no_requests()?;
         if backfill > TAIL_BACKFILL_MAX {
             return Err(QueryError::Parameter(format!(
                 "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use crate::durations::{Durations, Percentiles};
+use crate::durations::{Durations, ExactBudget};
 use crate::limits::{GRAPH_EDGES_MAX, SERVICES_MAX};
-use crate::response::GraphEdge;
+use crate::response::{GraphEdge, Percentiles};
 
 use super::peers::Peer;
 
@@ -89,6 +89,7 @@ pub(super) struct Edges {
     services: Interner<String>,
     peers: Interner<Peer>,
     counts: HashMap<Pair, Counts, ahash::RandomState>,
+    budget: ExactBudget,
     /// Spans whose parent was not found.
     pub(super) missing_parents: u64,
     /// Calling spans without a child span and without a peer name.
@@ -119,7 +120,7 @@ impl Edges {
         let counts = self.counts.entry(pair).or_default();
         counts.calls += 1;
         counts.errors += u64::from(call.failed);
-        counts.durations.add(call.duration_ns);
+        counts.durations.add(call.duration_ns, &mut self.budget);
         counts.confidence += call.confidence;
     }
 

@@ -15,7 +15,7 @@ use crate::response::{InferredFrom, Journey, Node};
 use crate::stitch::StitchOptions;
 
 use super::edges::{Call, Edges, Pair, Target};
-use super::{GraphReader, GraphScope, cover};
+use super::{GraphReader, GraphScope};
 
 /// The columns that identify the journey of a record.
 const COLUMNS: [&str; 3] = [column::SERVICE_NAME, column::TRACE_ID, column::REQUEST_ID];
@@ -97,7 +97,7 @@ pub(super) fn sample(
             .filter(|row| !scope.has_no_filter() || wants(*row));
         add_ids(&mut sample, view, rows);
     })?;
-    cover(coverage, covered);
+    coverage.include(covered);
     Ok(sample)
 }
 

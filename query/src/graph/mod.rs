@@ -106,7 +106,7 @@ fn service_stats(
     let mut service_stats = ServiceStats::default();
     let columns = &[column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
     let scan = ColumnScan { columns, ..services::scan(scope.start, scope.end, predicate) };
-    cover(coverage, read.scan(&scan, &mut |view, rows| service_stats.add(view, rows))?);
+    coverage.include(read.scan(&scan, &mut |view, rows| service_stats.add(view, rows))?);
     Ok(service_stats)
 }
 
@@ -129,7 +129,7 @@ fn count_calls(
     let of_ids = ColumnScan { columns: &[column::TRACE_ID], attributes: &[], also: None, ..scan };
     let mut traces = TraceGroups::new();
     loop {
-        cover(coverage, read.scan(&of_ids, &mut |view, rows| traces.count(view, rows))?);
+        coverage.include(read.scan(&of_ids, &mut |view, rows| traces.count(view, rows))?);
         while traces.has_unread() {
             let covered = read.scan(&scan, &mut |view, rows| {
                 let mut reader = SpanReader::new(view, rows, scan.also);
@@ -137,21 +137,11 @@ fn count_calls(
                     spans::count_calls(group, edges);
                 }
             })?;
-            cover(coverage, covered);
+            coverage.include(covered);
             traces.end_scan().for_each(|group| spans::count_calls(group, edges));
         }
         if !traces.next_range() {
             return Ok(());
-        }
-    }
-}
-
-/// Merges the coverage of another scan of the same shards.
-pub(crate) fn cover(coverage: &mut Coverage, other: Coverage) {
-    coverage.shards_searched = coverage.shards_searched.max(other.shards_searched);
-    for failure in other.failures {
-        if !coverage.failures.contains(&failure) {
-            coverage.failures.push(failure);
         }
     }
 }

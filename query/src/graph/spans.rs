@@ -5,6 +5,7 @@ use needle_storage::predicate::Predicate;
 
 use super::edges::{Call, Edges, Pair, Target};
 use super::peers::PeerReader;
+use crate::requests::serves_request;
 
 /// The columns that are read.
 pub(super) const COLUMNS: [&str; 8] = [
@@ -46,7 +47,7 @@ impl Span {
     }
 
     fn handles(&self) -> bool {
-        matches!(self.kind, SpanKind::SERVER | SpanKind::CONSUMER)
+        serves_request(self.kind)
     }
 }
 

@@ -245,11 +245,15 @@ fn assert_same(graph: &GraphAnswer, expected: &Expected) {
     for (edge, (durations, errors)) in graph.edges.iter().zip(expected.counted.values()) {
         let mut sorted = durations.clone();
         sorted.sort_unstable();
-        let nearest = |percent: usize| Some(sorted[(sorted.len() * percent).div_ceil(100) - 1]);
+        let percentile = |percent: u8| {
+            let rank = f64::from(percent) / 100.0 * (sorted.len() - 1) as f64;
+            let (low, high) = (sorted[rank as usize] as f64, sorted[rank.ceil() as usize] as f64);
+            Some((low + (high - low) * rank.fract()).round() as i64)
+        };
         let GraphEdge { calls, errors: failed, p50_ns, p95_ns, p99_ns, .. } = *edge;
         assert_eq!(
             (calls, failed, p50_ns, p95_ns, p99_ns),
-            (sorted.len() as u64, *errors, nearest(50), nearest(95), nearest(99)),
+            (sorted.len() as u64, *errors, percentile(50), percentile(95), percentile(99)),
             "{edge:?}"
         );
         assert!(edge.exact && edge.confidence.is_none());

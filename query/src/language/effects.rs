@@ -6,6 +6,7 @@ use needle_sql::steps::{AggregateFunction, Expression, Function, Output, Part, S
 use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
+use crate::error::QueryError;
 
 /// The buckets of a table that has a row for each of them with records.
 #[derive(Clone, Debug)]
@@ -53,6 +54,31 @@ impl Query {
     /// Whether the result for a record depends on that record alone.
     pub fn is_row_by_row(&self) -> bool {
         self.steps.iter().all(Step::is_row_by_row)
+    }
+
+    /// Whether it has `is:request` or `is:failed`.
+    pub(crate) fn asks_for_requests(&self) -> bool {
+        let mut found = tests_request(&self.filter);
+        for step in &self.steps {
+            step.visit(&mut |part| {
+                found |= matches!(part, Part::Predicate(predicate) if tests_request(predicate));
+                true
+            });
+        }
+        found
+    }
+
+    /// Refuses `is:request` and `is:failed`, where records are tested as they arrive.
+    pub fn expect_no_requests(&self) -> Result<(), QueryError> {
+        if !self.asks_for_requests() {
+            return Ok(());
+        }
+        let position = ["is:request", "is:failed"].iter().filter_map(|term| self.text().find(term));
+        Err(self.error(
+            position.min().unwrap_or(0),
+            "is:request and is:failed need the stored records of a time range: search for them, or \
+             use kind:server, status>=500 or has:error",
+        ))
     }
 
     /// Whether a step decides the order of the rows.
@@ -125,5 +151,13 @@ impl Query {
             });
         }
         Predicate::And(tests)
+    }
+}
+
+fn tests_request(predicate: &Predicate) -> bool {
+    match predicate {
+        Predicate::And(all) | Predicate::Or(all) => all.iter().any(tests_request),
+        Predicate::Not(inner) => tests_request(inner),
+        other => matches!(other, Predicate::IsRequest { .. }),
     }
 }

@@ -231,6 +231,8 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
     let text = operand.as_written();
     let predicate = match text {
         "root" => Predicate::IsRoot,
+        "request" => Predicate::IsRequest { failed: false },
+        "failed" => Predicate::IsRequest { failed: true },
         "error" => any_error(),
         "log" => Predicate::Signal(Signal::Logs),
         "span" => Predicate::Signal(Signal::Spans),
@@ -238,7 +240,7 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
             let message = format!(
                 "is:{} is not known{}",
                 shown(text),
-                suggestion(text, &["root", "error", "log", "span"])
+                suggestion(text, &["root", "request", "failed", "error", "log", "span"])
             );
             return Err(LanguageError::new(operand.position, message));
         }

@@ -5,13 +5,26 @@ use needle_storage::model::UnixNanos;
 use super::Completeness;
 use crate::language::Query;
 
-/// The services with records in the time range.
+/// Parameters for the list of services.
+#[derive(Clone, Debug, Default)]
+pub struct ServicesRequest {
+    /// The query. Only its records are counted.
+    pub query: crate::Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+}
+
+/// The services with matching records in the time range.
 #[derive(Clone, Debug, Default)]
 pub struct ServicesAnswer {
     /// The services, by name.
     pub services: Vec<ServiceSummary>,
     /// Length of the time range in seconds.
     pub seconds: f64,
+    /// Notes on the query.
+    pub notes: Vec<String>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -43,6 +56,57 @@ pub struct ServiceSummary {
     pub exact: bool,
     /// Time of the last record.
     pub last_seen: UnixNanos,
+    /// Its requests.
+    pub requests: RequestSummary,
+}
+
+/// The requests of a service whose record matches the query.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RequestSummary {
+    /// What they are counted from. `None` if no record of the service stands for a request.
+    pub source: Option<RequestSource>,
+    /// Number of requests.
+    pub count: u64,
+    /// Number of failed requests.
+    pub failed: u64,
+    /// Requests per second.
+    pub rate: f64,
+    /// Failed requests per request, from 0 to 1. `None` without requests.
+    pub failed_share: Option<f64>,
+    /// Their durations.
+    pub percentiles: Percentiles,
+}
+
+/// The records that stand for the requests of a service, in order of priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestSource {
+    /// Server and consumer spans.
+    ServerSpans,
+    /// Internal spans and spans without a kind whose parent is no span of the same service.
+    EntrySpans,
+    /// Logs with the method, the path and the status of an HTTP request.
+    AccessLines,
+    /// One log for each request id or trace id.
+    LogIds,
+}
+
+/// Percentiles of durations in nanoseconds. They are `None` without durations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Percentiles {
+    /// The median.
+    pub p50_ns: Option<i64>,
+    /// The 95th percentile.
+    pub p95_ns: Option<i64>,
+    /// The 99th percentile.
+    pub p99_ns: Option<i64>,
+    /// Whether they are exact. With very many durations, the error is up to half a percent.
+    pub exact: bool,
+}
+
+impl Default for Percentiles {
+    fn default() -> Percentiles {
+        Percentiles { p50_ns: None, p95_ns: None, p99_ns: None, exact: true }
+    }
 }
 
 /// Parameters for the service graph.

@@ -76,7 +76,7 @@ use needle_storage::model::{CanonicalId, RecordId, TraceId, UnixNanos};
 
 pub(crate) use collect::{
     ALL_INSTANCE_KEYS, CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef,
-    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, collect_beside,
+    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, access_lines, collect_beside,
     collect_records, ids_of_record, is_duration_key, is_weak, joins_nothing, low_half,
     request_range_of,
 };

@@ -15,10 +15,9 @@ const NAMES: usize = 3;
 pub(super) fn run(
     command: &ServicesCommand,
     client: &Client,
-    mut parameters: Parameters,
+    parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
-    parameters.extend(command.query.clone().map(|query| ("q", query)));
-    let graph: Graph = client.ask("/api/v1/services/graph", &parameters)?;
+    let graph: Graph = client.ask("/api/v1/services/graph", parameters)?;
     let edges = rows::parse::<GraphEdge>(&graph.edges)?;
     if command.dot {
         let mut output = command.output.paged_stdout()?;

@@ -6,7 +6,7 @@ pub(crate) mod top;
 use clap::Args;
 use jiff::Zoned;
 
-use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
+use super::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
 use super::client::Client;
 use super::output::{HIT, commas, paint_service, shown, verdict};
 use super::response_reader::{Service, Services};
@@ -17,19 +17,28 @@ use crate::terminal::TextStyler;
 
 /// List services with their rates, errors and latencies, or the calls between them
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
+#[command(
+    after_long_help = "RATE/S, ERRORS and the percentiles are those of requests. FROM names the \
+records that stand for them. For a service without requests, they are those of its records.
+
+Examples:
   needle services --since 1h
-  needle services --graph --query env:prod
-  needle services --dot | dot -Tsvg > graph.svg")]
+  needle services env:prod
+  needle services --graph env:prod
+  needle services --dot | dot -Tsvg > graph.svg"
+)]
 pub(crate) struct ServicesCommand {
+    /// Query that selects the records, or one side of a call [default: all].
+    #[arg(value_name = "QUERY")]
+    words: Vec<String>,
     /// Show the calls between services. Calls marked ~ are inferred, because the callee only logs.
     #[arg(long)]
     graph: bool,
     /// Print the calls for Graphviz.
     #[arg(long)]
     dot: bool,
-    /// Query that one side of a call must match.
-    #[arg(long, value_name = "QUERY")]
+    /// The same as QUERY.
+    #[arg(long, value_name = "QUERY", conflicts_with = "words")]
     query: Option<String>,
     /// Exit with 0 or 1 also for a partial answer.
     #[arg(long)]
@@ -42,24 +51,78 @@ pub(crate) struct ServicesCommand {
     server: ServerArguments,
 }
 
-const HEADER: [&str; 9] =
-    ["SERVICE", "SPANS", "LOGS", "RATE/S", "ERRORS", "ERROR %", "P50", "P95", "P99"];
+const HEADER: [&str; 10] =
+    ["SERVICE", "SPANS", "LOGS", "RATE/S", "ERRORS", "ERROR %", "P50", "P95", "P99", "FROM"];
 
 /// Runs the command.
 pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let now = Zoned::now().with_time_zone(command.output.timezone.clone());
     let range = command.time.range(&now)?;
     let client = Client::new(&command.server)?;
+    let mut parameters = range.parameters();
+    let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
+    parameters.extend(query_parameter(&words, command.output.quiet)?);
     if command.graph || command.dot {
-        return graph::run(command, &client, range.parameters());
+        return graph::run(command, &client, &parameters);
     }
-    anyhow::ensure!(
-        command.query.is_none(),
-        "--query selects calls: add --graph, or leave out --query"
-    );
-    let answer: Services = client.ask("/api/v1/services", &range.parameters())?;
+    let answer: Services = client.ask("/api/v1/services", &parameters)?;
     rows::print(&command.output, &rows::parse(&answer.services)?, table)?;
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
+}
+
+/// The parameter for a query. A released server knows none, so an empty query is left out.
+fn query_parameter(
+    words: &[String],
+    quiet: bool,
+) -> anyhow::Result<Option<(&'static str, String)>> {
+    if words.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(("q", SelectionArguments::default().query(words, quiet)?)))
+}
+
+/// What a table shows of a service: its requests, or without any, its records.
+struct Numbers {
+    from: &'static str,
+    count: u64,
+    rate: Option<f64>,
+    errors: u64,
+    error_share: Option<f64>,
+    percentiles_ns: [Option<i64>; 3],
+    exact: bool,
+}
+
+impl Numbers {
+    fn of(service: &Service) -> Numbers {
+        let Some(source) = service.requests_from.as_deref().filter(|_| service.requests > 0) else {
+            return Numbers {
+                from: "records",
+                count: service.spans + service.logs,
+                rate: service.rate,
+                errors: service.errors,
+                error_share: service.error_ratio,
+                percentiles_ns: [service.p50_ns, service.p95_ns, service.p99_ns],
+                exact: service.percentiles_exact,
+            };
+        };
+        Numbers {
+            from: match source {
+                "access_lines" => "access",
+                "log_ids" => "ids",
+                _ => "spans",
+            },
+            count: service.requests,
+            rate: service.request_rate,
+            errors: service.failed_requests,
+            error_share: service.failed_share,
+            percentiles_ns: [
+                service.request_p50_ns,
+                service.request_p95_ns,
+                service.request_p99_ns,
+            ],
+            exact: service.request_percentiles_exact,
+        }
+    }
 }
 
 /// Services with errors are red, others have their own colour.
@@ -67,7 +130,7 @@ fn table(services: &[Parsed<'_, Service>], paint: TextStyler) -> Vec<String> {
     let mut lines = rows::table(&HEADER, services.iter().map(|(_, service)| cells(service)), 1);
     for (line, (_, service)) in lines.iter_mut().skip(1).zip(services) {
         let (name, rest) = line.split_at(shown(&service.name).len());
-        let name = if service.errors > 0 {
+        let name = if Numbers::of(service).errors > 0 {
             paint.on(HIT, name)
         } else {
             paint_service(&service.name, name, paint)
@@ -77,19 +140,21 @@ fn table(services: &[Parsed<'_, Service>], paint: TextStyler) -> Vec<String> {
     lines
 }
 
-fn cells(service: &Service) -> [String; 9] {
-    let duration = |ns| duration(ns, service.percentiles_exact);
-    let rate = service.rate.map_or("-".to_owned(), |rate| format!("{rate:.2}"));
+fn cells(service: &Service) -> [String; 10] {
+    let Numbers { from, rate, errors, error_share, percentiles_ns, exact, .. } =
+        Numbers::of(service);
+    let [p50, p95, p99] = percentiles_ns.map(|ns| duration(ns, exact));
     [
         shown(&service.name),
         commas(service.spans),
         commas(service.logs),
-        rate,
-        commas(service.errors),
-        error_percent(service),
-        duration(service.p50_ns),
-        duration(service.p95_ns),
-        duration(service.p99_ns),
+        rate.map_or("-".to_owned(), |rate| format!("{rate:.2}")),
+        commas(errors),
+        error_share.map_or("-".to_owned(), |share| format!("{:.1}", share * 100.0)),
+        p50,
+        p95,
+        p99,
+        from.to_owned(),
     ]
 }
 
@@ -99,19 +164,26 @@ fn duration(ns: Option<i64>, exact: bool) -> String {
     ns.map_or("-".to_owned(), |ns| format!("{mark}{}", human_duration(ns)))
 }
 
-fn error_percent(service: &Service) -> String {
-    let records = service.spans + service.logs;
-    let ratio = service.error_ratio.unwrap_or(if records == 0 {
-        0.0
-    } else {
-        service.errors as f64 / records as f64
-    });
-    format!("{:.1}", ratio * 100.0)
-}
-
 impl Row for Service {
-    const COLUMNS: &'static [&'static str] =
-        &["service", "spans", "logs", "rate", "errors", "p50_ns", "p95_ns", "p99_ns", "last_seen"];
+    const COLUMNS: &'static [&'static str] = &[
+        "service",
+        "spans",
+        "logs",
+        "rate",
+        "errors",
+        "p50_ns",
+        "p95_ns",
+        "p99_ns",
+        "last_seen",
+        "requests_from",
+        "requests",
+        "failed_requests",
+        "request_rate",
+        "failed_share",
+        "request_p50_ns",
+        "request_p95_ns",
+        "request_p99_ns",
+    ];
     const OMITS_EMPTY: bool = true;
 
     fn name(&self) -> String {
@@ -129,6 +201,14 @@ impl Row for Service {
             optional(self.p95_ns),
             optional(self.p99_ns),
             optional(self.last_seen.as_ref()),
+            optional(self.requests_from.as_ref()),
+            self.requests.to_string(),
+            self.failed_requests.to_string(),
+            optional(self.request_rate),
+            optional(self.failed_share),
+            optional(self.request_p50_ns),
+            optional(self.request_p95_ns),
+            optional(self.request_p99_ns),
         ]]
     }
 }
@@ -145,14 +225,17 @@ mod tests {
     #[test]
     fn a_table_for_reading() {
         let services: Vec<Service> = serde_json::from_str(
-            r#"[{"name":"gateway","spans":1200,"logs":60,"errors":12,"rate":21.0,"error_ratio":0.0095,"p50_ns":90000000,"p95_ns":410000000,"p99_ns":1838000000},
-                {"name":"legacy-auth","spans":0,"logs":48112,"errors":0,"rate":0.5}]"#,
+            r#"[{"name":"gateway","spans":1200,"logs":60,"errors":12,"rate":21.0,
+                 "error_ratio":0.0095,"requests_from":"server_spans","requests":60,
+                 "failed_requests":6,"request_rate":1.0,"failed_share":0.1,
+                 "request_p50_ns":90000000,"request_p95_ns":410000000,"request_p99_ns":1838000000},
+                {"name":"legacy-auth","logs":48112,"rate":0.5,"error_ratio":0}]"#,
         )
         .unwrap();
         insta::assert_snapshot!(rows::table(&HEADER, services.iter().map(cells), 1).join("\n"), @r#"
-    SERVICE      SPANS    LOGS  RATE/S  ERRORS  ERROR %   P50    P95    P99
-    gateway      1,200      60   21.00      12      0.9  90ms  410ms  1.84s
-    legacy-auth      0  48,112    0.50       0      0.0     -      -      -
+    SERVICE      SPANS    LOGS  RATE/S  ERRORS  ERROR %   P50    P95    P99     FROM
+    gateway      1,200      60    1.00       6     10.0  90ms  410ms  1.84s    spans
+    legacy-auth      0  48,112    0.50       0      0.0     -      -      -  records
     "#);
     }
 }

@@ -11,7 +11,7 @@ use super::super::client::Client;
 use super::super::output::{shown, verdict};
 use super::super::response_reader::{Service, Services};
 use super::super::rows::{self, Parsed};
-use super::table;
+use super::{Numbers, query_parameter, table};
 use crate::exit::ExitStatus;
 use crate::terminal;
 use crate::terminal::{Color, Output, cut};
@@ -23,6 +23,8 @@ const CLEAR: &[u8] = b"\x1b[H\x1b[J";
 #[derive(Debug, Args)]
 #[command(after_long_help = "Stops with Ctrl-C. In a pipe, the table is printed once.")]
 pub(crate) struct TopCommand {
+    /// Query that selects the records [default: all].
+    query: Vec<String>,
     /// Time between two updates.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
     interval: Duration,
@@ -42,10 +44,10 @@ pub(crate) struct TopCommand {
 /// The column by which services are sorted.
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
 enum SortKey {
-    /// Number of errors, then rate.
+    /// Number of failed requests, then rate.
     #[default]
     Errors,
-    /// Records per second.
+    /// Requests per second.
     Rate,
     /// 95th percentile of the duration.
     P95,
@@ -55,12 +57,15 @@ enum SortKey {
 pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
     let window = SignedDuration::try_from(command.window).context("--window is too long")?;
+    let query = query_parameter(&command.query, false)?;
     let mut has_shown = false;
     loop {
         let end = Timestamp::now();
         let range = TimeRange { start: Some(end.checked_sub(window)?), end: Some(end) };
+        let mut parameters = range.parameters();
+        parameters.extend(query.clone());
         let mut output = Output::stdout(command.color);
-        match client.ask::<Services>("/api/v1/services", &range.parameters()) {
+        match client.ask::<Services>("/api/v1/services", &parameters) {
             Ok(answer) if !output.terminal => {
                 let lines = lines(command, &answer, &output)?;
                 lines.iter().try_for_each(|line| output.line(line))?;
@@ -105,14 +110,12 @@ fn lines(command: &TopCommand, answer: &Services, output: &Output) -> anyhow::Re
 }
 
 fn sort(services: &mut [Parsed<'_, Service>], key: SortKey) {
-    let rate = |service: &Service| service.spans + service.logs;
     services.sort_by_key(|(_, service)| {
+        let Numbers { count, errors, percentiles_ns: [_, p95_ns, _], .. } = Numbers::of(service);
         std::cmp::Reverse(match key {
-            SortKey::Errors => (service.errors, rate(service)),
-            SortKey::Rate => (rate(service), service.errors),
-            SortKey::P95 => {
-                (service.p95_ns.and_then(|ns| u64::try_from(ns).ok()).unwrap_or(0), rate(service))
-            }
+            SortKey::Errors => (errors, count),
+            SortKey::Rate => (count, errors),
+            SortKey::P95 => (p95_ns.and_then(|ns| u64::try_from(ns).ok()).unwrap_or(0), count),
         })
     });
 }
@@ -128,6 +131,7 @@ mod tests {
         let services: Vec<Box<RawValue>> = serde_json::from_str(
             r#"[{"name":"busy","spans":90,"logs":9,"errors":1,"p95_ns":5},
                 {"name":"broken","spans":5,"logs":0,"errors":4,"p95_ns":7},
+                {"name":"wordy","logs":999,"errors":9,"requests_from":"log_ids","requests":1},
                 {"name":"slow","spans":6,"logs":0,"errors":0,"p95_ns":900}]"#,
         )
         .unwrap();

@@ -31,6 +31,7 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
         Predicate::HasResource => view.resource().is_some_and(|all| all.code(row).is_some()),
         Predicate::IsRoot => view.signal == Signal::Spans && view.parent_span_id(row).is_none(),
         Predicate::HasException => has_exception(view, row),
+        Predicate::IsRequest { .. } => false,
         Predicate::Among(records) => records.contains(view.record_id(row)),
     }
 }

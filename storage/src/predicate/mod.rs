@@ -90,6 +90,12 @@ pub enum Predicate {
     HasException,
     /// The record is one of these.
     Among(Arc<RecordSet>),
+    /// The record stands for a request. That depends on other records, so no record matches it:
+    /// the query engine adds alternatives that select the records.
+    IsRequest {
+        /// Only requests that failed.
+        failed: bool,
+    },
 }
 
 impl Predicate {
@@ -198,6 +204,7 @@ impl Predicate {
                 any.retain(|inner| !inner.is_nothing());
                 if let [_] = any.as_slice() { any.remove(0) } else { Predicate::Or(any) }
             }
+            Predicate::IsRequest { .. } => Predicate::NOTHING,
             Predicate::Not(inner) => Predicate::Not(Box::new(inner.simplify_for(fields))),
             Predicate::Field { field: Field::Anywhere(keys), test } => {
                 let place = |field| Predicate::Field { field, test: test.clone() };

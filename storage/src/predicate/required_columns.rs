@@ -213,7 +213,7 @@ impl RequiredColumns {
     /// Adds the columns that another predicate needs.
     pub(crate) fn add_predicate(&mut self, predicate: &Predicate) {
         match predicate {
-            Predicate::All | Predicate::Signal(_) => {}
+            Predicate::All | Predicate::Signal(_) | Predicate::IsRequest { .. } => {}
             Predicate::And(all) | Predicate::Or(all) => {
                 all.iter().for_each(|inner| self.add_predicate(inner));
             }

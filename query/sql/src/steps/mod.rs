@@ -4,6 +4,7 @@ mod compile;
 mod compute;
 mod journeys;
 mod pipeline;
+mod predicates;
 mod tree;
 
 use self::compile::Planner;

@@ -275,7 +275,7 @@ pub enum AggregateFunction {
 }
 
 /// A value of the records that are related to the current one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Related {
     /// Which records.
     pub relation: Relation,

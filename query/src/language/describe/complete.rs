@@ -43,13 +43,15 @@ pub struct Suggestion {
 const TESTS: [(&str, &str); 3] = [
     ("kind", "log, span, or the kind of a span"),
     ("has", "records with an error, an exception or a field"),
-    ("is", "root spans"),
+    ("is", "requests, failed requests or root spans"),
 ];
 
 /// The values of these names.
-const STATES: [(&str, &str, &str); 10] = [
+const STATES: [(&str, &str, &str); 12] = [
     ("has", "error", "failed spans, and logs of level error or fatal"),
     ("has", "exception", "spans with an exception event, and logs of an exception"),
+    ("is", "request", "one record for each request of a service"),
+    ("is", "failed", "one record for each failed request"),
     ("is", "root", "spans without a parent"),
     ("kind", "log", "logs only"),
     ("kind", "span", "spans only"),

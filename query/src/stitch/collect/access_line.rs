@@ -14,7 +14,7 @@ use crate::peer_names::authority_of;
 const MILLISECOND_NS: i64 = 1_000_000;
 const SECOND_NS: i64 = 1_000_000_000;
 
-const METHOD: [&str; 7] = [
+pub(super) const METHOD: [&str; 7] = [
     "http.request.method",
     "http.method",
     "method",
@@ -23,7 +23,7 @@ const METHOD: [&str; 7] = [
     "request.method",
     "req.method",
 ];
-const TARGET: [&str; 9] = [
+pub(super) const TARGET: [&str; 10] = [
     "url.path",
     "http.target",
     "request_uri",
@@ -33,21 +33,25 @@ const TARGET: [&str; 9] = [
     "request.uri",
     "req.url",
     "x-envoy-origin-path",
+    "url",
 ];
 const QUERY: [&str; 1] = ["url.query"];
 /// nginx's `$request`: `GET /cart HTTP/1.1`.
-const REQUEST: [&str; 1] = ["request"];
-const STATUS: [&str; 7] = [
+pub(super) const REQUEST: [&str; 1] = ["request"];
+pub(super) const STATUS: [&str; 8] = [
     "http.response.status_code",
     "http.status_code",
     "response_code",
     "DownstreamStatus",
     "res.statusCode",
+    "statusCode",
     "status_code",
     "status",
 ];
+/// The statuses of requests that have not failed.
+pub(super) const SUCCESSFUL: std::ops::Range<i64> = 100..500;
 const START: [&str; 2] = ["start_time", "StartUTC"];
-const CLUSTER: [&str; 2] = ["envoy.upstream_cluster", "upstream_cluster"];
+pub(super) const CLUSTER: [&str; 2] = ["envoy.upstream_cluster", "upstream_cluster"];
 const AUTHORITY: [&str; 3] = ["authority", ":authority", "server.address"];
 const UPSTREAM_NAME: [&str; 4] =
     ["upstream.name", "proxy_upstream_name", "haproxy.backend", "ServiceName"];
@@ -241,7 +245,7 @@ impl AccessLine {
 
     /// Whether the request got a status of 5xx, or no response.
     pub(crate) fn has_failed(&self) -> bool {
-        !(100..500).contains(&self.status)
+        !SUCCESSFUL.contains(&self.status)
     }
 }
 

@@ -5,6 +5,7 @@
 //! nothing new.
 
 mod access_line;
+pub(crate) mod access_lines;
 mod closure;
 mod cut_traces;
 mod durations;

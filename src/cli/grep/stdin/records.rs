@@ -66,6 +66,7 @@ impl RecordReader {
     ) -> anyhow::Result<RecordReader> {
         let now = Zoned::now().with_time_zone(command.output.timezone.clone());
         let query = parse_query(query)?;
+        query.expect_no_requests()?;
         query.notes().iter().for_each(|text| command.output.note(text));
         let range = command.time.range(&now)?;
         Ok(RecordReader {

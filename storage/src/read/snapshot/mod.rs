@@ -719,6 +719,12 @@ impl Coverage {
         self.failures.iter().filter(|failure| failure.starts_with(SHARD_FAILURE)).count()
     }
 
+    /// Adds the coverage of another scan of the same shards.
+    pub fn include(&mut self, other: Coverage) {
+        self.shards_searched = self.shards_searched.max(other.shards_searched);
+        self.add_failures(other.failures);
+    }
+
     /// Adds the failures of another read that are not known yet.
     pub fn add_failures(&mut self, failures: Vec<String>) {
         for failure in failures {

@@ -196,7 +196,7 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Body | Field::StatusMessage | Field::Id(..) | Field::OfPlainLog(_) => 8,
             }
         }
-        Predicate::HasResource => 2,
+        Predicate::HasResource | Predicate::IsRequest { .. } => 2,
         Predicate::IsRoot | Predicate::HasId(_) | Predicate::Among(_) => 6,
         Predicate::HasException => 7,
         Predicate::Text(TextTest::Regex(_) | TextTest::Stars(_)) => 9,

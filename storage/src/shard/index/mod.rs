@@ -248,6 +248,7 @@ impl ShardIndex {
             | Predicate::HasId(_)
             | Predicate::HasResource
             | Predicate::IsRoot
+            | Predicate::IsRequest { .. }
             | Predicate::Among(_)
             | Predicate::HasException => Ok(Candidates::All),
         }

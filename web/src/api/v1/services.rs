@@ -18,19 +18,24 @@ use crate::state::Web;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ServicesParameters {
+    /// The query. Only its records are counted. An empty query and `*` match everything.
+    q: Option<String>,
     /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
     end: Option<String>,
 }
 
-/// The services with records in the time range.
+/// The services with matching records in the time range.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct ServicesAnswer {
     /// The services, by name.
     services: Vec<Service>,
     /// Length of the time range in seconds.
     seconds: f64,
+    /// Notes on the query. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -60,11 +65,48 @@ pub(crate) struct Service {
     /// 99th percentile of the duration.
     #[schema(required)]
     p99_ns: Option<i64>,
-    /// Whether the percentiles are exact. With more than 65,536 durations, the error is up to half
-    /// a percent.
+    /// Whether the percentiles are exact. With millions of durations, the error is up to half a
+    /// percent.
     percentiles_exact: bool,
     /// Time of the last record.
     last_seen: Rfc3339Time,
+    /// The records that stand for its requests. Null if it has none in the time range.
+    #[schema(required)]
+    requests_from: Option<RequestSource>,
+    /// Number of requests: the records that `is:request` finds.
+    requests: u64,
+    /// Number of failed requests: the records that `is:failed` finds.
+    failed_requests: u64,
+    /// Requests per second.
+    request_rate: f64,
+    /// Failed requests per request, from 0 to 1. Null without requests.
+    #[schema(required)]
+    failed_share: Option<f64>,
+    /// Median duration of the requests in nanoseconds. Null if none of them has a duration.
+    #[schema(required)]
+    request_p50_ns: Option<i64>,
+    /// 95th percentile of their duration.
+    #[schema(required)]
+    request_p95_ns: Option<i64>,
+    /// 99th percentile of their duration.
+    #[schema(required)]
+    request_p99_ns: Option<i64>,
+    /// Whether these percentiles are exact, like `percentiles_exact`.
+    request_percentiles_exact: bool,
+}
+
+/// The records that stand for the requests of a service: the first of these that it has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RequestSource {
+    /// Server and consumer spans.
+    ServerSpans,
+    /// Internal spans and spans without a kind whose parent is no span of the same service.
+    EntrySpans,
+    /// Logs with the method, the path and the status of an HTTP request.
+    AccessLines,
+    /// One log for each request id or trace id.
+    LogIds,
 }
 
 /// Lists the services with their rates, errors and latencies.
@@ -75,7 +117,7 @@ pub(crate) struct Service {
     params(ServicesParameters, TimeoutParameter),
     responses(
         (status = 200, description = "Services", body = ServicesAnswer),
-        (status = 400, description = "Bad parameter", body = ErrorBody),
+        (status = 400, description = "Bad query or parameter", body = ErrorBody),
         (status = 504, description = "Timed out", body = ErrorBody)
     )
 )]
@@ -85,16 +127,19 @@ pub(crate) async fn services(
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ServicesParameters>,
 ) -> Result<Response, ApiError> {
     let (start, end) = time_range(parameters.start, parameters.end)?;
-    let answer = web.within(timeout, web.engine().services(&tenant, start, end)).await?;
+    let query = query::Query::parse(&parameters.q.unwrap_or_default())?;
+    let request = query::ServicesRequest { query, start, end };
+    let answer = web.within(timeout, web.engine().services(&tenant, request)).await?;
     Ok(response::json(move || ServicesAnswer::from(answer)).await)
 }
 
 impl From<query::ServicesAnswer> for ServicesAnswer {
     fn from(answer: query::ServicesAnswer) -> ServicesAnswer {
-        let query::ServicesAnswer { services, seconds, completeness } = answer;
+        let query::ServicesAnswer { services, seconds, notes, completeness } = answer;
         ServicesAnswer {
             services: services.into_iter().map(Service::from).collect(),
             seconds,
+            notes,
             completeness: completeness.into(),
         }
     }
@@ -114,6 +159,7 @@ impl From<query::ServiceSummary> for Service {
             p99_ns,
             exact,
             last_seen,
+            requests,
         } = service;
         Service {
             name,
@@ -127,6 +173,26 @@ impl From<query::ServiceSummary> for Service {
             p99_ns,
             percentiles_exact: exact,
             last_seen: last_seen.into(),
+            requests_from: requests.source.map(RequestSource::from),
+            requests: requests.count,
+            failed_requests: requests.failed,
+            request_rate: requests.rate,
+            failed_share: requests.failed_share,
+            request_p50_ns: requests.percentiles.p50_ns,
+            request_p95_ns: requests.percentiles.p95_ns,
+            request_p99_ns: requests.percentiles.p99_ns,
+            request_percentiles_exact: requests.percentiles.exact,
+        }
+    }
+}
+
+impl From<query::RequestSource> for RequestSource {
+    fn from(source: query::RequestSource) -> RequestSource {
+        match source {
+            query::RequestSource::ServerSpans => RequestSource::ServerSpans,
+            query::RequestSource::EntrySpans => RequestSource::EntrySpans,
+            query::RequestSource::AccessLines => RequestSource::AccessLines,
+            query::RequestSource::LogIds => RequestSource::LogIds,
         }
     }
 }

@@ -102,8 +102,8 @@ pub(crate) struct GraphEdge {
     /// 99th percentile of the duration.
     #[schema(required)]
     p99_ns: Option<i64>,
-    /// Whether the percentiles are exact. With more than 65,536 durations, the error is up to half
-    /// a percent.
+    /// Whether the percentiles are exact. With millions of durations, the error is up to half a
+    /// percent.
     percentiles_exact: bool,
     /// Whether the caller waits for the response.
     kind: CallKind,

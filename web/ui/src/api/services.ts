@@ -1,6 +1,6 @@
 // Services: how much they do, how often they fail, how slow they are, whom they call.
 
-import { get, type Scoped, type Times } from "./http";
+import { get, type Scoped } from "./http";
 import type { Schemas } from "./schema";
 
 export type ServiceSummary = Schemas["Service"];
@@ -9,8 +9,8 @@ export type GraphNode = Schemas["GraphNode"];
 export type GraphEdge = Schemas["GraphEdge"];
 export type GraphAnswer = Schemas["GraphAnswer"];
 
-export function services(p: Times, signal?: AbortSignal): Promise<ServicesAnswer> {
-  return get("/api/v1/services", { start: p.start, end: p.end }, signal);
+export function services(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswer> {
+  return get("/api/v1/services", { q: p.q, start: p.start, end: p.end }, signal);
 }
 
 export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnswer> {

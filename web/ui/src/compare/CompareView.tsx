@@ -7,6 +7,7 @@ import { ServiceName } from "../components/Tags";
 import { Empty } from "../design/Empty";
 import { allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
+import { FAILED_REQUESTS, REQUESTS } from "../services/requests";
 import { numberOf } from "../charts/numbers";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
@@ -111,7 +112,11 @@ function Presets({ choice, onChoice }: Omit<CompareViewProps, "onFilter">) {
   });
   return (
     <span className="inline-flex flex-wrap gap-2">
-      <button type="button" className="button" onClick={() => onChoice(of, "status:error")}>
+      <button
+        type="button"
+        className="button"
+        onClick={() => onChoice(of, of.includes(REQUESTS) ? FAILED_REQUESTS : "status:error")}
+      >
         Failed requests
       </button>
       <button

@@ -3,6 +3,7 @@
 
 import type { FieldDifference, JourneySummary, TimeSpentAnswer, ValueDifference } from "../api";
 import { condition, allOf, noneOf } from "../query/edit";
+import { FAILED_REQUESTS, REQUESTS } from "../services/requests";
 
 /** Which records are compared, and the condition that tells the selected ones from the others. */
 export interface Choice {
@@ -21,7 +22,9 @@ export function baselineQuery({ q, of, pick }: Choice): string {
 }
 
 export function isAboutErrors(pick: string): boolean {
-  return /\b(status:(error|5xx)|has:(error|exception)|level(:|>=?)"?(error|fatal))/i.test(pick);
+  return /\b(is:failed|status:(error|5xx)|has:(error|exception)|level(:|>=?)"?(error|fatal))/i.test(
+    pick,
+  );
 }
 
 /** Whether only records of this service are compared. */
@@ -107,8 +110,8 @@ export function originOfErrors(
 export function choiceOfErrors(service: string): Choice {
   return {
     q: "",
-    of: allOf(condition("service", service), "kind:(server OR consumer)"),
-    pick: "status:error",
+    of: allOf(condition("service", service), REQUESTS),
+    pick: FAILED_REQUESTS,
   };
 }
 

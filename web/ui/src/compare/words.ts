@@ -1,16 +1,17 @@
 // A choice in words. What people typed themselves stays as it is.
 
+import { REQUESTS } from "../services/requests";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { clockAt, parseInstant, type Zone } from "../time/instant";
 import type { Choice } from "./comparison";
 
-const REQUESTS_TO = /^service:"?([^"\s]+)"? kind:\(server OR consumer\)$/;
+const REQUESTS_TO = /^service:"?([^"\s]+)"? is:request$/;
 
 function subject(of: string): string | null {
   if (of === "") return "Records";
   if (of === "is:root") return "Requests";
-  if (of === "kind:(server OR consumer)") return "Requests served";
+  if (of === REQUESTS) return "Requests served";
   const service = REQUESTS_TO.exec(of)?.[1];
   return service ? `Requests to ${visibleText(service)}` : null;
 }
@@ -39,6 +40,7 @@ export function wordsOf({ of, pick }: Choice, zone: Zone): string | null {
 function conditionInWords(field: string, tests: readonly string[], zone: Zone): string | null {
   const [from, until] = [tests[0]?.replace(/^>=/, "") ?? "", tests[1]?.replace(/^</, "") ?? ""];
   if (field === "status" && from === "error") return "that failed";
+  if (field === "is" && from === "failed") return "that failed";
   if (field === "duration") {
     const [low, high] = [nanosOf(from), nanosOf(until)];
     if (low === null) return null;

@@ -5,6 +5,7 @@ import { histogram, latency, type ApiError, type LatencyAnswer } from "../api";
 import { barsOf, type Bars } from "../charts/bars";
 import { hasConditionOn, allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
+import { REQUESTS } from "../services/requests";
 
 /** A bar wants some ten pixels; the two charts share the width. */
 const BAR_PIXELS = 11;
@@ -49,8 +50,7 @@ export interface MeasuredSpans {
 export function measuredSpans(q: string): MeasuredSpans {
   if (hasConditionOn(q, ["kind", "is", "name", "duration", "span_kind"]))
     return { condition: "kind:span", words: "matching spans" };
-  if (hasConditionOn(q, ["service"]))
-    return { condition: "kind:(server OR consumer)", words: "requests served" };
+  if (hasConditionOn(q, ["service"])) return { condition: REQUESTS, words: "requests served" };
   return { condition: "is:root", words: "whole requests" };
 }
 

@@ -117,7 +117,7 @@ function ServicesByChange() {
           <tr>
             <th scope="col">Service</th>
             <th scope="col" className="max-sm:hidden">
-              Records/s
+              Requests/s
             </th>
             <th scope="col">Errors</th>
             <th scope="col">p95</th>

@@ -24,6 +24,7 @@ import {
 } from "../compare/comparison";
 import { periodBefore } from "../scope/scope";
 import type { Period } from "../time/range";
+import { FAILED_REQUESTS, REQUESTS } from "../services/requests";
 import { seriesByService, type SeriesByService } from "../services/useServices";
 import { anomaliesOf, incidentsOf, type Anomaly, type Incident } from "./anomalies";
 
@@ -61,11 +62,10 @@ interface Course {
 async function courseOf(range: Period, signal: AbortSignal): Promise<Course> {
   const seconds = (Date.parse(range.end) - Date.parse(range.start)) / 1000;
   const width = Math.max(1, Math.ceil(seconds / BUCKETS));
-  const served = "kind:(server OR consumer)";
   const ask = (q: string) => aggregate({ q: `${q} by service every ${width}s`, ...range }, signal);
   const [all, failed, logs, badLogs] = await Promise.all([
-    ask(`${served} | count(), p95(duration)`),
-    ask(`${served} status:error | count()`),
+    ask(`${REQUESTS} | count(), p95(duration)`),
+    ask(`${FAILED_REQUESTS} | count()`),
     ask("kind:log | count()"),
     ask("level>=error | count()"),
   ]);
@@ -82,7 +82,7 @@ async function courseOf(range: Period, signal: AbortSignal): Promise<Course> {
     }
   };
   add(requests, series(failed, "count"), () => true);
-  // Services that only log fail in their logs.
+  // Services without requests fail in their logs.
   add(series(logs, "count"), series(badLogs, "count"), (service) => !requests.has(service));
   const first = Math.floor(Date.parse(range.start) / 1000 / width);
   return { anomalies, first, width };
@@ -126,7 +126,7 @@ export function choiceOf({ incident, from, until }: Finding, cause: Cause | unde
   );
   return {
     q: "",
-    of: `service:"${service}" kind:(server OR consumer)`,
+    of: `service:"${service}" ${REQUESTS}`,
     pick: `timestamp:(>=${iso(from)} <${iso(until)}) duration:>=${Math.round(between / 1e3)}us`,
   };
 }
@@ -175,7 +175,7 @@ async function errorCause(
   const strongest = incident.anomalies[0]?.service ?? "";
   const failed = await journeys(
     {
-      q: `service:"${strongest}" has:error`,
+      q: `service:"${strongest}" (has:error OR ${FAILED_REQUESTS})`,
       start: iso(from),
       end: iso(until),
       limit: FAILED_JOURNEYS,

@@ -41,6 +41,8 @@ import {
   slowEdges,
   type Neighbourhood,
 } from "./neighbours";
+import { numbersOf } from "./requests";
+import { useSummaries } from "./useServices";
 
 interface ServiceMapProps {
   focus: string;
@@ -138,13 +140,15 @@ function Sampled({ graph }: { graph: GraphAnswer }) {
   );
 }
 
-type ServiceNode = Node<{ node: GraphNode; focused: boolean }, "service">;
+type ServiceNode = Node<
+  { node: GraphNode; focused: boolean; errorShare: number | null },
+  "service"
+>;
 
 const nodeTypes = { service: ServiceBox };
 const edgeTypes = { call: CallEdge };
 
-function ServiceBox({ data: { node, focused } }: NodeProps<ServiceNode>) {
-  const records = node.spans + node.logs;
+function ServiceBox({ data: { node, focused, errorShare } }: NodeProps<ServiceNode>) {
   return (
     <div
       className="map-node"
@@ -160,14 +164,12 @@ function ServiceBox({ data: { node, focused } }: NodeProps<ServiceNode>) {
       <span className="text-xs text-muted">
         {node.external ? (
           (node.system ?? "external")
-        ) : node.errors > 0 ? (
-          <span className="text-error">
-            {formatShare(node.errors / Math.max(1, records))} errors
-          </span>
+        ) : errorShare ? (
+          <span className="text-error">{formatShare(errorShare)} errors</span>
         ) : node.inferred ? (
           "logs only"
         ) : (
-          "no errors"
+          errorShare === 0 && "no errors"
         )}
       </span>
       <Handle type="source" position={Position.Right} isConnectable={false} />
@@ -182,7 +184,12 @@ interface PictureProps {
 }
 
 function Picture({ shown, around, onFocus }: PictureProps) {
+  const summaries = useSummaries(useScope().q).data;
   const nodes = useMemo((): ServiceNode[] => {
+    const errorShareOf = (name: string) => {
+      const summary = summaries?.get(name);
+      return summary ? numbersOf(summary).errorShare : null;
+    };
     const places = placesOf(shown);
     return shown.nodes.map((node) => ({
       id: node.service,
@@ -190,10 +197,10 @@ function Picture({ shown, around, onFocus }: PictureProps) {
       position: places.get(node.service) ?? { x: 0, y: 0 },
       width: NODE_WIDTH,
       height: NODE_HEIGHT,
-      data: { node, focused: node.service === around },
+      data: { node, focused: node.service === around, errorShare: errorShareOf(node.service) },
       ariaLabel: node.service,
     }));
-  }, [shown, around]);
+  }, [shown, around, summaries]);
   const edges = useMemo(() => drawnEdges(shown.edges), [shown]);
   return (
     <div className="min-w-0 flex-1" role="region" aria-label="Map of services">

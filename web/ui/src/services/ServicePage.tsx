@@ -9,6 +9,7 @@ import {
   patterns,
   serviceGraph,
   type GraphEdge,
+  type ServiceSummary,
   type TableAnswer,
 } from "../api";
 import { formatCount, formatNanos } from "../charts/axes";
@@ -23,14 +24,17 @@ import { useScope } from "../scope/ScopeProvider";
 import { valueText } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
-import { formatShare } from "./cells";
-import { bucketSeconds } from "./useServices";
+import { formatRate, formatShare } from "./cells";
+import { FAILED_REQUESTS, numbersOf, REQUESTS } from "./requests";
+import { bucketSeconds, useSummaries } from "./useServices";
 
 export function ServicePage() {
   const { name } = useParams({ from: "/services/$name" });
   const { search, times, asOf } = useScope();
   const { q: _q, ...rest } = search;
   const only = condition("service", name);
+  const summary = useSummaries(only).data?.get(name);
+  const hasRequests = summary?.requests !== 0;
   const versions = useQuery({
     queryKey: ["versions", name, times, asOf],
     queryFn: ({ signal }) => fieldValues({ name: "version", q: only, limit: 5, ...times }, signal),
@@ -50,6 +54,7 @@ export function ServicePage() {
             version {versions.data?.values.map((one) => visibleText(one.value)).join(", ")}
           </p>
         )}
+        {summary && <Summary service={summary} />}
         <span className="ml-auto flex flex-wrap gap-2">
           <Link to="/explore" search={{ ...rest, q: only }} className="button">
             <Icon name="journey" /> Requests
@@ -63,8 +68,8 @@ export function ServicePage() {
               ...rest,
               q: only,
               view: "compare",
-              of: "kind:(server OR consumer)",
-              pick: "status:error",
+              of: hasRequests ? REQUESTS : "",
+              pick: hasRequests ? FAILED_REQUESTS : "has:error",
             }}
             className="button"
           >
@@ -73,10 +78,13 @@ export function ServicePage() {
         </span>
       </header>
       <div className="space-y-4 p-4">
-        <Course name={name} />
+        <Course name={name} hasRequests={hasRequests} />
         <Calls name={name} />
         <div className="grid items-start gap-4 lg:grid-cols-2">
-          <Operations name={name} />
+          <Operations
+            name={name}
+            by={summary?.requests_from === "access_lines" ? "path" : "name"}
+          />
           <Messages name={name} />
         </div>
       </div>
@@ -84,7 +92,23 @@ export function ServicePage() {
   );
 }
 
-const SERVED = "kind:(server OR consumer)";
+const SOURCES = {
+  server_spans: "server spans",
+  entry_spans: "entry spans",
+  access_lines: "access lines",
+  log_ids: "ids in logs",
+};
+
+function Summary({ service }: { service: ServiceSummary }) {
+  const { ofRequests, rate, errorShare, p95 } = numbersOf(service);
+  const parts = [
+    `${formatRate(rate)} ${ofRequests ? "requests" : "records"}/s`,
+    `${formatShare(errorShare)} errors`,
+    p95 !== null && `p95 ${formatDuration(p95)}`,
+    service.requests_from && `from ${SOURCES[service.requests_from]}`,
+  ];
+  return <p className="text-sm text-muted tabular-nums">{parts.filter(Boolean).join(" · ")}</p>;
+}
 
 function useNumbers(key: string, q: string, pipe: string) {
   const { times, asOf } = useScope();
@@ -97,35 +121,40 @@ function useNumbers(key: string, q: string, pipe: string) {
 }
 
 /** Three charts side by side: how much, how often wrong, how slow. */
-function Course({ name }: { name: string }) {
+function Course({ name, hasRequests }: { name: string; hasRequests: boolean }) {
   const { times } = useScope();
   const width = bucketSeconds(times) / 2;
   const every = `every ${Math.max(1, Math.round(width))}s`;
   const only = condition("service", name);
   const served = useNumbers(
     "served",
-    allOf(only, SERVED),
+    allOf(only, REQUESTS),
     `p50(duration), p95(duration), p99(duration) ${every}`,
   );
-  const records = useNumbers("records", only, `count() ${every}`);
-  const errors = useNumbers("errors", allOf(only, "has:error"), `count() ${every}`);
-  const hasSpans = (served.data?.rows.length ?? 0) > 0;
+  const [all, failed] = hasRequests ? [REQUESTS, FAILED_REQUESTS] : ["", "has:error"];
+  const counts = useNumbers("counts", allOf(only, all), `count() ${every}`);
+  const errors = useNumbers("errors", allOf(only, failed), `count() ${every}`);
   return (
     <div className="grid gap-4 lg:grid-cols-3">
-      <Panel title="Records" answer={records.data} format={formatCount} colors={["svc-0"]} />
       <Panel
-        title="Errors"
+        title={hasRequests ? "Requests" : "Records"}
+        answer={counts.data}
+        format={formatCount}
+        colors={["svc-0"]}
+      />
+      <Panel
+        title={hasRequests ? "Failed requests" : "Errors"}
         answer={errors.data}
         format={formatCount}
         colors={["error-bar"]}
         empty="No errors"
       />
       <Panel
-        title="Latency of requests served"
+        title="Latency of requests"
         answer={served.data}
         format={formatNanos}
         colors={["svc-1", "svc-6", "svc-4"]}
-        empty={hasSpans ? "" : "Sends logs only"}
+        empty="No request has a duration"
       />
     </div>
   );
@@ -163,7 +192,7 @@ function Panel({ title, answer, format, colors, empty = "No records" }: PanelPro
     <section className="panel min-w-0 p-3" aria-label={title}>
       <h2 className="panel-title mb-1">{title}</h2>
       <div className="h-[190px]">
-        {lines && series.length > 0 ? (
+        {lines && series.some((one) => one.values.some((value) => value !== null)) ? (
           <LinesChart
             label={title}
             xs={lines.xs}
@@ -264,18 +293,18 @@ function Edges({
 
 const OPERATIONS_MAX = 20;
 
-function Operations({ name }: { name: string }) {
+function Operations({ name, by }: { name: string; by: "name" | "path" }) {
   const { search } = useScope();
   const { q: _q, ...rest } = search;
-  const only = allOf(condition("service", name), SERVED);
+  const only = condition("service", name);
   const all = useNumbers(
     "operations",
-    only,
-    `count(), p95(duration) by name | sort -count() | limit ${OPERATIONS_MAX}`,
+    allOf(only, REQUESTS),
+    `count(), p95(duration) by ${by} | sort -count() | limit ${OPERATIONS_MAX}`,
   );
-  const failed = useNumbers("failed-operations", allOf(only, "status:error"), "count() by name");
+  const failed = useNumbers("failed-operations", allOf(only, FAILED_REQUESTS), `count() by ${by}`);
   const errors = new Map(
-    (failed.data?.rows ?? []).map((row) => [valueText(row[0]), numberOf(row[1]) ?? 0]),
+    (failed.data?.rows ?? []).map((row) => [valueText(row[0] ?? ""), numberOf(row[1]) ?? 0]),
   );
   return (
     <section className="panel p-3" aria-label="Operations">
@@ -283,7 +312,7 @@ function Operations({ name }: { name: string }) {
       {all.error && <Failure error={all.error} />}
       {all.data?.rows.length === 0 && (
         <p className="text-sm text-muted">
-          No requests served: it sends logs, or calls others only.
+          No requests: its logs have no ids, or it only calls others.
         </p>
       )}
       <table className="plain-table">
@@ -297,7 +326,8 @@ function Operations({ name }: { name: string }) {
         </thead>
         <tbody>
           {all.data?.rows.map((row) => {
-            const operation = valueText(row[0]);
+            const operation = valueText(row[0] ?? "");
+            const p95 = numberOf(row[2]);
             const count = numberOf(row[1]) ?? 0;
             const bad = errors.get(operation) ?? 0;
             return (
@@ -307,7 +337,7 @@ function Operations({ name }: { name: string }) {
                     to="/explore"
                     search={{
                       ...rest,
-                      q: allOf(condition("service", name), condition("name", operation)),
+                      q: allOf(only, operation && condition(by, operation)),
                       sort: "slowest",
                     }}
                     className="row-link truncate"
@@ -319,7 +349,7 @@ function Operations({ name }: { name: string }) {
                 <td className={bad > 0 ? "text-error" : "text-muted"}>
                   {formatShare(bad / Math.max(1, count))}
                 </td>
-                <td>{formatDuration(numberOf(row[2]) ?? 0)}</td>
+                <td>{p95 === null ? "–" : formatDuration(p95)}</td>
               </tr>
             );
           })}

@@ -78,7 +78,7 @@ function useColumns(): readonly Column<ServiceRow>[] {
       },
       {
         id: "rate",
-        title: "Records/s",
+        title: "Requests/s",
         width: "152px",
         numeric: true,
         sortBy: (row) => row.now.rate,
@@ -183,16 +183,18 @@ function ServiceTable() {
         <div className="space-y-0.5">
           <ServiceLink name={row.name} logsOnly={row.logsOnly} />
           <p className="flex gap-4 text-xs text-muted tabular-nums">
-            <span>{formatRate(row.now.rate)}/s</span>
+            <span>
+              {formatRate(row.now.rate)} {row.now.ofRequests ? "requests" : "records"}/s
+            </span>
             <span>{formatShare(row.now.errorShare)} errors</span>
-            <span>{row.now.p95 === null ? "logs only" : `p95 ${formatDuration(row.now.p95)}`}</span>
+            {row.now.p95 !== null && <span>p95 {formatDuration(row.now.p95)}</span>}
           </p>
         </div>
       )}
       footer={
         <span>
-          {rows.length} services. Latency is that of requests served. Change is against the time
-          before, of the same length.{" "}
+          {rows.length} services. Errors and latency are those of requests; a service without any
+          shows its records. Change is against the time before, of the same length.{" "}
           {completeness && completeness.state !== "complete" && (
             <CompletenessNote completeness={completeness} />
           )}

@@ -21,6 +21,8 @@ export function formatShare(share: number): string {
 
 interface NumberCellProps {
   text: string;
+  /** Where it is not that of the column. */
+  unit?: string | undefined;
   before?: string | undefined;
   /** Whether it is worth a colour. */
   bad: boolean;
@@ -28,13 +30,17 @@ interface NumberCellProps {
   tone?: "quiet" | "error";
 }
 
-function NumberCell({ text, before, bad, values, tone = "quiet" }: NumberCellProps) {
+function NumberCell({ text, unit, before, bad, values, tone = "quiet" }: NumberCellProps) {
   return (
     <span
       className="flex items-center justify-end gap-2"
       title={before === undefined ? undefined : `before: ${before}`}
     >
-      <Spark values={values} tone={tone} className="h-4 w-16 max-sm:hidden" />
+      {unit ? (
+        <span className="text-xs text-faint">{unit}</span>
+      ) : (
+        <Spark values={values} tone={tone} className="h-4 w-16 max-sm:hidden" />
+      )}
       <span className={`w-16 ${bad ? "font-semibold text-error" : ""}`}>{text}</span>
     </span>
   );
@@ -45,6 +51,7 @@ export function RateCell({ row }: { row: ServiceRow }) {
   return (
     <NumberCell
       text={formatRate(row.now.rate)}
+      unit={row.now.ofRequests ? undefined : "records"}
       before={before ?? undefined}
       bad={false}
       values={row.requests}
@@ -72,7 +79,7 @@ export function LatencyCell({ row }: { row: ServiceRow }) {
   const { p95 } = row.now;
   if (p95 === null)
     return (
-      <span className="text-faint" title="Sends logs only">
+      <span className="text-faint" title="No request has a duration">
         –
       </span>
     );

@@ -16,6 +16,7 @@ import { allOf } from "../query/edit";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import type { Period } from "../time/range";
+import { FAILED_REQUESTS, numbersOf, REQUESTS, type Numbers } from "./requests";
 
 /** One service in a time, and in the time before. */
 export interface ServiceRow {
@@ -29,16 +30,6 @@ export interface ServiceRow {
   requests: (number | null)[];
   errors: (number | null)[];
   p95: (number | null)[];
-}
-
-export interface Numbers {
-  /** Records per second. */
-  rate: number;
-  /** 0 to 1. */
-  errorShare: number;
-  p50: number | null;
-  p95: number | null;
-  p99: number | null;
 }
 
 const WIDTHS_S = [
@@ -76,55 +67,71 @@ export function seriesByService(
   return series;
 }
 
-function numbersOf(summary: ServiceSummary): Numbers {
-  const {
-    rate = 0,
-    error_ratio: errorShare = 0,
-    p50_ns: p50 = null,
-    p95_ns: p95 = null,
-    p99_ns: p99 = null,
-  } = summary;
-  return { rate, errorShare, p50, p95, p99 };
-}
-
 export interface ServicesNow {
   rows: ServiceRow[];
   completeness: Completeness | undefined;
 }
 
+/** The course of the requests, or of the records, of each service. */
+async function coursesOf(q: string, range: Period, ofRequests: boolean, signal: AbortSignal) {
+  const width = bucketSeconds(range);
+  const ask = (query: string, pipe: string) =>
+    aggregate({ q: `${allOf(q, query)} | ${pipe} by service every ${width}s`, ...range }, signal);
+  const [all, failed] = await Promise.all([
+    ofRequests ? ask(REQUESTS, "count(), p95(duration)") : ask("", "count()"),
+    ask(ofRequests ? FAILED_REQUESTS : "has:error", "count()"),
+  ]);
+  return {
+    requests: seriesByService(all, "count", range, width),
+    errors: seriesByService(failed, "count", range, width),
+    p95: seriesByService(all, "p95(duration)", range, width),
+  };
+}
+
+/** The numbers of a service do not need its course, which may exceed a limit of the server. */
+function noneIfTooLarge(error: ApiError): null {
+  if (error.status !== 422) throw error;
+  return null;
+}
+
 async function load(times: Times, q: string, signal: AbortSignal): Promise<ServicesNow> {
   const before = periodBefore(times);
-  const width = bucketSeconds(times);
-  const ask = (query: string, pipe: string) =>
-    aggregate({ q: `${allOf(q, query)} | ${pipe} by service every ${width}s`, ...times }, signal);
-  const [now, past, all, failed] = await Promise.all([
-    services(times, signal),
-    before ? services(before, signal) : null,
-    ask("", "count(), p95(duration)"),
-    ask("has:error", "count()"),
-  ]);
-  const old = new Map((past?.services ?? []).map((one) => [one.name, numbersOf(one)]));
   const range = before && { start: times.start ?? "", end: times.end ?? "" };
-  const series = (answer: TableAnswer, column: string) =>
-    range ? seriesByService(answer, column, range, width) : new Map();
-  const [requests, p95, errors] = [
-    series(all, "count"),
-    series(all, "p95(duration)"),
-    series(failed, "count"),
-  ];
-  const rows = now.services
-    .filter((one) => q === "" || all.rows.some((row) => row.includes(one.name)))
-    .map((one): ServiceRow => ({
+  const courses = (ofRequests: boolean) =>
+    range && coursesOf(q, range, ofRequests, signal).catch(noneIfTooLarge);
+  const [now, past, ofRequests] = await Promise.all([
+    services({ q, ...times }, signal),
+    before ? services({ q, ...before }, signal) : null,
+    courses(true),
+  ]);
+  const ofRecords = now.services.some((one) => one.requests === 0) ? await courses(false) : null;
+  const old = new Map((past?.services ?? []).map((one) => [one.name, numbersOf(one)]));
+  const rows = now.services.map((one): ServiceRow => {
+    const [numbers, earlier] = [numbersOf(one), old.get(one.name)];
+    const course = numbers.ofRequests ? ofRequests : ofRecords;
+    return {
       name: one.name,
       logsOnly: one.spans === 0,
-      now: numbersOf(one),
-      before: old.get(one.name) ?? null,
-      lastSeen: one.last_seen ?? "",
-      requests: requests.get(one.name) ?? [],
-      errors: errors.get(one.name) ?? [],
-      p95: p95.get(one.name) ?? [],
-    }));
+      now: numbers,
+      before: earlier?.ofRequests === numbers.ofRequests ? earlier : null,
+      lastSeen: one.last_seen,
+      requests: course?.requests.get(one.name) ?? [],
+      errors: course?.errors.get(one.name) ?? [],
+      p95: course?.p95.get(one.name) ?? [],
+    };
+  });
   return { rows, completeness: now.completeness };
+}
+
+/** The numbers of the services that match a query, by name. */
+export function useSummaries(q: string) {
+  const { times, asOf } = useScope();
+  return useQuery<Map<string, ServiceSummary>, ApiError>({
+    queryKey: ["summaries", q, times, asOf],
+    queryFn: async ({ signal }) =>
+      new Map((await services({ q, ...times }, signal)).services.map((one) => [one.name, one])),
+    placeholderData: keepPreviousData,
+  });
 }
 
 export function useServices() {

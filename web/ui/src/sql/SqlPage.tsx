@@ -20,7 +20,7 @@ const AnswerTable = lazy(async () => ({
 const EXAMPLES = [
   [
     "Slowest operations",
-    `SELECT service, name, count(*) AS requests, approx_percentile_cont(duration_ns, 0.95) / 1e6 AS p95_ms
+    `SELECT service, name, count(*) AS spans, percentile_cont(duration_ns, 0.95) / 1e6 AS p95_ms
 FROM spans WHERE timestamp > now() - INTERVAL '1 hour'
 GROUP BY service, name ORDER BY p95_ms DESC LIMIT 50`,
   ],

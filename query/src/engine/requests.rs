@@ -1,0 +1,65 @@
+//! Gives `is:request` and `is:failed` their records, in the filter and in the steps of a query.
+
+use needle_sql::steps::{Expression, Part, Step};
+use needle_storage::model::UnixNanos;
+use needle_storage::predicate::Predicate;
+
+use super::context::QueryContext;
+use crate::error::QueryError;
+use crate::language::Query;
+use crate::requests::{self, Reader};
+
+/// How far around the time range a relation knows requests.
+const RELATION_MARGIN_NS: i64 = 3_600_000_000_000;
+
+impl QueryContext {
+    /// The query with conditions that storage can test. What could not be read goes into the report.
+    pub(super) fn with_requests(
+        &self,
+        query: &Query,
+        start: Option<UnixNanos>,
+        end: Option<UnixNanos>,
+    ) -> Result<Query, QueryError> {
+        let mut query = query.clone();
+        if !query.asks_for_requests() {
+            return Ok(query);
+        }
+        // A relation reaches other services, and records outside of the time range.
+        let (margin_ns, filter) = if has_relation(&query) {
+            (RELATION_MARGIN_NS, &Predicate::All)
+        } else {
+            (0, &query.filter)
+        };
+        let back_ns = query.steps.iter().map(reach_back_ns).fold(margin_ns, i64::saturating_add);
+        let start = start.map(|start| start.saturating_add_signed(-back_ns));
+        let end = end.map(|end| end.saturating_add_signed(margin_ns));
+        let cancelled = self.cancelled();
+        let reader = Reader::new(&self.snapshot, &cancelled, (start, end));
+        let found = requests::resolve(&reader, filter)?;
+        self.report.add_failures(reader.coverage().failures);
+        found.apply(&mut query.filter);
+        for step in &mut query.steps {
+            step.change_predicates(&mut |predicate| found.apply(predicate));
+        }
+        Ok(query)
+    }
+}
+
+fn has_relation(query: &Query) -> bool {
+    let mut found = false;
+    for step in &query.steps {
+        step.visit(&mut |part| {
+            found |= matches!(part, Part::Value(Expression::Related(_)));
+            true
+        });
+    }
+    found
+}
+
+/// How far before the time range a step reads, because of `ago` and `over`.
+fn reach_back_ns(step: &Step) -> i64 {
+    let Step::Aggregate(aggregation) = step else { return 0 };
+    let ago_ns = aggregation.calls.iter().map(|(_, call)| call.ago_ns).max();
+    let over_ns = aggregation.buckets.as_ref().and_then(|buckets| buckets.over_ns);
+    ago_ns.unwrap_or(0).saturating_add(over_ns.unwrap_or(0))
+}

@@ -1,0 +1,45 @@
+//! Selects access lines in storage, by the attributes that [`super::AccessLine`] reads.
+
+use needle_storage::model::Signal;
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
+
+use super::access_line::{CLUSTER, METHOD, REQUEST, STATUS, SUCCESSFUL, TARGET};
+
+/// All access lines.
+pub(crate) fn all() -> Predicate {
+    // The line of an HTTP client has a whole URL.
+    let in_parts = Predicate::And(vec![on(&METHOD, FieldTest::Exists), like(&TARGET, "/*")]);
+    Predicate::And(vec![
+        Predicate::Signal(Signal::Logs),
+        status(Comparison::Less, 600),
+        Predicate::Or(vec![in_parts, like(&REQUEST, "* /*")]),
+    ])
+}
+
+/// All but those that a proxy of Istio writes for a call to another service.
+pub(crate) fn inbound() -> Predicate {
+    let outbound = ["outbound|*", "PassthroughCluster*", "BlackHoleCluster*"];
+    let outbound = Predicate::Or(outbound.map(|pattern| like(&CLUSTER, pattern)).into());
+    Predicate::And(vec![all(), Predicate::Not(Box::new(outbound))])
+}
+
+/// Among access lines, those with a status of 5xx or without a response.
+pub(crate) fn failed() -> Predicate {
+    Predicate::Or(vec![
+        status(Comparison::GreaterOrEqual, SUCCESSFUL.end),
+        status(Comparison::Less, SUCCESSFUL.start),
+    ])
+}
+
+fn status(comparison: Comparison, code: i64) -> Predicate {
+    on(&STATUS, FieldTest::Compare(comparison, Literal::of(&code.to_string())))
+}
+
+fn like(keys: &[&str], pattern: &str) -> Predicate {
+    on(keys, FieldTest::Wildcard(Wildcard::new(pattern)))
+}
+
+fn on(keys: &[&str], test: FieldTest) -> Predicate {
+    let field = Field::Attribute(keys.iter().map(|key| (*key).to_owned()).collect());
+    Predicate::Field { field, test }
+}
