@@ -75,8 +75,8 @@ fn others_of_kind(
     query: &str,
     range: TimeRange,
 ) -> anyhow::Result<Option<String>> {
-    // The server explains why it cannot compare everything. It also finds the others of a query with
-    // steps, which no query can name.
+    // The server explains why it cannot compare everything. It also finds the others of a query
+    // with steps, which no query can name.
     if matches!(query.trim(), "" | "*") || needle_query::Query::pipe_position(query).is_some() {
         return Ok(None);
     }
