@@ -56,7 +56,7 @@ mod tests {
             (&["a OR b", "-e", "x", "-e", "y"], "(a OR b) (/x/ OR /y/)"),
             (&["-v", "-e", "GET /api"], "NOT (/GET \\/api/)"),
             (&["-e", "a\\/b\\\\/"], "/a\\/b\\\\\\//"),
-            (&["-v", "a OR b | count()", "--service", "w"], "NOT (a OR b) service:w | count()"),
+            (&["-v", "a OR b | count()", "--service", "w"], "NOT ((a OR b)) service:w | count()"),
             (&["-v", "--service", "w", "--service", "x y"], "NOT ((service:w OR service:\"x y\"))"),
             (
                 &["a OR b | patterns", "-e", "x", "--level", "warn"],

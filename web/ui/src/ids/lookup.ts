@@ -19,7 +19,9 @@ export async function meantId(text: string, times: Times): Promise<Meant> {
   const typed = text.trim();
   if (typed === "") return null;
   const { ids, tokens } = await idsInQuery(typed);
-  if (tokens.some(({ kind }) => kind === "field" || kind === "pipe")) return null;
+  const isQuery = tokens.some(({ kind }) => kind === "field" || kind === "pipe");
+  // The header of AWS X-Ray has the form of a condition.
+  if (isQuery && !/^Root=\S+$/.test(typed)) return null;
   // Among other words, one that only happens to be an id, too, is a word.
   const meant = (ids ?? []).filter(({ certain }) => certain || tokens.length === 1);
   const known = meant.filter(({ carried }) => carried);
