@@ -417,6 +417,8 @@ pub(crate) struct Clock {
 pub(crate) struct Services {
     pub(crate) services: Vec<Box<RawValue>>,
     #[serde(default)]
+    pub(crate) notes: Vec<String>,
+    #[serde(default)]
     pub(crate) completeness: Completeness,
 }
 

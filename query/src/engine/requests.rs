@@ -13,7 +13,7 @@ use crate::requests::{self, Reader};
 const RELATION_MARGIN_NS: i64 = 3_600_000_000_000;
 
 impl QueryContext {
-    /// The query with conditions that storage can test. What could not be read goes into the report.
+    /// The query with conditions that storage can test. Failed reads go into the report.
     pub(super) fn with_requests(
         &self,
         query: &Query,

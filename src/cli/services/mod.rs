@@ -67,6 +67,7 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     }
     let answer: Services = client.ask("/api/v1/services", &parameters)?;
     rows::print(&command.output, &rows::parse(&answer.services)?, table)?;
+    command.output.notes(&answer.notes);
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
 }
 
