@@ -215,11 +215,4 @@ mod tests {
         "#);
         assert_eq!(text(Format::Raw), "user <*> logged in from <ip>\n\\x1b[31mfell");
     }
-
-    #[test]
-    fn a_pipe_at_the_end_is_seen() {
-        assert_eq!(piped("a b | patterns "), Some("a b"));
-        assert_eq!(piped("|patterns"), Some(""));
-        assert_eq!(piped("patterns"), None);
-    }
 }

@@ -412,7 +412,7 @@ mod tests {
         let formatter = RecordFormatter {
             paint: TextStyler::colored(),
             highlight: Some(Regex::new("(?i)declined").unwrap()),
-            columns: None,
+            ..RecordFormatter::default()
         };
         let line = &formatter.lines(&record("info", 9, "card DECLINED today"), "", 0, false)[0];
         assert!(

@@ -101,7 +101,7 @@ fn sorted_records_have_one_page_that_says_whether_more_match() {
 
 #[test]
 fn a_first_page_reads_only_the_times_that_it_needs() {
-    let early = [0, 0, 3, 20].map(|second| log(second, "read took 7 ms", &[]));
+    let early = [0, 0, 3, 20, 21].map(|second| log(second, "read took 7 ms", &[]));
     let late = [log(9_000, "read took 8 ms", &[])];
     // A shard without its file makes an answer partial when it is opened.
     let store = TestStore::of_shards(&[&early, &late]).reopened_without_logs_after(1);
@@ -111,7 +111,7 @@ fn a_first_page_reads_only_the_times_that_it_needs() {
         page.map(|page| (page.records.len(), page.completeness.state)).unwrap()
     };
     assert_eq!(state(2), (2, CompletenessState::Complete));
-    assert_eq!(state(10), (4, CompletenessState::Partial));
+    assert_eq!(state(10), (5, CompletenessState::Partial));
     let request = HistogramRequest { query: query(TOOK), ..HistogramRequest::default() };
     assert_eq!(ask!(store, histogram, request).unwrap().completeness.shards_failed, 1);
 }
