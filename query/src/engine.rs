@@ -200,7 +200,9 @@ impl QueryEngine {
     pub async fn sql(&self, tenant: &Tenant, statement: String) -> Result<Table, QueryError> {
         let executor = self.executor.clone();
         self.run("sql", tenant, move |context| {
-            sql::answer(&context.source(), &executor, &statement)
+            let mut source = context.source();
+            source.journeys = Some(Arc::new(context));
+            sql::answer(&source, &executor, &statement)
         })
         .await
     }

@@ -121,8 +121,7 @@ impl JourneyOutline {
     pub(crate) fn digest(&self) -> u64 {
         let mut hasher = XxHash3_64::new();
         for (node, records) in self.journey.nodes.iter().zip(&self.records) {
-            let loaded = node.span.as_ref().map(|span| span.common.record_id);
-            let span = loaded.or(records.span_at.map(|(record_id, _)| record_id));
+            let span = records.span_of(node);
             let sizes = [node.node_id.len(), node.depth, records.logs.len()].map(|it| it as u64);
             let own = [node.start.0, span.map_or(u64::MAX, |record_id| record_id.0)];
             let logs = records.logs.iter().map(|log| log.record_id.0);

@@ -23,7 +23,8 @@ pub(crate) const JOURNEYS_LIMIT_MAX: usize = 1_000;
 /// Seeds whose ids are read while they are searched. More are handled period by period. Tests use
 /// small numbers for this and the next two, to cover all cases.
 pub(crate) const BULK_SEEDS_FEW: usize = if cfg!(test) { 24 } else { 8_192 };
-/// Memory for the ids of the records of one period.
+/// Memory for the ids of the records of one period, or half of `sql_memory_bytes_max` if that is
+/// less.
 pub(crate) const BULK_GRAPH_BYTES_MAX: usize = if cfg!(test) { 48 << 10 } else { 128 << 20 };
 /// Records whose outlines are in memory at once, with about a kilobyte each. A larger journey is
 /// read by itself.

@@ -20,7 +20,9 @@ pub(crate) fn requests(seed: u64, count: u64) -> Vec<Record> {
     for number in 0..count {
         let mut request = Request::new(&mut random, &mut shop, number);
         request.add_spans();
-        request.add_logs();
+        if request.random.happens(0.8) {
+            request.add_logs();
+        }
         request.add_oddity(ids.last());
         if !shared.is_empty() && request.random.happens(0.95) {
             request.traced("web", 1).request(shared);
@@ -168,6 +170,9 @@ impl<'a> Request<'a> {
                 }
                 self.log("stock", 82).request(&format!("{other}-3"));
             }
+            9 => self.span("cart", SpanKind::SERVER, (9, None), (75, 80)),
+            10 => self.span("cart", SpanKind::SERVER, (9, Some(9)), (75, 80)),
+            11 => _ = self.traced("auth", 75).on_span(root + 5),
             _ => {}
         }
     }

@@ -12,6 +12,7 @@ mod journeys;
 mod load;
 mod measurements;
 mod queries;
+mod relations;
 mod released;
 mod server_process;
 mod shards;
@@ -145,6 +146,9 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
         wrong.extend_from_slice(table.wrong());
         comparisons.push(released::comparison(name, &table.to_string()));
     }
+    let table = relations::measure(arguments.seed, arguments.records, spans, core);
+    println!("### Relations\n\n{table}");
+    wrong.extend_from_slice(table.wrong());
     print!("### Tails\n\n");
     wrong.extend(tails(
         &Arguments { records: arguments.records.min(TAILED_RECORDS_MAX), ..arguments.clone() },

@@ -330,6 +330,14 @@ impl Run<'_> {
                 "",
             );
         } else {
+            self.again(
+                "pipe: parse a number from all messages",
+                &CheckedQuery::aggregate(
+                    "| parse 'after <ms>ms' | avg(ms), count() by service",
+                    all,
+                ),
+                "",
+            );
             self.each(
                 "patterns of all messages, the first time",
                 &[CheckedQuery::patterns("*", self.floor.records)],

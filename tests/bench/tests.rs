@@ -10,6 +10,7 @@ mod journeys;
 mod load;
 mod measurements;
 mod queries;
+mod relations;
 mod released;
 mod server_process;
 mod shards;
@@ -62,6 +63,15 @@ fn measures_correctly(signal: Signal, row: &str) {
     assert_eq!(floor.records, RECORDS);
     assert!(floor.services.values().any(|(_, sought)| *sought > 0), "some records are sought");
     assert!(floor.zstd[&3].bytes < floor.sent_bytes);
+}
+
+#[test]
+fn relations_can_be_measured_with_correct_results() {
+    let records = needle_test_support::campaign::number("RECORDS").map_or(3_000, |it| it as usize);
+    let table = relations::measure(3, records, records, None);
+    println!("{table}");
+    assert!(table.wrong().is_empty(), "{:#?}", table.wrong());
+    assert!(table.to_string().contains("the same in journeys by id"), "{table}");
 }
 
 #[test]

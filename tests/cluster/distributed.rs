@@ -1,5 +1,6 @@
 //! Query nodes share SQL statements and aggregations.
 
+use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -94,4 +95,26 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
         asked.process.signal(Signal::TERM);
         asked.process.wait();
     }
+}
+
+#[test]
+fn relations_see_the_journeys_of_the_api_on_several_nodes() {
+    let (cluster, shop) = (Cluster::on_files(), Shop::of(1, 16));
+    cluster.configure("[cluster]\ndistributed_rows_min = 1");
+    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    let writer =
+        cluster.node_with("ingest,index,query", &["--peer-token-file", &cluster.path("secret")]);
+    for part in 0..3 {
+        writer.flush(false);
+        shop.send(&format!("http://{}", writer.process.address("otlp-http")), part, 3);
+    }
+    let asked = query_node(&cluster);
+    relations::check(&asked.url(), &shop, 1, 20);
+    for statement in [
+        "select count(distinct journey_id), count(*) from logs",
+        "select depth, count(*) from nodes group by 1 order by 1",
+    ] {
+        assert_eq!(sql(&asked.url(), statement), sql(&writer.url(), statement));
+    }
+    assert_eq!(asked.metric(REPEATED), 0);
 }

@@ -168,5 +168,5 @@ fn the_commands_print_tables() {
         .spawn()
         .unwrap();
     child.stdin.take().unwrap().write_all(b"SHOW TABLES").unwrap();
-    assert_eq!(stdout_of(&finish(&mut child, "needle sql -")), "TABLE\nlogs\nspans\n");
+    assert_eq!(stdout_of(&finish(&mut child, "needle sql -")), "TABLE\nlogs\nspans\nnodes\n");
 }

@@ -8,8 +8,9 @@ use arrow::array::RecordBatch;
 use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNode as _;
 use datafusion::execution::SessionState;
-use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::DistributedExec;
@@ -61,6 +62,14 @@ impl Executor {
     /// Whether other nodes can take a part of a scan.
     pub fn has_peers(&self) -> bool {
         self.peers.is_some()
+    }
+
+    /// The memory of all queries together.
+    pub fn bytes_max(&self) -> usize {
+        match self.memory.0.memory_limit() {
+            MemoryLimit::Finite(bytes) => bytes,
+            MemoryLimit::Infinite | MemoryLimit::Unknown => usize::MAX,
+        }
     }
 
     /// The memory that running plans and their results hold.
@@ -235,7 +244,7 @@ async fn collect(
 
 /// The number of table scans in a plan.
 fn scans(plan: &Arc<dyn ExecutionPlan>) -> usize {
-    let own = usize::from(plan.name() == RecordsExec::NAME);
+    let own = usize::from(plan.name() == RecordsExec::NAME || plan.is::<StreamingTableExec>());
     own + plan.children().into_iter().map(scans).sum::<usize>()
 }
 

@@ -12,6 +12,7 @@ use needle_storage::{FieldCounts, ReadError};
 use crate::columns::{self, ColumnKind, KeyPlace, NamedColumn};
 use crate::error::{self, SqlError};
 use crate::execute::{self, Executor};
+use crate::journey_tables::{self, NODES};
 use crate::names::{self, NameResolver};
 use crate::numbers::Widening;
 use crate::rows::{Rows, kind_of};
@@ -29,10 +30,15 @@ pub fn run_statement(
     match statement::read(text)? {
         StatementKind::Tables => Ok(Rows::of_texts(
             ["table"],
-            Signal::ALL.iter().map(|signal| [signal.as_str().to_owned()]),
+            Signal::ALL
+                .map(Signal::as_str)
+                .into_iter()
+                .chain([NODES])
+                .map(|name| [name.to_owned()]),
         )),
         StatementKind::Columns(signal) => columns_of(source, signal, resolver),
         StatementKind::Rows(statement) => rows(source, executor, text, *statement, resolver),
+        StatementKind::NodeColumns => Ok(journey_tables::describe_nodes()),
     }
 }
 
@@ -62,9 +68,10 @@ fn rows(
     resolver: NameResolver,
 ) -> Result<Rows, SqlError> {
     syntax::replace_arrows(&mut statement);
-    let (keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
+    let (mut keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
+    let names_journey_id = statement::take_journey_id(&mut statement, &mut keys);
     let known = known_fields(source, &keys, &tables)?;
-    if !keys.is_empty() {
+    if !keys.is_empty() || names_journey_id {
         statement::expand_wildcards(&mut statement);
     }
     let columns_of = |signal| table_columns(signal, &keys, &tables, &known, resolver);
@@ -74,6 +81,8 @@ fn rows(
             let failed = |error| error::of(&error, text);
             let context = session::context(&executor.memory).map_err(failed)?;
             register(&context, source, &columns_of).map_err(failed)?;
+            journey_tables::register(&context, source, executor, names_journey_id)
+                .map_err(failed)?;
             let plan = planning::plan(&context, &statement, widening).await.map_err(failed)?;
             let reads = SQLOptions::new()
                 .with_allow_ddl(false)

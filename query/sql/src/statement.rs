@@ -13,6 +13,7 @@ use needle_storage::model::Signal;
 
 use crate::columns::{self, KeyPlace};
 use crate::error::{self, SqlError};
+use crate::journey_tables::{JOURNEY_ID, NODES};
 use crate::limits::{SQL_BYTES_MAX, SQL_DEPTH_MAX};
 use crate::walk::{Part, walk};
 
@@ -25,6 +26,8 @@ pub(crate) enum StatementKind {
     Tables,
     /// The description of a table.
     Columns(Signal),
+    /// The description of `nodes`.
+    NodeColumns,
 }
 
 /// The names in a statement that may be attribute keys.
@@ -62,13 +65,9 @@ fn statement_kind(mut statement: Statement) -> Result<StatementKind, SqlError> {
     }
     let Statement::Statement(sql) = statement else { return Err(not_supported()) };
     match sql.as_ref() {
-        SqlStatement::ExplainTable { table_name, .. } => {
-            Ok(StatementKind::Columns(table(table_name)?))
-        }
+        SqlStatement::ExplainTable { table_name, .. } => described(table_name),
         SqlStatement::ShowTables { .. } => Ok(StatementKind::Tables),
-        SqlStatement::ShowColumns { show_options, .. } => {
-            Ok(StatementKind::Columns(shown_table(show_options)?))
-        }
+        SqlStatement::ShowColumns { show_options, .. } => shown_table(show_options),
         _ => Err(not_supported()),
     }
 }
@@ -77,13 +76,18 @@ fn not_supported() -> SqlError {
     error::refused("this statement is not supported: use SELECT, EXPLAIN, DESCRIBE or SHOW TABLES")
 }
 
-fn table(name: &ObjectName) -> Result<Signal, SqlError> {
+fn described(name: &ObjectName) -> Result<StatementKind, SqlError> {
     let text = name.to_string();
-    signal(&text)
-        .ok_or_else(|| error::refused(format!("there is no table {text}: use logs or spans")))
+    match signal(&text) {
+        Some(signal) => Ok(StatementKind::Columns(signal)),
+        None if text.trim_matches('"').eq_ignore_ascii_case(NODES) => {
+            Ok(StatementKind::NodeColumns)
+        }
+        None => Err(error::refused(format!("there is no table {text}: use logs, spans or nodes"))),
+    }
 }
 
-fn shown_table(options: &ShowStatementOptions) -> Result<Signal, SqlError> {
+fn shown_table(options: &ShowStatementOptions) -> Result<StatementKind, SqlError> {
     let ShowStatementOptions {
         show_in: Some(ShowStatementIn { parent_name: Some(name), .. }),
         filter_position,
@@ -97,7 +101,7 @@ fn shown_table(options: &ShowStatementOptions) -> Result<Signal, SqlError> {
         Some(ShowStatementFilterPosition::Infix(_) | ShowStatementFilterPosition::Suffix(_))
     );
     if unfiltered {
-        table(name)
+        described(name)
     } else {
         Err(error::refused("SHOW COLUMNS with a filter is not supported: remove the filter"))
     }
@@ -206,6 +210,22 @@ fn key_of(expression: &Expr) -> Option<(KeyPlace, String)> {
 /// The planner converts names without quotes to lower case.
 fn plain_name(name: &Ident) -> String {
     if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
+}
+
+/// Removes `journey_id` from the keys of a statement, and says whether the statement names it.
+pub(crate) fn take_journey_id(statement: &mut Statement, keys: &mut AttributeKeys) -> bool {
+    let mut is_named = keys.remove(&(KeyPlace::Either, JOURNEY_ID.to_owned()));
+    let Some(query) = query_of(statement) else { return is_named };
+    walk(query, &mut |part| {
+        let Part::Select(select) = part else { return };
+        for join in select.from.iter().flat_map(|from| &from.joins) {
+            // The names after USING are no expressions. They end the text of a join.
+            let text = join.to_string().to_lowercase();
+            is_named |=
+                text.rsplit_once("using").is_some_and(|(_, names)| names.contains(JOURNEY_ID));
+        }
+    });
+    is_named
 }
 
 /// The query that a statement runs or explains.

@@ -31,6 +31,7 @@ use parking_lot::Mutex;
 use crate::columns::{ColumnKind, NamedColumn};
 use crate::limits::{SCAN_BATCHES_WAITING, SCAN_THREADS_MAX};
 use crate::mixed_types;
+use crate::named_journeys::JourneyTables;
 use crate::pushdown::{self, RowCondition};
 use crate::rows::VALUES_KEY;
 
@@ -41,6 +42,8 @@ pub struct QuerySource {
     pub snapshot: Arc<Snapshot>,
     /// Whether the query is cancelled.
     pub cancelled: Arc<AtomicBool>,
+    /// Without them, statements have neither `journey_id` nor `nodes`.
+    pub journeys: Option<Arc<dyn JourneyTables>>,
     /// The coverage of each scan.
     covered: Arc<Mutex<Vec<Coverage>>>,
 }
@@ -48,7 +51,7 @@ pub struct QuerySource {
 impl QuerySource {
     /// A source that nothing has read yet.
     pub fn new(snapshot: Arc<Snapshot>, cancelled: Arc<AtomicBool>) -> QuerySource {
-        QuerySource { snapshot, cancelled, covered: Arc::default() }
+        QuerySource { snapshot, cancelled, journeys: None, covered: Arc::default() }
     }
 
     /// Whether the client has left, or the time limit has passed.
@@ -123,6 +126,39 @@ impl RecordsTable {
             schema,
         }
     }
+
+    /// The scan of some columns, with the conditions that storage can test.
+    pub(crate) fn table_scan(
+        &self,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+    ) -> TableScan {
+        let selected: Vec<&NamedColumn> = match projection {
+            Some(places) => places.iter().map(|place| &self.columns[*place]).collect(),
+            None => self.columns.iter().collect(),
+        };
+        let mut scan = self.scan.clone();
+        scan.columns = selected.iter().map(|column| column.column.clone()).collect();
+        let mut conditions = Vec::new();
+        for pushed in
+            filters.iter().filter_map(|filter| pushdown::push_filter(filter, &self.columns))
+        {
+            match pushed.condition {
+                RowCondition::From(time) => {
+                    scan.start = Some(scan.start.map_or(time, |start| start.max(time)));
+                }
+                RowCondition::Before(time) => {
+                    scan.end = Some(scan.end.map_or(time, |end| end.min(time)));
+                }
+                RowCondition::Predicate(predicate) => conditions.push(predicate),
+            }
+        }
+        if !conditions.is_empty() {
+            scan.predicate =
+                Predicate::And(std::iter::once(scan.predicate).chain(conditions).collect());
+        }
+        scan
+    }
 }
 
 fn schema(columns: &[NamedColumn]) -> SchemaRef {
@@ -158,30 +194,7 @@ impl TableProvider for RecordsTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let selected: Vec<&NamedColumn> = match projection {
-            Some(places) => places.iter().map(|place| &self.columns[*place]).collect(),
-            None => self.columns.iter().collect(),
-        };
-        let mut scan = self.scan.clone();
-        scan.columns = selected.iter().map(|column| column.column.clone()).collect();
-        let mut conditions = Vec::new();
-        for pushed in
-            filters.iter().filter_map(|filter| pushdown::push_filter(filter, &self.columns))
-        {
-            match pushed.condition {
-                RowCondition::From(time) => {
-                    scan.start = Some(scan.start.map_or(time, |start| start.max(time)));
-                }
-                RowCondition::Before(time) => {
-                    scan.end = Some(scan.end.map_or(time, |end| end.min(time)));
-                }
-                RowCondition::Predicate(predicate) => conditions.push(predicate),
-            }
-        }
-        if !conditions.is_empty() {
-            scan.predicate =
-                Predicate::And(std::iter::once(scan.predicate).chain(conditions).collect());
-        }
+        let scan = self.table_scan(projection, filters);
         let schema = match projection {
             Some(places) => Arc::new(self.schema.project(places)?),
             None => self.schema.clone(),

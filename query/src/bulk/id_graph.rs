@@ -8,9 +8,10 @@
 //! The graph only decides what is read. It may hold more than the journeys of the seeds.
 
 use std::collections::HashSet;
+use std::num::NonZeroU16;
 use std::ops::Range;
 
-use indexmap::IndexMap;
+use indexmap::{IndexMap, IndexSet};
 use needle_storage::RecordPlace;
 use needle_storage::model::{CanonicalId, IdTerm, RecordId, SpanId, TraceId, UnixNanos};
 use needle_storage::predicate::IdKind;
@@ -87,26 +88,17 @@ pub(super) struct GraphRecord {
     pub(super) record_id: RecordId,
     pub(super) time: UnixNanos,
     pub(super) place: RecordPlace,
-    /// All zero if it has none.
     pub(super) span_id: SpanId,
+    pub(super) parent: SpanId,
     pub(super) set: u32,
-    /// [`Self::LOG`], [`Self::ROOT`], or the [`Self::digest`] of the parent of a span.
-    pub(super) parent: u32,
+    /// From [`IdGraph::service`].
+    pub(super) service: Option<NonZeroU16>,
+    pub(super) is_span: bool,
 }
 
 impl GraphRecord {
-    pub(super) const LOG: u32 = 0;
-    pub(super) const ROOT: u32 = 1;
-
-    /// Enough of a span id to tell whether a journey lacks a parent.
-    pub(super) fn digest(span_id: SpanId) -> u32 {
-        let mixed = u64::from_be_bytes(span_id.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        ((mixed >> 32) as u32).max(Self::ROOT + 1)
-    }
-
-    pub(super) fn is_span(&self) -> bool {
-        self.parent != Self::LOG
-    }
+    /// Stands for a missing span id, which saves a byte and its padding.
+    pub(super) const NO_SPAN: SpanId = SpanId([0; 8]);
 }
 
 /// Ids as they are written: the 16 bytes of the trace id, and each request id with an end mark.
@@ -164,6 +156,7 @@ pub(super) struct IdGraph {
     pub(super) sets: IndexMap<Box<[u8]>, IdSet, ahash::RandomState>,
     keys_of_sets: Vec<u32>,
     pub(super) records: Vec<GraphRecord>,
+    services: IndexSet<Box<str>, ahash::RandomState>,
     /// Each id with each of its variants.
     pub(super) variants: Vec<(u32, u32)>,
     /// Opening ids that are read as another id, as the value of a header is.
@@ -197,6 +190,14 @@ impl IdGraph {
 
     pub(super) fn raw(&self, set: u32) -> RawIds<'_> {
         RawIds(self.sets.get_index(set as usize).expect("the number of a set").0)
+    }
+
+    /// The number of a service; `None` if there are too many.
+    pub(super) fn service(&mut self, name: &str) -> Option<NonZeroU16> {
+        let next = u16::try_from(self.services.len() + 1).ok();
+        let known = self.services.get_index_of(name);
+        let at = known.or_else(|| next.map(|_| self.services.insert_full(name.into()).0))?;
+        NonZeroU16::new(at as u16 + 1)
     }
 
     /// The ids of a set, its opening id first.

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use needle_sql::steps::Seeds;
 use needle_storage::model::{
-    Attributes, CanonicalId, RecordId, RecordsView, Signal, SpanId, UnixNanos, Value, column,
+    Attributes, CanonicalId, RecordId, RecordsView, Signal, UnixNanos, Value, column,
 };
 use needle_storage::{ColumnScan, IdScan, ReadError, RecordPlace};
 
@@ -14,7 +14,8 @@ use super::reader::{BulkReader, Reading};
 use crate::limits::CLOSE_ROUNDS_MAX;
 use crate::stitch::{LOG_KEYS, RecordBits, SESSION_KEYS, is_duration_key, request_range_of};
 
-const COLUMNS: [&str; 8] = [
+const COLUMNS: [&str; 9] = [
+    column::SERVICE_NAME,
     column::RECORD_ID,
     column::TRACE_ID,
     column::SPAN_ID,
@@ -135,6 +136,7 @@ impl<'a, R: BulkReader> Loader<'a, R> {
     ) {
         let until = self.read.reader.until();
         let mut attributes = RowAttributes::of(view, self.has_durations);
+        let mut services = vec![None; view.services().map_or(0, |names| names.texts())];
         // Rows with the same ids follow each other, so they are looked up once.
         let (mut raw, mut last) = (Vec::new(), Vec::new());
         let (mut is_wanted, mut known_set) = (false, None);
@@ -156,12 +158,22 @@ impl<'a, R: BulkReader> Loader<'a, R> {
                 continue;
             }
             let set = *known_set.get_or_insert_with(|| self.graph.set_of(RawIds(&last)));
-            let parent = match (view.signal, view.parent_span_id(row)) {
-                (Signal::Logs, _) => GraphRecord::LOG,
-                (Signal::Spans, parent) => parent.map_or(GraphRecord::ROOT, GraphRecord::digest),
+            let service = match view.services().and_then(|names| names.code(row)) {
+                Some(code) => {
+                    *services[code].get_or_insert_with(|| self.graph.service(view.service(row)))
+                }
+                None => self.graph.service(""),
             };
-            let (time, span_id) = (view.time(row), span_id.unwrap_or(SpanId([0; 8])));
-            self.graph.records.push(GraphRecord { record_id, time, place, span_id, set, parent });
+            self.graph.records.push(GraphRecord {
+                record_id,
+                time: view.time(row),
+                place,
+                span_id: span_id.unwrap_or(GraphRecord::NO_SPAN),
+                parent: view.parent_span_id(row).unwrap_or(GraphRecord::NO_SPAN),
+                set,
+                service,
+                is_span: view.signal == Signal::Spans,
+            });
             let (start, end) = attributes.read(row, &mut self.graph);
             let extent = &mut self.graph.sets[set as usize].extent;
             *extent = (extent.0.min(start), extent.1.max(end));

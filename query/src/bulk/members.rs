@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use needle_sql::steps::JourneyMember;
+use needle_sql::steps::{JourneyMember, TreeNode};
 use needle_storage::model::{CanonicalId, IdTerm, Record, RecordId, UnixNanos};
 use needle_storage::{Coverage, ReadError, RecordPlace};
 
@@ -29,7 +29,9 @@ pub(crate) struct BulkJourney {
     /// From its first record to the end of its last one.
     pub(crate) extent: (UnixNanos, UnixNanos),
     pub(crate) lacks_parents: bool,
-    /// Only if trees are wanted.
+    /// Its nodes in pre-order, if they are wanted.
+    pub(crate) nodes: Vec<TreeNode>,
+    /// What the stitcher made of it, if that was needed.
     pub(crate) tree: Option<StitchedJourney>,
     /// The headers of its records, until they are stitched.
     pub(super) collected: Option<CollectedRecords>,
@@ -46,7 +48,7 @@ impl BulkJourney {
             time: record.time,
             node: 0,
             is_seed: seeds.contains(record.record_id),
-            is_span: record.is_span(),
+            is_span: record.is_span,
             is_copy: false,
         };
         let members: Vec<JourneyMember> = group.records().map(member).collect();
@@ -57,10 +59,10 @@ impl BulkJourney {
             .records()
             .min_by_key(|record| (graph.raw(record.set).trace_id().is_none(), order(record)));
         let extents = group.records().map(|record| graph.sets[record.set as usize].extent);
-        let spans = group.records().filter(|record| record.is_span());
+        let spans = group.records().filter(|record| record.is_span);
         let (lacks_parents, has_equal_ids) = check_spans(
-            spans.clone().map(|span| GraphRecord::digest(span.span_id)).collect(),
-            spans.map(|span| span.parent).filter(|parent| *parent != GraphRecord::ROOT),
+            spans.clone().map(|span| span.span_id).collect(),
+            spans.map(|span| span.parent).filter(|parent| *parent != GraphRecord::NO_SPAN),
         );
         let journey = BulkJourney {
             id: opening(first).unwrap_or_default(),

@@ -9,13 +9,14 @@
 //! 3. [`groups`] divides the records that it found into groups that no id joins.
 //! 4. [`members`] turns a plain group into a journey. For any other group it runs the search of a
 //!    single journey, over outlines in memory.
-//! 5. [`trees`] stitches the journeys, if trees are wanted.
+//! 5. [`trees`] stitches the journeys, if trees are wanted and [`named_tree`] does not suffice.
 
 mod chunks;
 mod groups;
 mod id_graph;
 mod load;
 mod members;
+mod named_tree;
 mod periods;
 mod reaching;
 mod reader;
@@ -35,6 +36,8 @@ pub(crate) use reaching::reaching;
 pub(crate) use reader::BulkReader;
 use reader::Reading;
 use trees::Stitcher;
+#[cfg(test)]
+pub(crate) use trees::nodes_of;
 
 /// What is wanted of each journey, besides its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +45,9 @@ pub(crate) enum Detail {
     Members,
     /// Its extent, with the durations that log records state. Copies of spans are not marked.
     Extent,
-    /// Its tree, as it is at this time.
+    /// The parents of its nodes. The time is the present one.
+    Shape(UnixNanos),
+    /// All that the stitcher finds.
     Tree(UnixNanos),
 }
 
@@ -56,7 +61,10 @@ pub(crate) fn journeys<E: From<ReadError>>(
     let read = Reading::new(reader);
     let mut periods = Periods::new(&read, seeds, detail == Detail::Extent);
     let mut verdicts = Verdicts::default();
-    let stitcher = if let Detail::Tree(now) = detail { Some(Stitcher::new(now)) } else { None };
+    let stitcher = match detail {
+        Detail::Shape(now) | Detail::Tree(now) => Some(Stitcher::new(now)),
+        Detail::Members | Detail::Extent => None,
+    };
     let mut output = Output { stitcher, journeys: Vec::new(), records: 0, told: Vec::new(), visit };
     while let Some(graph) = periods.next()? {
         groups::judge(&read, &graph, &mut verdicts)?;
@@ -90,10 +98,15 @@ fn resolve<E: From<ReadError>>(
     let (mut all, mut places) = (Vec::with_capacity(groups.len()), Vec::new());
     for (at, group) in groups.iter().enumerate() {
         let needs_outlines = if group.is_plain {
-            let (journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
+            let (mut journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
             let needs_headers = match detail {
                 Detail::Members => may_have_copies,
                 Detail::Extent => false,
+                Detail::Shape(_) => {
+                    journey.nodes =
+                        named_tree::of(*group, &mut journey.members).unwrap_or_default();
+                    journey.nodes.is_empty()
+                }
                 Detail::Tree(_) => true,
             };
             all.push(Unresolved::Plain(Box::new(journey), needs_headers.then(Box::default)));

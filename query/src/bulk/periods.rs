@@ -8,13 +8,13 @@ use needle_storage::{ColumnScan, ReadError};
 use super::id_graph::{GraphRecord, IdGraph};
 use super::load::{Loader, Rows};
 use super::reader::{BulkReader, Reading};
-use crate::limits::{BULK_DENSE_RECORDS_PER_SEED, BULK_GRAPH_BYTES_MAX, BULK_SEEDS_FEW};
+use crate::limits::{BULK_DENSE_RECORDS_PER_SEED, BULK_SEEDS_FEW};
 use crate::stitch::RecordBits;
 
 /// The time of one of so many seeds is kept, to choose the periods.
 const SEEDS_PER_SAMPLE: usize = if cfg!(test) { 2 } else { 16 };
-/// The records that a graph is expected to hold.
-const RECORDS_MAX: usize = BULK_GRAPH_BYTES_MAX / (size_of::<GraphRecord>() * 3 / 2);
+/// The memory that a graph is expected to need for each record, with its ids.
+const RECORD_BYTES: usize = size_of::<GraphRecord>() * 3 / 2;
 
 /// The graphs of all seeds, one after the other.
 pub(super) struct Periods<'a, R> {
@@ -38,8 +38,12 @@ impl<'a, R: BulkReader> Periods<'a, R> {
     pub(super) fn next(&mut self) -> Result<Option<IdGraph>, ReadError> {
         if self.left.is_none() {
             self.left = Some(Vec::new());
-            let mut all =
-                Loader::new(self.read, &mut self.seeds, BULK_GRAPH_BYTES_MAX, self.has_durations);
+            let mut all = Loader::new(
+                self.read,
+                &mut self.seeds,
+                self.read.reader.graph_bytes_max(),
+                self.has_durations,
+            );
             if all.scan(self.wanted, Rows::Seeds, BULK_SEEDS_FEW)? && all.close()? {
                 return Ok(Some(all.graph));
             }
@@ -99,7 +103,7 @@ impl<'a, R: BulkReader> Periods<'a, R> {
         let (records, _) =
             reader.snapshot().count(&Predicate::All, start, end, &|| reader.is_cancelled())?;
         let is_dense = records <= (seeds * BULK_DENSE_RECORDS_PER_SEED) as u64;
-        let fits = records <= RECORDS_MAX as u64;
+        let fits = records <= (self.read.reader.graph_bytes_max() / RECORD_BYTES) as u64;
         if is_dense && !fits && is_divisible {
             return Ok(None);
         }
@@ -108,7 +112,7 @@ impl<'a, R: BulkReader> Periods<'a, R> {
         } else {
             (self.wanted.predicate.clone(), Rows::WithSeeds)
         };
-        let bytes_max = if is_divisible { BULK_GRAPH_BYTES_MAX } else { usize::MAX };
+        let bytes_max = if is_divisible { self.read.reader.graph_bytes_max() } else { usize::MAX };
         let mut loader = Loader::new(self.read, &mut self.seeds, bytes_max, self.has_durations);
         let fits = loader.scan(&Seeds { predicate, start, end }, rows, usize::MAX)?;
         Ok((fits && loader.close()?).then_some(loader.graph))

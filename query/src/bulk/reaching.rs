@@ -13,7 +13,7 @@ use super::groups::{Verdicts, judge};
 use super::id_graph::{IdGraph, Key};
 use super::load::{Loader, Rows};
 use super::reader::{BulkReader, Reading};
-use crate::limits::{BULK_GRAPH_BYTES_MAX, BULK_SEEDS_FEW, CLOSE_ROUNDS_MAX};
+use crate::limits::{BULK_SEEDS_FEW, CLOSE_ROUNDS_MAX};
 use crate::stitch::RecordBits;
 
 /// At least the records whose journey contains a seed; `None` if no index finds them all.
@@ -22,7 +22,7 @@ pub(crate) fn reaching(
     wanted: &Seeds,
 ) -> Result<Option<(RecordSet, Coverage)>, ReadError> {
     let (read, mut seeds) = (Reading::new(reader), RecordBits::default());
-    let mut loader = Loader::new(&read, &mut seeds, BULK_GRAPH_BYTES_MAX, false);
+    let mut loader = Loader::new(&read, &mut seeds, reader.graph_bytes_max(), false);
     if !loader.scan(wanted, Rows::Seeds, BULK_SEEDS_FEW)? {
         return Ok(None);
     }

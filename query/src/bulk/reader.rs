@@ -14,6 +14,8 @@ pub(crate) trait BulkReader: ClockReader {
     /// Records from this id on are left out.
     fn until(&self) -> RecordId;
     fn is_cancelled(&self) -> bool;
+    /// The memory for the ids of the records of one period.
+    fn graph_bytes_max(&self) -> usize;
 }
 
 /// A reader, and the coverage of its reads so far.

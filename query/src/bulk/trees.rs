@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
+use needle_sql::steps::TreeNode;
 use needle_storage::ReadError;
 use needle_storage::model::{RecordId, UnixNanos};
 
@@ -12,8 +13,9 @@ use super::id_graph::RawIds;
 use super::load::Loader;
 use super::members::{BulkJourney, hubs_of};
 use super::reader::{BulkReader, Reading};
-use crate::limits::{BULK_APPEARANCES_MAX, BULK_GRAPH_BYTES_MAX, NEIGHBOR_RECORDS_MAX};
+use crate::limits::{BULK_APPEARANCES_MAX, NEIGHBOR_RECORDS_MAX};
 use crate::neighbor_clocks::{Appearance, appearances, neighbors, observations_by_id};
+use crate::response::Node;
 use crate::stitch::{
     CollectedRecords, OffsetObservation, RecordBits, SourceInterner, StitchOptions, UncertainClock,
     observe_offsets, stitch,
@@ -68,7 +70,7 @@ impl Stitcher {
                 }
             }
         }
-        journeys.iter_mut().for_each(place_members);
+        journeys.iter_mut().filter(|journey| journey.nodes.is_empty()).for_each(place_members);
         Ok(())
     }
 
@@ -102,7 +104,7 @@ fn observe(
     ids: BTreeSet<&String>,
 ) -> Result<Observations, ReadError> {
     let (mut no_seeds, mut raw) = (RecordBits::default(), Vec::new());
-    let mut loader = Loader::new(read, &mut no_seeds, BULK_GRAPH_BYTES_MAX / 4, false);
+    let mut loader = Loader::new(read, &mut no_seeds, read.reader.graph_bytes_max() / 4, false);
     for id in &ids {
         RawIds::write(&mut raw, None, [id.as_str()].into_iter());
         let set = loader.graph.set_of(RawIds(&raw));
@@ -142,10 +144,10 @@ fn observe(
 fn place_members(journey: &mut BulkJourney) {
     let mut nodes: Vec<(RecordId, u32)> = Vec::with_capacity(journey.members.len());
     if let Some(tree) = &journey.tree {
+        journey.nodes = nodes_of(&tree.journey.nodes);
         journey.lacks_parents = tree.journey.missing_parents > 0;
         for (number, (node, records)) in (0..).zip(tree.journey.nodes.iter().zip(&tree.records)) {
-            let loaded = node.span.as_ref().map(|span| span.common.record_id);
-            let span = loaded.or(records.span_at.map(|(record_id, _)| record_id));
+            let span = records.span_of(node);
             let logs = records.logs.iter().map(|log| log.record_id);
             nodes.extend(span.into_iter().chain(logs).map(|record_id| (record_id, number)));
         }
@@ -157,4 +159,17 @@ fn place_members(journey: &mut BulkJourney) {
         let found = nodes.binary_search_by_key(&kept, |(record_id, _)| *record_id);
         found.map(|at| member.node = nodes[at].1).is_ok()
     });
+}
+
+/// The parents and self times of nodes in pre-order.
+pub(crate) fn nodes_of(nodes: &[Node]) -> Vec<TreeNode> {
+    let mut above: Vec<u32> = Vec::new();
+    let node_of = |(number, node): (u32, &Node)| {
+        above.truncate(node.depth);
+        let parent = above.last().copied();
+        above.push(number);
+        let is_inferred = parent.is_some() && node.inferred.is_some();
+        TreeNode { parent, is_inferred, self_time_ns: node.self_time_ns }
+    };
+    (0..).zip(nodes).map(node_of).collect()
 }

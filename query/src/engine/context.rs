@@ -14,6 +14,7 @@ use needle_storage::{
 use super::report::Report;
 use crate::graph::Visit;
 use crate::language::Query;
+use crate::limits::BULK_GRAPH_BYTES_MAX;
 use crate::prefer_ids::prefer_ids;
 use crate::query_ids::add_carried_words;
 use crate::stitch::{OffsetObservation, RecordVisitor};
@@ -152,6 +153,10 @@ impl journey::JourneyReader for QueryContext {
 impl bulk::BulkReader for QueryContext {
     fn snapshot(&self) -> &Snapshot {
         &self.snapshot
+    }
+
+    fn graph_bytes_max(&self) -> usize {
+        BULK_GRAPH_BYTES_MAX.min(self.executor.bytes_max() / 2)
     }
 
     fn until(&self) -> RecordId {

@@ -1,9 +1,9 @@
 //! Gives the steps of a query the journeys of their records.
 
-use needle_sql::SqlError;
 use needle_sql::steps::{
-    JourneyDetail, JourneyRow, JourneySource, JourneyTree, JourneyVisitor, Seeds, TreeNode,
+    JourneyDetail, JourneyRow, JourneySource, JourneyTree, JourneyVisitor, Seeds,
 };
+use needle_sql::{JourneyTables, NamedJourney, NamedJourneyVisitor, NodeRow, SqlError};
 use needle_storage::Coverage;
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Predicate, RecordSet};
@@ -14,7 +14,7 @@ use crate::bulk::{self, BulkJourney, Detail};
 use crate::journey_search::summary_without_error;
 use crate::prefer_ids::prefer_ids;
 use crate::response::{Journey, JourneySummary, Node};
-use crate::stitch::is_arriving;
+use crate::stitch::{NodeRecords, is_arriving};
 
 impl JourneySource for QueryContext {
     fn journeys(
@@ -24,8 +24,11 @@ impl JourneySource for QueryContext {
         visit: &mut JourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError> {
         let now = now();
-        let wanted =
-            if detail == JourneyDetail::Members { Detail::Members } else { Detail::Tree(now) };
+        let wanted = match detail {
+            JourneyDetail::Members => Detail::Members,
+            JourneyDetail::Shape => Detail::Shape(now),
+            JourneyDetail::Tree | JourneyDetail::Summary => Detail::Tree(now),
+        };
         bulk::journeys(self, seeds, wanted, &mut |journeys| {
             let trees = journeys.into_iter().map(|journey| tree_of(journey, detail, now));
             visit(&trees.collect::<Vec<_>>())
@@ -41,26 +44,59 @@ impl JourneySource for QueryContext {
     }
 }
 
+impl JourneyTables for QueryContext {
+    fn named_journeys(
+        &self,
+        seeds: &Seeds,
+        with_nodes: bool,
+        visit: &mut NamedJourneyVisitor<'_>,
+    ) -> Result<Coverage, SqlError> {
+        let detail = if with_nodes { Detail::Tree(now()) } else { Detail::Members };
+        let named = |BulkJourney { id, members, tree, .. }| {
+            let nodes =
+                tree.into_iter().flat_map(|it| it.journey.nodes.into_iter().zip(it.records));
+            let records = |is_seed| {
+                let own = members.iter().filter(|member| member.is_seed == is_seed);
+                own.map(|member| (member.record_id, member.time)).collect()
+            };
+            NamedJourney {
+                id,
+                seeds: records(true),
+                others: records(false),
+                nodes: nodes.map(node_row).collect(),
+            }
+        };
+        bulk::journeys(self, seeds, detail, &mut |all| visit(all.into_iter().map(named).collect()))
+    }
+}
+
+fn node_row((node, records): (Node, NodeRecords)) -> NodeRow {
+    NodeRow {
+        record_id: records.span_of(&node),
+        node_id: node.node_id,
+        parent_node_id: node.parent_node_id,
+        depth: node.depth,
+        service: node.service,
+        name: node.name,
+        kind: node.kind,
+        start: node.start,
+        duration_ns: node.duration_ns,
+        self_time_ns: node.self_time_ns,
+        status: node.status,
+        is_inferred: node.inferred.is_some(),
+        is_missing: node.missing,
+        logs: node.logs_total,
+    }
+}
+
 fn tree_of(found: BulkJourney, detail: JourneyDetail, now: UnixNanos) -> JourneyTree {
     let journey = found.tree.as_ref().map(|tree| &tree.journey);
     JourneyTree {
-        nodes: journey.map_or_else(Vec::new, |journey| nodes_of(&journey.nodes)),
+        nodes: found.nodes,
         is_open: found.lacks_parents || is_arriving(found.extent.1, now),
         summary: journey.filter(|_| detail == JourneyDetail::Summary).map(row_of),
         members: found.members,
     }
-}
-
-fn nodes_of(nodes: &[Node]) -> Vec<TreeNode> {
-    let mut above: Vec<u32> = Vec::new();
-    let node_of = |(number, node): (u32, &Node)| {
-        above.truncate(node.depth);
-        let parent = above.last().copied();
-        above.push(number);
-        let is_inferred = parent.is_some() && node.inferred.is_some();
-        TreeNode { parent, is_inferred, self_time_ns: node.self_time_ns }
-    };
-    (0..).zip(nodes).map(node_of).collect()
 }
 
 fn row_of(journey: &Journey) -> JourneyRow {

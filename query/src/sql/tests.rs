@@ -142,7 +142,7 @@ fn attributes_are_columns() {
 #[test]
 fn tables_and_columns_are_listed() {
     let store = shop();
-    assert_eq!(rows(&store, "SHOW TABLES"), [["logs"], ["spans"]]);
+    assert_eq!(rows(&store, "SHOW TABLES"), [["logs"], ["spans"], ["nodes"]]);
     for statement in ["DESCRIBE logs", "SHOW COLUMNS FROM logs", "describe \"logs\""] {
         let columns = rows(&store, statement);
         for (name, kind) in [

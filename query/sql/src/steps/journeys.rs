@@ -5,6 +5,7 @@ use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use crate::error::SqlError;
+pub use crate::named_journeys::Seeds;
 
 /// Receives some journeys.
 pub type JourneyVisitor<'a> = dyn FnMut(&[JourneyTree]) -> Result<(), SqlError> + 'a;
@@ -28,23 +29,14 @@ pub trait JourneySource {
     fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), SqlError>;
 }
 
-/// The records whose journeys are wanted.
-#[derive(Clone, Debug)]
-pub struct Seeds {
-    /// Which records match.
-    pub predicate: Predicate,
-    /// The earliest time.
-    pub start: Option<UnixNanos>,
-    /// The time after the latest.
-    pub end: Option<UnixNanos>,
-}
-
 /// How much of a journey is wanted. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum JourneyDetail {
     /// Its records.
     Members,
-    /// Its nodes.
+    /// Its nodes and their parents. Siblings are in no order.
+    Shape,
+    /// The self times of its nodes.
     Tree,
     /// Its row in a list.
     Summary,

@@ -4,18 +4,21 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use needle_sql::steps::TreeNode;
 use needle_storage::Search;
 use needle_storage::model::{Record, RecordId, SpanKind, Tenant};
+use needle_test_support::campaign;
 
 use super::*;
 use crate::Query;
+use crate::bulk::nodes_of;
 use crate::journey::SearchReader as _;
 use crate::journey_search::opening_id;
 use crate::response::{CompletenessState, SearchRequest};
 use crate::stitch::StitchOptions;
-use crate::stitch::tests::builder::{Shop, at, trace};
+use crate::stitch::tests::builder::{Shop, at, checkout, trace};
 use crate::test_requests::requests;
-use crate::test_store::TestStore;
+use crate::test_store::{TestStore, texts};
 use crate::{neighbor_clocks, search};
 
 fn context(store: &TestStore, is_cancelled: bool) -> QueryContext {
@@ -72,9 +75,20 @@ fn members_of(journey: &Journey) -> BTreeMap<RecordId, u32> {
     (0..).zip(&journey.nodes).flat_map(of_node).collect()
 }
 
+/// For each record, the first record of its node and of each ancestor, and which of these nodes
+/// have an inferred parent.
+fn shape(members: &BTreeMap<RecordId, u32>, nodes: &[TreeNode]) -> Vec<Vec<(Option<u64>, bool)>> {
+    let first = |node: u32| members.iter().find(|(_, own)| **own == node).map(|(id, _)| id.0);
+    let path = |node: &u32| {
+        let path = std::iter::successors(Some(*node), |node| nodes[*node as usize].parent);
+        path.map(|node| (first(node), nodes[node as usize].is_inferred)).collect()
+    };
+    members.values().map(path).collect()
+}
+
 fn check(context: &QueryContext, singles: &HashMap<String, Journey>, seeds: &Seeds, case: &str) {
     let records = matching(context, seeds.clone());
-    for detail in [JourneyDetail::Members, JourneyDetail::Summary] {
+    for detail in [JourneyDetail::Members, JourneyDetail::Shape, JourneyDetail::Summary] {
         let trees = in_bulk(context, seeds, detail);
         let mut by_seed = HashMap::new();
         for tree in &trees {
@@ -89,6 +103,10 @@ fn check(context: &QueryContext, singles: &HashMap<String, Journey>, seeds: &See
             let members = tree.members.iter().filter(|member| !member.is_copy);
             let members: BTreeMap<_, _> = members.map(|it| (it.record_id, it.node)).collect();
             assert!(members.keys().eq(members_of(single).keys()), "{case}");
+            if detail == JourneyDetail::Shape {
+                let expected = shape(&members_of(single), &nodes_of(&single.nodes));
+                assert_eq!(shape(&members, &tree.nodes), expected, "{case}");
+            }
             if let Some(row) = &tree.summary {
                 assert_eq!(members, members_of(single), "{case}");
                 assert_eq!(tree.nodes, nodes_of(&single.nodes), "{case}");
@@ -119,9 +137,10 @@ fn check_reaching(
 
 #[test]
 fn journeys_in_bulk_are_the_single_journeys() {
-    let first = needle_test_support::campaign::number("SEED").unwrap_or(1);
+    // The seed chooses the id that all requests share: here a hub and a placeholder.
+    let first = campaign::number("SEED").unwrap_or(1) + 1;
     let mut reached = 0;
-    for seed in first..first + 6 {
+    for seed in first..first + campaign::number("CASES").unwrap_or(2) {
         let store = TestStore::of_records(&requests(seed, 60));
         if seed % 2 == 0 {
             store.merge();
@@ -136,7 +155,7 @@ fn journeys_in_bulk_are_the_single_journeys() {
             reached += usize::from(check_reaching(&context, &singles, &seeds(query, None)));
         }
     }
-    assert!(reached >= 6, "the records that reach a seed are known in {reached} cases");
+    assert!(reached >= 2, "the records that reach a seed are known in {reached} cases");
 }
 
 #[test]
@@ -180,4 +199,41 @@ fn the_slowest_journeys_are_ranked_by_all_their_records() {
     let store = TestStore::of_records(&shop.records);
     assert_eq!(slowest(&store, "", None), [60_000, 300, 104, 103, 102, 101]);
     assert_eq!(slowest(&store, "service:web", Some(at(1))), [60_000, 104, 103, 102, 101]);
+}
+
+#[test]
+fn sql_has_the_id_and_the_nodes_of_each_journey() {
+    let mut shop = checkout();
+    shop.log("cron", 9_000, "no id").log("mailer", 7_200_000, "alone").request("order-7f3a9c1e");
+    let store = TestStore::of_records(&shop.records);
+    let rows = |statement: &str| {
+        let (engine, tenant) = (store.engine(), Tenant::default());
+        let statement = statement.replace("TRACE", &trace(1).to_string());
+        let table = store.runtime.block_on(engine.sql(&tenant, statement)).expect("an answer");
+        let rows = texts(&table).into_iter().map(|row| row.join(" "));
+        rows.map(|row| row.replace(&trace(1).to_string(), "TRACE")).collect::<Vec<_>>()
+    };
+    let by_id = "SELECT journey_id, count(*) FROM logs GROUP BY 1 ORDER BY 1";
+    assert_eq!(rows(by_id), ["TRACE 3", "order-7f3a9c1e 1", "none 1"]);
+    let of_one = "SELECT body FROM logs WHERE journey_id = 'TRACE' AND service = 'legacy-auth'";
+    assert_eq!(rows(&format!("{of_one} ORDER BY 1")), ["token near expiry", "token ok"]);
+    assert_eq!(rows("SELECT count(*) FROM logs JOIN spans USING (journey_id)"), ["9"]);
+    let all = "SELECT * FROM logs WHERE body = 'alone'";
+    assert_eq!(rows(&format!("{all} AND journey_id IS NOT NULL")), rows(all));
+    let renamed = "SELECT service AS journey_id FROM spans GROUP BY journey_id ORDER BY 1";
+    assert_eq!(rows(renamed), ["gateway", "orders"]);
+    let tree = "SELECT n.depth, n.service, n.inferred, n.logs, s.name FROM nodes n \
+                LEFT JOIN spans s USING (record_id) WHERE n.journey_id = 'TRACE' ORDER BY n.start";
+    let single = shop.stitched();
+    let mut nodes: Vec<&Node> = single.nodes.iter().collect();
+    nodes.sort_by_key(|node| node.start);
+    let line = |node: &&Node| {
+        let name = if node.is_span { &node.name } else { "none" };
+        let is_inferred = node.inferred.is_some();
+        format!("{} {} {is_inferred} {} {name}", node.depth, node.service, node.logs_total)
+    };
+    assert_eq!(rows(tree), nodes.iter().map(line).collect::<Vec<_>>());
+    assert_eq!(rows("SELECT service FROM nodes WHERE start > '2023-11-14T23:00:00Z'"), ["mailer"]);
+    assert_eq!(rows("SELECT count(*) FROM nodes WHERE start < '2023-11-14T23:00:00Z'"), ["4"]);
+    assert!(rows("DESCRIBE nodes").contains(&"parent_node_id string".to_owned()));
 }

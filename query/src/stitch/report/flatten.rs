@@ -27,6 +27,12 @@ pub(crate) struct NodeRecords {
 }
 
 impl NodeRecords {
+    /// The record that is the span of the node.
+    pub(crate) fn span_of(&self, node: &Node) -> Option<RecordId> {
+        let loaded = node.span.as_ref().map(|span| span.common.record_id);
+        loaded.or(self.span_at.map(|(record_id, _)| record_id))
+    }
+
     /// The log records that stand for a moment. The time of an access line may lie outside of its
     /// request.
     pub(crate) fn moments(&self) -> impl Iterator<Item = &LogHeader> {

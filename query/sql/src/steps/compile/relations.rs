@@ -71,7 +71,11 @@ impl Planner<'_> {
     ) -> Planned<()> {
         let needs_tree =
             needs_self_time || relations.iter().any(|(_, kinship)| kinship.needs_tree());
-        let detail = if needs_tree { JourneyDetail::Tree } else { JourneyDetail::Members };
+        let detail = match (needs_self_time, needs_tree) {
+            (true, _) => JourneyDetail::Tree,
+            (false, true) => JourneyDetail::Shape,
+            (false, false) => JourneyDetail::Members,
+        };
         let mut values: Vec<_> = relations
             .iter()
             .map(|(related, _)| self.related_values(value_of_none(related)))

@@ -1,0 +1,50 @@
+//! Adds journeys to SQL: the column `journey_id` of `logs` and `spans`, and the table `nodes`.
+//!
+//! Both are computed while a statement runs, for the records that its conditions leave, and on the
+//! node that received it.
+
+mod nodes;
+mod records;
+mod scan;
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::prelude::SessionContext;
+use needle_storage::model::Signal;
+
+use crate::execute::Executor;
+use crate::rows::{Rows, kind_of};
+use crate::table_provider::QuerySource;
+pub(crate) use nodes::NODES;
+use nodes::NodesTable;
+use records::WithJourneyId;
+pub(crate) use scan::JOURNEY_ID;
+use scan::Journeys;
+
+/// Registers `nodes` beside the tables of records. These get `journey_id` only if the statement
+/// names it, so that `*` does not stitch journeys.
+pub(crate) fn register(
+    context: &SessionContext,
+    source: &QuerySource,
+    executor: &Executor,
+    names_journey_id: bool,
+) -> Result<()> {
+    let Some(tables) = source.journeys.clone() else { return Ok(()) };
+    let journeys = Journeys { source: source.clone(), executor: executor.clone(), tables };
+    for name in Signal::ALL.map(Signal::as_str).into_iter().filter(|_| names_journey_id) {
+        if let Some(records) = context.deregister_table(name)? {
+            context
+                .register_table(name, Arc::new(WithJourneyId::new(records, journeys.clone())))?;
+        }
+    }
+    context.register_table(NODES, Arc::new(NodesTable(journeys))).map(drop)
+}
+
+/// The names and types of the columns of `nodes`.
+pub(crate) fn describe_nodes() -> Rows {
+    let schema = nodes::schema();
+    let columns = schema.fields().iter();
+    let described = columns.map(|it| [it.name().clone(), kind_of(it.data_type()).to_owned()]);
+    Rows::of_texts(["column", "type"], described)
+}
