@@ -1,6 +1,7 @@
 //! Runs queries: each on a blocking thread and over one consistent snapshot. A query is cancelled
 //! when the client disconnects.
 
+mod across_records;
 mod context;
 mod counts;
 mod explore;
@@ -159,6 +160,9 @@ impl QueryEngine {
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(context.notes(&request.query, &selection.filter, is_empty));
+                if is_empty && !request.query.has_steps() {
+                    answer.notes.extend(selection.note_across_records());
+                }
             }
             Ok(answer)
         })

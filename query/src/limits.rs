@@ -15,6 +15,12 @@ pub(crate) const QUERY_PATTERNS_MAX: usize = 32;
 /// Records on one page of a search. A larger limit is reduced to this, and the cursor leads to the
 /// rest.
 pub(crate) const SEARCH_LIMIT_MAX: usize = 100_000;
+/// Conditions of an empty search that are tried on different records of a request, the records
+/// whose journeys are tried, and the work of one probe. A scan checks for cancellation for each
+/// batch and shard, and for every 256 rows that it tests.
+pub(crate) const ACROSS_TERMS_MAX: usize = 8;
+pub(crate) const ACROSS_RECORDS_MAX: usize = 200;
+pub(crate) const ACROSS_PROBE_CHECKS_MAX: usize = 4_096;
 /// Records that a search for journeys reads at a time.
 pub(crate) const JOURNEYS_SCAN_RECORDS: usize = 512;
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.

@@ -7,7 +7,11 @@ use anstyle::Style;
 use crate::exit::ExitStatus;
 use crate::terminal::{self, Color, TextStyler, width, wrapped};
 
-const PAGES: &[(&str, &str)] = &[("query", include_str!("../../docs/query-language.md"))];
+const PAGES: &[(&str, &str)] = &[
+    ("query", include_str!("../../docs/query-language.md")),
+    ("steps", include_str!("../../docs/steps.md")),
+    ("recipes", include_str!("../../docs/recipes.md")),
+];
 
 /// Longer lines are hard to read, also on a wide terminal.
 const COLUMNS_MAX: usize = 100;

@@ -1,10 +1,11 @@
 //! Query nodes share SQL statements and aggregations.
 
+use needle_test_support::recipes;
 use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::harness::{Server, post, request};
+use crate::harness::{Server, poll, post, request};
 use crate::nodes::{Cluster, Node};
 use crate::records::lines;
 
@@ -117,4 +118,23 @@ fn relations_see_the_journeys_of_the_api_on_several_nodes() {
         assert_eq!(sql(&asked.url(), statement), sql(&writer.url(), statement));
     }
     assert_eq!(asked.metric(REPEATED), 0);
+}
+
+#[test]
+fn the_recipes_of_the_manual_have_their_results_on_several_nodes() {
+    let cluster = Cluster::on_files();
+    cluster.configure("[cluster]\ndistributed_rows_min = 1");
+    let writer = cluster.node("ingest,index");
+    recipes::send(&writer.url());
+    writer.flush(false);
+    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    let [asked, _other] = [(); 2].map(|()| query_node(&cluster));
+    poll("a query on both nodes", || {
+        sql(&asked.url(), STATEMENTS[1]);
+        (asked.metric(DISTRIBUTED) > 0).then_some(())
+    });
+    let before = asked.metric(DISTRIBUTED);
+    recipes::check(&asked.url());
+    assert!(asked.metric(DISTRIBUTED) >= before + 8, "the other node computes steps, too");
+    assert_eq!(asked.metric(REPEATED), 0, "{}", asked.process.stderr());
 }

@@ -47,6 +47,7 @@ mod patterns;
 mod profile;
 mod proxy;
 mod reading;
+mod recipes;
 mod relations;
 mod retention;
 mod routes;

@@ -10,6 +10,7 @@ pub mod generated;
 pub mod harness;
 pub mod oracle;
 pub mod random;
+pub mod recipes;
 pub mod relations;
 pub mod senders;
 pub mod tools;

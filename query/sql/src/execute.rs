@@ -127,7 +127,7 @@ pub(crate) fn for_each_batch(
     plan: LogicalPlan,
     take: &mut BatchVisitor<'_>,
 ) -> Result<(), SqlError> {
-    let (runtime, state) = (runtime(false)?, session::context(&executor.memory)?.state());
+    let (runtime, state) = (runtime(false)?, session::context_of_steps(&executor.memory)?.state());
     let read = || {
         let mut stream = runtime.block_on(async {
             let plan = physical_plan(&state, &plan, source, "").await?;

@@ -14,6 +14,9 @@ use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::execution::{SessionStateDefaults, config::SessionConfig};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawFieldAccessExpr};
 use datafusion::logical_expr::{Expr, GetFieldAccess};
+use datafusion::optimizer::optimize_projections::OptimizeProjections;
+use datafusion::optimizer::push_down_limit::PushDownLimit;
+use datafusion::optimizer::single_distinct_to_groupby::SingleDistinctToGroupBy;
 use datafusion::prelude::SessionContext;
 
 use crate::columns::{KeyPlace, key_name};
@@ -61,6 +64,23 @@ pub(crate) fn context(memory: &QueryMemoryPool) -> Result<SessionContext> {
         .with_scalar_functions(safe)
         .with_aggregate_functions(SessionStateDefaults::default_aggregate_functions())
         .with_window_functions(SessionStateDefaults::default_window_functions())
+        .build();
+    Ok(SessionContext::new_with_state(state))
+}
+
+/// The context of a plan of steps, which contains its functions and has its filters in place.
+///
+/// Most rules of the optimizer have nothing to do there, and `eliminate_outer_join` takes
+/// exponential time: it copies the expressions of all columns into a filter that reads them.
+pub(crate) fn context_of_steps(memory: &QueryMemoryPool) -> Result<SessionContext> {
+    let state = SessionStateBuilder::new()
+        .with_config(SessionConfig::new().with_target_partitions(1))
+        .with_runtime_env(runtime(memory)?)
+        .with_optimizer_rules(vec![
+            Arc::new(PushDownLimit::new()),
+            Arc::new(SingleDistinctToGroupBy::new()),
+            Arc::new(OptimizeProjections::new()),
+        ])
         .build();
     Ok(SessionContext::new_with_state(state))
 }

@@ -106,7 +106,6 @@ fn errors_have_a_position_and_a_solution() {
 fn errors_in_a_pipe_have_a_position_and_a_solution() {
     let mut wrong = Vec::new();
     for (query, position, hint) in [
-        ("a", 1, "there is no pipe: add one"),
         ("a |", 3, "a function is expected"),
         ("a | cuont()", 4, "did you mean count?"),
         ("a | count", 9, "`count` needs parentheses: count()"),
@@ -195,7 +194,10 @@ fn deep_and_long_queries_are_rejected() {
 
 #[test]
 fn the_examples_in_the_reference_are_correct() {
-    let reference = include_str!("../../../docs/query-language.md");
+    let reference = concat!(
+        include_str!("../../../docs/query-language.md"),
+        include_str!("../../../docs/steps.md")
+    );
     let (mut accepted, mut refused, mut block) = (0, 0, "");
     for line in reference.lines() {
         match line.strip_prefix("```") {

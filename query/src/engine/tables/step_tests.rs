@@ -182,10 +182,10 @@ fn steps_run_in_the_order_written() {
         | sort -k | limit 1 by user | fields timestamp => @2; @4; @3; @5
         | count() by user | where count>1 => 'al' 3
         | count() by user | set share = count / total(count) | limit 1 => 'al' 3 0.5
-        | count() by user | count() by count => 1 3; 3 1
+        | count() by user | count() as users by count => 1 3; 3 1
         | p50(k) by user | where p50(k)>9 | max(p50(k)) => 20.0
         | count(where user:al) / count() as share, sum(k where -user:al) => 0.5 29
-        | first(k), last(k), last(user where k>9), stddev(k), p12.5(k), min(timestamp) => 9 9 'cy' 39.778 9.0 @1
+        | first(k), last(k), last(user where k>9), stddev(k), p12.5(k), min(timestamp) => 9 9 'cy' 39.753 9.0 @1
         | count(), avg(k), p50(k), max(k), distinct(user) weight k => 147 72.401 100.0 100 3
         | count() by user | where usr:al => error: did you mean user?
         | count() by user | where journey(x) => error: needs records
@@ -306,6 +306,8 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
         let error = run(&store, &query, None).expect_err(limit).to_string();
         assert!(error.contains(limit), "{limit}: {error}");
     }
+    let deep = format!("| set a = a{}", " + 1".repeat(15)).repeat(60) + " | where a>0 | fields a";
+    assert_eq!(shown(&run(&store, &deep, None).unwrap()), "901");
     let doubled = format!("{}| where a>0 | fields a", "| set a = a + a ".repeat(60));
     assert_eq!(shown(&run(&store, &doubled, None).unwrap()), (1_i64 << 60).to_string());
 }

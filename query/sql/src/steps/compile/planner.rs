@@ -70,7 +70,7 @@ impl<'a> Planner<'a> {
         let Inputs { source, executor, .. } = self.inputs;
         let executor = if is_local { executor.alone() } else { executor.clone() };
         run(source, &executor, "", async || {
-            Ok((session::context(&executor.memory)?, plan.build()?))
+            Ok((session::context_of_steps(&executor.memory)?, plan.build()?))
         })
     }
 

@@ -1,0 +1,90 @@
+//! Suggests `a | where journey(b)` when `a b` finds nothing, because `a` and `b` hold on different
+//! records of one request.
+//!
+//! The suggestion is not worth a long wait. So each probe has a bound, and without a proof that the
+//! suggested query finds something, there is no note.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use needle_sql::steps::RecordPage;
+use needle_storage::Search;
+use needle_storage::predicate::{Predicate, RecordSet};
+
+use super::selection::Selection;
+use crate::language::{Query, describe};
+use crate::limits::{ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX};
+
+impl Selection {
+    /// The note for a search without steps that has found nothing.
+    pub(super) fn note_across_records(&self) -> Option<String> {
+        let text = self.query.translated_text();
+        let clauses = describe(text, None).clauses;
+        let [filter] = clauses.as_slice() else { return None };
+        if filter.has_or || !(2..=ACROSS_TERMS_MAX).contains(&filter.terms.len()) {
+            return None;
+        }
+        let groups = self.groups(filter.terms.iter().map(|term| &text[term.range.clone()]))?;
+        let related = |subject: usize| {
+            let others = groups.iter().enumerate().filter(|(place, _)| *place != subject);
+            others.map(|(_, group)| format!(" journey({group})")).collect::<String>()
+        };
+        // The newest records of the rarest group are the most likely to have the others.
+        let newest = groups.iter().map(|group| self.newest(group, ACROSS_RECORDS_MAX));
+        let (rarest, records) = (0..)
+            .zip(newest)
+            .filter_map(|(group, records)| Some((group, records?)))
+            .min_by_key(|(_, records)| records.len())?;
+        self.finds(records, &format!("| where{}", related(rarest)))?.then(|| {
+            format!(
+                "no record matches all conditions, but different records of one request do: try \
+                 `{} | where{}`",
+                groups[0],
+                related(0)
+            )
+        })
+    }
+
+    /// Joins the terms that hold on one record; none if a term holds on no record, or all on one.
+    fn groups<'t>(&self, terms: impl Iterator<Item = &'t str>) -> Option<Vec<String>> {
+        let mut groups: Vec<String> = Vec::new();
+        for term in terms {
+            self.is_found(term).then_some(())?;
+            let is_together = |group: &&mut String| self.is_found(&format!("{group} {term}"));
+            match groups.iter_mut().rev().find(is_together) {
+                Some(group) => *group += &format!(" {term}"),
+                None => groups.push(term.to_owned()),
+            }
+        }
+        (groups.len() > 1).then_some(groups)
+    }
+
+    fn is_found(&self, query: &str) -> bool {
+        self.newest(query, 1).is_some_and(|records| !records.is_empty())
+    }
+
+    /// The newest matches; none if they are expensive to find.
+    fn newest(&self, query: &str, limit: usize) -> Option<RecordSet> {
+        let Selection { filter, start, end, context, .. } = self.of(query)?;
+        let (checks, cancelled) = (Cell::new(0), context.cancelled());
+        let stops = || checks.replace(checks.get() + 1) > ACROSS_PROBE_CHECKS_MAX || cancelled();
+        let search = Search { predicate: filter, start, end, ascending: false, after: None, limit };
+        let found = context.snapshot.search(&search, &stops).ok()?.records;
+        Some(found.iter().map(|record| (record.common().record_id, record.common().time)).collect())
+    }
+
+    /// Whether one of some records passes some steps.
+    fn finds(&self, records: RecordSet, steps: &str) -> Option<bool> {
+        let page = RecordPage::First { limit: 1, ascending: false, after: None };
+        let selection =
+            Selection { filter: Predicate::Among(Arc::new(records)), ..self.of(steps)? };
+        Some(!selection.collect(page).ok()?.is_empty())
+    }
+
+    /// Another query in the same time range. Its notes are not those of the answer.
+    fn of(&self, query: &str) -> Option<Selection> {
+        let mut context = self.context.clone();
+        context.report = Default::default();
+        context.select(&Query::parse(query).ok()?, self.start, self.end).ok()
+    }
+}
