@@ -12,6 +12,9 @@ pub(crate) const SCAN_THREADS_MAX: usize = 4;
 pub(crate) const SCAN_BATCHES_WAITING: usize = 2;
 /// How often a running computation checks whether the client is still connected.
 pub(crate) const CANCEL_POLL_MS: u64 = 20;
+/// The stack on which steps are planned and run. DataFusion joins the expressions of all steps into
+/// one, and walks it recursively with up to 10 KiB for each level. Unused pages cost nothing.
+pub(crate) const STEPS_STACK_BYTES: usize = 32 << 20;
 /// Text that one function of a step makes of one batch of rows.
 pub(crate) const COMPUTED_BYTES_MAX: usize = 128 << 20;
 /// Rows that `fill` makes, and buckets that one row counts in with `over`.

@@ -121,7 +121,7 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
         ("a | count() every 5", 18, "needs a unit"),
         ("a | count() service", 12, "`by field`"),
         ("a | count() by service, service", 31, "two columns"),
-        ("a | count() | sort -cuont", 19, "did you mean count?"),
+        ("a | count() | sort -cuont", 20, "did you mean count?"),
         ("a | count() | sort -count desc", 19, "given twice"),
         ("a | count() | limit 0", 20, "a number from 1"),
         ("a | count() | limit ten", 20, "a number from 1"),

@@ -13,12 +13,13 @@ pub use self::journeys::*;
 pub use self::pipeline::*;
 pub use self::tree::*;
 use crate::error::SqlError;
+use crate::limits::STEPS_STACK_BYTES;
 use crate::rows::Rows;
 
 impl Pipeline<'_> {
     /// The result of steps that end in a table, and notes on it.
     pub fn table(&self, inputs: Inputs<'_>) -> Result<(Rows, Vec<String>), SqlError> {
-        Planner::new(self, inputs).table()
+        stacker::grow(STEPS_STACK_BYTES, || Planner::new(self, inputs).table())
     }
 
     /// Passes the result of steps that end in records to `take`, and returns notes on it.
@@ -28,6 +29,6 @@ impl Pipeline<'_> {
         page: RecordPage,
         take: &mut RecordVisitor<'_>,
     ) -> Result<Vec<String>, SqlError> {
-        Planner::new(self, inputs).records(page, take)
+        stacker::grow(STEPS_STACK_BYTES, || Planner::new(self, inputs).records(page, take))
     }
 }

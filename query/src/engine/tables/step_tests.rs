@@ -308,6 +308,8 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
     }
     let deep = format!("| set a = a{}", " + 1".repeat(15)).repeat(60) + " | where a>0 | fields a";
     assert_eq!(shown(&run(&store, &deep, None).unwrap()), "901");
+    let nested = format!("| sum({}a{})", "if(length(".repeat(30), ")>0, a, 0)".repeat(30));
+    assert_eq!(shown(&run(&store, &nested, None).unwrap()), "1");
     let doubled = format!("{}| where a>0 | fields a", "| set a = a + a ".repeat(60));
     assert_eq!(shown(&run(&store, &doubled, None).unwrap()), (1_i64 << 60).to_string());
 }
