@@ -30,9 +30,7 @@ use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 use url::Url;
 
 use crate::session::{self, QueryMemoryPool};
-use crate::steps::{FoldFunction, OperationFunction};
 use crate::table_provider::{RecordsExec, ScanTask};
-use crate::{json, numbers};
 
 /// A node that is silent for this long has failed. A hung one keeps its connections open.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -64,17 +62,13 @@ impl QueryPeers {
         settings: &PeerSettings,
         memory: &QueryMemoryPool,
         registry: &mut Registry,
+        add_functions: fn(&mut SessionStateBuilder),
     ) -> Result<QueryPeers> {
         let (codec, channels) = (TaskCodec(store.clone()), Channels::new(settings)?);
         let own_channels = channels.clone();
         let worker = Worker::from_session_builder(move |context: WorkerQueryContext| {
             let mut builder = context.builder.with_distributed_user_codec(codec.clone());
-            // A plan names its functions. Our codec is not asked for them, because the codec of
-            // datafusion-distributed comes first and accepts all (`ComposedPhysicalExtensionCodec`).
-            builder.scalar_functions().get_or_insert_default().push(OperationFunction::of_worker());
-            builder.aggregate_functions().get_or_insert_default().extend(FoldFunction::of_worker());
-            let own = json::functions().chain(numbers::functions()).map(Arc::new);
-            builder.scalar_functions().get_or_insert_default().extend(own);
+            add_functions(&mut builder);
             std::future::ready(Ok(builder
                 .with_distributed_channel_resolver(own_channels.clone())
                 .build()))

@@ -15,10 +15,8 @@ use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::DistributedExec;
 use futures::StreamExt;
-use needle_storage::{PeerSettings, ReadError, Store};
-use prometheus_client::registry::Registry;
+use needle_storage::ReadError;
 use tokio::runtime::Runtime;
-use tonic::service::Routes;
 
 use crate::cancellation::{with_cancellation, with_turns};
 use crate::distributed::{Nodes, QueryPeers};
@@ -33,25 +31,13 @@ use crate::table_provider::{QuerySource, RecordsExec};
 pub struct Executor {
     pub(crate) memory: QueryMemoryPool,
     /// None unless other nodes can reach this one.
-    peers: Option<Arc<QueryPeers>>,
+    pub(crate) peers: Option<Arc<QueryPeers>>,
 }
 
 impl Executor {
     /// This node alone, with this much memory for all queries.
     pub fn new(bytes_max: usize) -> Executor {
         Executor { memory: QueryMemoryPool::new(bytes_max), peers: None }
-    }
-
-    /// Shares large scans with the other query nodes. Returns the service that they call.
-    pub fn join_peers(
-        &mut self,
-        store: Arc<Store>,
-        settings: &PeerSettings,
-        metrics: &mut Registry,
-    ) -> Result<Routes, String> {
-        let peers = QueryPeers::new(store, settings, &self.memory, metrics)
-            .map_err(|error| format!("cannot call other nodes: {}", error.message()))?;
-        Ok(self.peers.insert(Arc::new(peers)).routes())
     }
 
     /// The same memory without other nodes.

@@ -25,6 +25,7 @@ mod table_provider;
 mod untyped;
 mod walk;
 mod window_functions;
+mod worker;
 
 pub use error::SqlError;
 pub use execute::Executor;

@@ -1,7 +1,7 @@
 //! Defines the values that the steps of a query compute with.
 //!
-//! The values of one attribute may differ in type from row to row. So a column of scalars is binary:
-//! each value is a letter for its type, and then its bytes. Nothing stores this form.
+//! The values of one attribute may differ in type from row to row. So a column of scalars is
+//! binary: each value is a letter for its type, and then its bytes. Nothing stores this form.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;

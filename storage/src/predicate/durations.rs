@@ -1,6 +1,6 @@
 //! Reads how long a record took: the duration of a span, or the one that a log states.
 
-use super::evaluate::{AttributeReader, attribute_of};
+use super::attributes::{AttributeReader, attribute_of};
 use super::literal::{duration_ns, number};
 use crate::model::{ColumnValue, RecordsView, Signal, ValueKind};
 

@@ -1,13 +1,14 @@
 //! Evaluates a predicate on a row.
 
+use super::attributes::attribute;
 use super::durations::duration_of;
 use super::id_values::id_of;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::model::{
-    AttributeColumn, CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, Severity, Signal,
-    SpanKind, StatusCode, TraceId, UnixNanos, Value, ValueKind, is_text_attribute, words_lowercase,
+    CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, Severity, Signal, SpanKind, StatusCode,
+    TraceId, UnixNanos, Value, ValueKind, is_text_attribute, words_lowercase,
 };
 
 /// Whether the record of a row matches.
@@ -190,67 +191,10 @@ pub(super) fn is_plain_log(view: &RecordsView<'_>, row: usize) -> bool {
     view.signal == Signal::Logs && view.resource().is_none_or(|all| all.code(row).is_none())
 }
 
-/// The first of these attributes that a row has.
-pub(super) fn attribute<'a>(
-    keys: &[String],
-    view: &RecordsView<'a>,
-    row: usize,
-) -> Option<ColumnValue<'a>> {
-    keys.iter().find_map(|key| attribute_of(key, view, row))
-}
-
-/// The attribute of a row with this key.
-pub(super) fn attribute_of<'a>(
-    key: &str,
-    view: &RecordsView<'a>,
-    row: usize,
-) -> Option<ColumnValue<'a>> {
-    // A key with a separate column may also be in the general one, if a row has a value of another
-    // kind.
-    let mut own = view.attribute_columns().iter().filter(|column| column.key == key);
-    own.find_map(|column| column.get(row)).or_else(|| {
-        view.other_attributes(row).find(|(name, _)| *name == key).map(|(_, value)| value)
-    })
-}
-
 fn resource_holds(keys: &[String], test: &FieldTest, view: &RecordsView<'_>, row: usize) -> bool {
     view.resource()
         .and_then(|resources| resources.get(row))
         .is_some_and(|json| resource_test_holds(keys, test, json))
-}
-
-/// Attributes of the rows of one view, found as [`attribute`] finds them.
-pub(super) struct AttributeReader<'q, 'v> {
-    view: &'q RecordsView<'v>,
-    /// For each key its separate columns.
-    keys: Vec<(&'q str, Vec<AttributeColumn<'v>>)>,
-}
-
-impl<'q, 'v> AttributeReader<'q, 'v> {
-    pub(super) fn new(
-        keys: impl IntoIterator<Item = &'q str>,
-        view: &'q RecordsView<'v>,
-    ) -> AttributeReader<'q, 'v> {
-        let columns = |key: &str| {
-            view.attribute_columns().iter().filter(|column| column.key == key).copied().collect()
-        };
-        AttributeReader { view, keys: keys.into_iter().map(|key| (key, columns(key))).collect() }
-    }
-
-    /// The value of the first key that a row has.
-    pub(super) fn get(&self, row: usize) -> Option<ColumnValue<'v>> {
-        let has_others = self.view.may_have_other_attributes();
-        self.keys.iter().find_map(|(key, columns)| {
-            let own = columns.iter().find_map(|column| column.get(row));
-            let other = || {
-                self.view
-                    .other_attributes(row)
-                    .find(|(name, _)| name == key)
-                    .map(|(_, value)| value)
-            };
-            own.or_else(|| if has_others { other() } else { None })
-        })
-    }
 }
 
 /// Whether a resource, as typed JSON, passes the test.

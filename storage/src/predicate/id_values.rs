@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::IdKind;
-use super::evaluate::attribute_of;
+use super::attributes::attribute_of;
 use crate::model::{CanonicalId, RecordsView, SpanId, TraceId};
 
 /// The value of [`Field::Id`](super::Field::Id) in a row.

@@ -2,6 +2,7 @@
 //! same way on records in memory and in shards. Indexes narrow the candidates. The columns decide,
 //! unless the summary or the outliers of a shard have the exact result.
 
+mod attributes;
 mod body_search;
 mod durations;
 mod evaluate;

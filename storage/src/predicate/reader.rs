@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use super::evaluate::{attribute, is_plain_log};
+use super::attributes::attribute;
+use super::evaluate::is_plain_log;
 use super::id_values::id_of;
 use super::within::WithinReader;
 use super::{DurationReader, Field};

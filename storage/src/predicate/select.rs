@@ -1,9 +1,9 @@
 //! Selects the matching rows of a batch.
 
+use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_attribute};
 use super::evaluate::{
-    AttributeReader, CachedIdTest, duration_holds, field_holds, holds, resource_test_holds,
-    some_text,
+    CachedIdTest, duration_holds, field_holds, holds, resource_test_holds, some_text,
 };
 use super::required_terms::RequiredTerms;
 use super::value_set::ValueSet;

@@ -12,8 +12,8 @@ pub type JourneyVisitor<'a> = dyn FnMut(&[JourneyTree]) -> Result<(), SqlError> 
 
 /// Stitches the journeys of many records.
 pub trait JourneySource {
-    /// Passes the journeys of the seeds to `visit`, in chunks of bounded size. Each seed that has an
-    /// id is a seed of exactly one of them.
+    /// Passes the journeys of the seeds to `visit`, in chunks of bounded size. Each seed that has
+    /// an id is a seed of exactly one of them.
     fn journeys(
         &self,
         seeds: &Seeds,

@@ -118,8 +118,8 @@ impl Planner<'_> {
         Ok(TimeRange { start: moved(windows.read_from), end: moved(windows.shown.end) })
     }
 
-    /// The buckets of an aggregation. Where its time range is open and a result depends on that, the
-    /// range has the whole seconds from the first to the last row.
+    /// The buckets of an aggregation. Where its time range is open and a result depends on that,
+    /// the range has the whole seconds from the first to the last row.
     pub(super) fn windows(
         &self,
         aggregation: &Aggregation,

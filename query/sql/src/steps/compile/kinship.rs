@@ -126,7 +126,8 @@ impl Kin<'_> {
     }
 
     fn ancestors(&mut self) -> Result<Results, SqlError> {
-        // Each becomes the fold of its node and those above, and its result is that of its children.
+        // Each becomes the fold of its node and those above, and its result is that of its
+        // children.
         let mut folds = self.own();
         let mut for_children: Vec<Option<Scalar<'static>>> = vec![None; folds.len()];
         let mut results = vec![self.empty().result(); folds.len()];

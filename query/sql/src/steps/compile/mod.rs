@@ -1,7 +1,7 @@
 //! Compiles steps to a plan of DataFusion.
 //!
-//! Some values are needed before a plan can be finished: those of relations, totals, and the ends of
-//! an open time range. The planner computes each of them with a plan of its own.
+//! Some values are needed before a plan can be finished: those of relations, totals, and the ends
+//! of an open time range. The planner computes each of them with a plan of its own.
 
 mod aggregate;
 mod buckets;

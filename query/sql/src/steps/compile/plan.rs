@@ -210,8 +210,8 @@ impl Plan {
         });
     }
 
-    /// The order of the rows, in which no two are equal. Without `sort`, records are in the order of
-    /// their times.
+    /// The order of the rows, in which no two are equal. Without `sort`, records are in the order
+    /// of their times.
     pub(super) fn total_order(&mut self, oldest_first: bool) -> Vec<SortExpr> {
         let mut order = self.order.clone();
         if self.has_records() {

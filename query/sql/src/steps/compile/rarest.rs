@@ -57,8 +57,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The number of some records, if it is below a bound. A scan checks for cancellation after each
-    /// piece of work, so `checks_max` bounds its cost.
+    /// The number of some records, if it is below a bound. A scan checks for cancellation after
+    /// each piece of work, so `checks_max` bounds its cost.
     fn count_up_to(
         &self,
         seeds: &Seeds,

@@ -92,8 +92,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Keeps the rows that match. The cheap parts of the condition come first, so that relations are
-    /// computed for fewer records.
+    /// Keeps the rows that match. The cheap parts of the condition come first, so that relations
+    /// are computed for fewer records.
     pub(super) fn keep(&self, plan: &mut Plan, condition: &Condition) -> Planned<()> {
         let contains = |condition: &Condition, is_wanted: fn(&Expression) -> bool| {
             let mut found = false;

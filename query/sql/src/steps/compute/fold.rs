@@ -294,8 +294,8 @@ fn join_moments([weight, mean, squares]: &mut [f64; 3], [more, more_mean, more_s
     }
 }
 
-/// Interpolates between the two nearest ranks, as `percentile_cont` of SQL does. A value of weight 3
-/// has three ranks.
+/// Interpolates between the two nearest ranks, as `percentile_cont` of SQL does. A value of weight
+/// 3 has three ranks.
 fn percentile(values: &mut Vec<f64>, weighted: &mut Vec<(f64, f64)>, share: f64) -> Option<f64> {
     let between = |low: f64, high: f64, rank: f64| low + (high - low) * rank.fract();
     if weighted.is_empty() {
