@@ -21,7 +21,7 @@ type Visit<'a> = dyn FnMut(&RecordsView<'_>, &[u32]) + 'a;
 
 /// Scans a snapshot between two times, and keeps what the scans could not read.
 pub(crate) struct Reader<'a> {
-    snapshot: &'a Snapshot,
+    pub(super) snapshot: &'a Snapshot,
     cancelled: &'a dyn Fn() -> bool,
     pub(crate) start: Option<UnixNanos>,
     pub(crate) end: Option<UnixNanos>,

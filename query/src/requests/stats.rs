@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use needle_sql::steps::covered_time;
 use needle_storage::ReadError;
 use needle_storage::model::{RecordId, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
@@ -16,8 +17,6 @@ use crate::stitch::access_lines;
 /// Makes a scan read the columns with durations.
 pub(super) static HAS_DURATION: Predicate =
     Predicate::Field { field: Field::Duration, test: FieldTest::Exists };
-
-const SECOND_NS: u64 = 1_000_000_000;
 
 /// Some requests of one service.
 #[derive(Clone, Debug, Default)]
@@ -115,14 +114,10 @@ impl RequestStats {
         sources: BTreeMap<String, RequestSource>,
     ) -> BTreeMap<String, RequestSummary> {
         let mut tallies: BTreeMap<String, Tally> = self.tallies.into_iter().collect();
-        // Where the time range is open, it ends with the second of the first or last request.
-        let times = || tallies.values().filter_map(|tally| tally.times);
-        let second = |time: UnixNanos| time.0 - time.0 % SECOND_NS;
-        let first = times().map(|(first, _)| UnixNanos(second(first))).min();
-        let after =
-            times().map(|(_, last)| UnixNanos(second(last).saturating_add(SECOND_NS))).max();
-        let range = reader.start.or(first).zip(reader.end.or(after));
-        let seconds = range.map_or(0, |(from, to)| to.since(from)).max(1) as f64 / 1e9;
+        let times = tallies.values().filter_map(|tally| tally.times);
+        let found = times.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
+        let covered = covered_time((reader.start, reader.end), found, reader.snapshot);
+        let seconds = covered.end.since(covered.start).max(1) as f64 / 1e9;
         let summary = |(name, source): (String, RequestSource)| {
             let Tally { requests, failed, durations, .. } =
                 tallies.remove(&name).unwrap_or_default();

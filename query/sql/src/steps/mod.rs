@@ -2,6 +2,7 @@
 
 mod compile;
 mod compute;
+mod covered;
 mod journeys;
 mod pipeline;
 mod predicates;
@@ -9,6 +10,7 @@ mod tree;
 
 use self::compile::Planner;
 pub(crate) use self::compute::{FoldFunction, OperationFunction};
+pub use self::covered::covered_time;
 pub use self::journeys::*;
 pub use self::pipeline::*;
 pub use self::tree::*;

@@ -242,6 +242,19 @@ fn a_rate_is_that_of_the_time_that_is_covered() {
 }
 
 #[test]
+fn the_silence_since_a_start_counts() {
+    let store = TestStore::of_records(&[log(5, "once", "{}"), log(99, "other", "{}")]);
+    for (query, expected) in
+        [("once | rate()", "0.01"), ("once | count() every 1m fill", "@0 1; @60 0")]
+    {
+        let query = Query::parse(query).unwrap();
+        let request = AggregateRequest { query, start: Some(at(0)), ..AggregateRequest::default() };
+        let table = store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request));
+        assert_eq!(shown(&table.unwrap()), expected);
+    }
+}
+
+#[test]
 fn a_sum_beyond_64_bits_does_not_wrap() {
     let records = [1, 2].map(|second| log(second, "x", r#"{"v":9000000000000000000}"#));
     check(

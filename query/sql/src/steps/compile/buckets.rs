@@ -5,8 +5,6 @@
 //! state is copied to these buckets. `fill` adds a row without a state for each group and bucket.
 //! The second stage merges the states.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use arrow::array::RecordBatch;
 use datafusion::common::ScalarValue;
 use datafusion::functions_aggregate::expr_fn::min;
@@ -21,8 +19,9 @@ use crate::error::{SqlError, refused};
 use crate::limits::{BUCKET_ROWS_AT_ONCE, BUCKET_ROWS_MAX};
 use crate::rows::Rows;
 use crate::steps::compute::{Calendar, FoldFunction, Operation, Values, Windows, literal};
+use crate::steps::covered::covered_time;
 use crate::steps::journeys::Seeds;
-use crate::steps::tree::{AggregateFunction, Aggregation, Expression};
+use crate::steps::tree::{AggregateCall, AggregateFunction, Aggregation, Expression};
 
 /// The column with the start of a row's bucket.
 pub(super) const BUCKET: &str = "bucket";
@@ -30,8 +29,6 @@ pub(super) const BUCKET: &str = "bucket";
 pub(super) const UNTIL: &str = "until";
 /// The column with the starts of several buckets.
 const STARTS: &str = "starts";
-
-const SECOND_NS: i64 = 1_000_000_000;
 
 /// How the inputs of an aggregation are grouped.
 #[derive(Default)]
@@ -118,32 +115,24 @@ impl Planner<'_> {
         Ok(TimeRange { start: moved(windows.read_from), end: moved(windows.shown.end) })
     }
 
-    /// The buckets of an aggregation. Where its time range is open and a result depends on that,
-    /// the range has the whole seconds from the first to the last row.
+    /// The buckets of an aggregation. An open time range is closed only if a result depends on it.
     pub(super) fn windows(
         &self,
         aggregation: &Aggregation,
         rows: &mut Plan,
         range: TimeRange,
     ) -> Planned<Windows> {
-        let calls = || aggregation.calls.iter().map(|(_, call)| call);
-        let shows_silence = aggregation.is_staged() || calls().any(|call| call.ago_ns != 0);
+        let needs_range =
+            |call: &AggregateCall| call.ago_ns != 0 || call.function == AggregateFunction::Rate;
         let is_needed =
-            shows_silence || calls().any(|call| call.function == AggregateFunction::Rate);
-        let (start, end) =
-            (range.start.map(UnixNanos::saturating_i64), range.end.map(UnixNanos::saturating_i64));
-        let found = match is_needed && (start.is_none() || end.is_none()) {
+            aggregation.is_staged() || aggregation.calls.iter().any(|(_, call)| needs_range(call));
+        let found = match is_needed && (range.start.is_none() || range.end.is_none()) {
             true => self.time_bounds(rows, aggregation.time.as_ref())?,
             false => None,
         };
-        let after = |time: i64| (time - time.rem_euclid(SECOND_NS)).saturating_add(SECOND_NS);
-        // Since a start, it matters most that no row came of late.
-        let newest = start.filter(|_| shows_silence).and_then(|_| self.newest_time());
-        let end = end.or(found.map(|(_, last)| last).max(newest).map(after));
-        let first = start.or(found.map(|(first, _)| first - first.rem_euclid(SECOND_NS)));
-        let shown = first
-            .zip(end)
-            .map_or(first.unwrap_or(0)..first.unwrap_or(0), |(first, end)| first..end);
+        let found = found.map(|(first, last)| (nanos(first), nanos(last)));
+        let covered = covered_time((range.start, range.end), found, &self.inputs.source.snapshot);
+        let shown = covered.start.saturating_i64()..covered.end.saturating_i64();
         let read_from = self.range_to_read(aggregation, range).start;
         Ok(Windows {
             calendar: self.calendar(aggregation),
@@ -151,13 +140,6 @@ impl Planner<'_> {
             read_from: read_from.map_or(shown.start, UnixNanos::saturating_i64),
             shown,
         })
-    }
-
-    /// The time of the newest stored record, unless that is in the future.
-    fn newest_time(&self) -> Option<i64> {
-        let (_, newest) = self.inputs.source.snapshot.time_bounds()?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
-        Some(newest.saturating_i64().min(now.as_nanos().try_into().ok()?))
     }
 
     /// The times of the first and of the last row.

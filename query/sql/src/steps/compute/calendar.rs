@@ -105,7 +105,8 @@ impl Windows {
 
     /// The starts of the shown buckets from one start on, up to another.
     pub(crate) fn starts(&self, first: i64, until: i64) -> impl Iterator<Item = i64> {
-        self.calendar.starts(first.max(self.shown.start), until.min(self.shown.end))
+        let until = if self.shown.is_empty() { i64::MIN } else { until.min(self.shown.end) };
+        self.calendar.starts(first.max(self.shown.start), until)
     }
 }
 
