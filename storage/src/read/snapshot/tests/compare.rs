@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::super::{
     ComparedPlace, FieldComparison, RecordSets, Search, SelectedAndBaseline, SkipReason, Snapshot,
 };
-use crate::model::{Record, UnixNanos, column};
+use crate::model::{Record, UnixNanos, Value, column};
 use crate::predicate::Predicate;
 use crate::read::snapshot::compare::VALUES_MAX;
 
@@ -45,6 +45,7 @@ fn values(record: &Record) -> Vec<(ComparedPlace, String)> {
         common
             .attributes
             .iter()
+            .filter(|(_, value)| *value != Value::Empty)
             .map(|(key, value)| (ComparedPlace::Attribute(key.clone()), value.text())),
     );
     let resource = common.resource.iter().filter(|(key, _)| key != "service.name");

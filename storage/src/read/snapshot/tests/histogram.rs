@@ -47,9 +47,12 @@ fn span(record: &Record) -> Option<&Span> {
 
 /// The value of a record, from the record alone.
 fn value(facet: &Facet, record: &Record) -> Option<String> {
+    const NULL: &str = "(null)";
     let common = record.common();
+    // Null hides the values of further places, and then counts as no value.
+    let text = |value: &Value| if *value == Value::Empty { NULL.to_owned() } else { value.text() };
     let find = |keys: &[String], among: &[(String, Value)]| {
-        keys.iter().find_map(|wanted| Some(among.iter().find(|(key, _)| key == wanted)?.1.text()))
+        keys.iter().find_map(|wanted| Some(text(&among.iter().find(|(key, _)| key == wanted)?.1)))
     };
     let field = |field: &Field| match field {
         Field::Service => Some(common.service.clone()).filter(|service| !service.is_empty()),
@@ -74,7 +77,7 @@ fn value(facet: &Facet, record: &Record) -> Option<String> {
     };
     match facet {
         Facet::Signal => Some(if log(record).is_some() { "log" } else { "span" }.to_owned()),
-        Facet::First(fields) => fields.iter().find_map(field),
+        Facet::First(fields) => fields.iter().find_map(field).filter(|text| text != NULL),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Checks counts from the summaries of shards against counts of records in memory.
 
-use super::super::{Histogram, TimeBuckets};
+use super::super::{Group, Histogram, TimeBuckets};
 use super::*;
 use crate::predicate::Facet;
 
@@ -91,4 +91,17 @@ fn whole_minutes_and_frequent_words_are_counted_without_the_columns() {
     }
     assert_eq!((whole(), count("payment")), (in_memory.0, 300));
     assert_ne!(parts(), in_memory.1, "parts of a minute need the file");
+
+    // The attribute is the status of logs only.
+    let status = vec![Field::Status, Field::Anywhere(vec!["status".to_owned()])];
+    let of_spans = Histogram {
+        predicate: Predicate::Signal(Signal::Spans),
+        start: None,
+        end: None,
+        buckets: TimeBuckets::ONE,
+        integers: None,
+        by: Some(Facet::First(status)),
+    };
+    let counts = store.snapshot(&Tenant::default()).histogram(&of_spans, &|| false).unwrap();
+    assert_eq!(counts.groups.iter().map(Group::total).sum::<u64>(), 400);
 }

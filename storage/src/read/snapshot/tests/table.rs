@@ -164,7 +164,8 @@ fn cells(record: &Record) -> Vec<String> {
     let value = ["code", "route"]
         .iter()
         .find_map(|key| first(&common.attributes, key))
-        .or_else(|| first(&common.resource, "code"));
+        .or_else(|| first(&common.resource, "code"))
+        .filter(|value| **value != Value::Empty);
     vec![
         common.record_id.0.to_string(),
         time(common.time),
