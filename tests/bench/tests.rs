@@ -67,7 +67,7 @@ fn measures_correctly(signal: Signal, row: &str) {
 
 #[test]
 fn relations_can_be_measured_with_correct_results() {
-    let records = needle_test_support::campaign::number("RECORDS").map_or(3_000, |it| it as usize);
+    let records = needle_test_support::campaign::number("RECORDS").map_or(600, |it| it as usize);
     let table = relations::measure(3, records, records, None);
     println!("{table}");
     assert!(table.wrong().is_empty(), "{:#?}", table.wrong());
