@@ -47,8 +47,8 @@ pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner};
 pub use error::QueryError;
 pub use ids::{is_certain_id, without_punctuation};
 pub use language::{
-    Clause, Completion, Description, Mark, MarkKind, ResultKind, Suggestion, Term, TimeSeries,
-    describe,
+    Clause, ColumnRole, Completion, Description, Mark, MarkKind, Outcome, ResultKind, Suggestion,
+    Term, TimeSeries, describe,
 };
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,

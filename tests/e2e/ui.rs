@@ -60,6 +60,13 @@ fn a_late_record_does_not_hide_the_request() {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn queries_with_steps_are_typed_shown_and_narrowed() {
+    let server = Server::start();
+    run_in_browser("steps", &[("NEEDLE_URL", &server.url())]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn the_incidents_of_the_demo_are_found_without_typing() {
     let any_port = "127.0.0.1:0";
     let arguments = ["demo", "--http", any_port, "--otlp-http", any_port, "--otlp-grpc", any_port];

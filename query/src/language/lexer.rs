@@ -3,7 +3,9 @@
 //! text.
 
 use super::error::{LanguageError, shown};
+use super::marks::MarkKind;
 use super::operators::{key, operator, operator_of_quoted, ordering_operator};
+use super::progress::Progress;
 use super::token::{Operator, SearchText, Token, is_blank};
 
 /// The position of the lexer.
@@ -30,6 +32,8 @@ pub(super) struct Lexer<'a> {
     query: &'a str,
     at: usize,
     ends_at: ConditionEnd,
+    /// Receives the marks of the tokens.
+    progress: Option<&'a Progress>,
 }
 
 impl<'a> Lexer<'a> {
@@ -38,7 +42,37 @@ impl<'a> Lexer<'a> {
     }
 
     pub(super) fn within_step(query: &'a str, at: usize, ends_at: ConditionEnd) -> Lexer<'a> {
-        Lexer { query, at, ends_at }
+        Lexer { query, at, ends_at, progress: None }
+    }
+
+    /// The same lexer, which also marks what it reads.
+    pub(super) fn marking(self, progress: &'a Progress) -> Lexer<'a> {
+        Lexer { progress: Some(progress), ..self }
+    }
+
+    /// Marks the text from a position to the present one, without its blanks.
+    fn mark(&self, from: usize, kind: MarkKind) {
+        let text = self.query[from..self.at].trim_start_matches(is_blank);
+        let start = self.at - text.len();
+        if let Some(progress) = self.progress {
+            progress.mark(start..start + text.trim_end_matches(is_blank).len(), kind);
+        }
+    }
+
+    fn mark_token(&self, token: &Token, start: usize, place: LexerState) {
+        match token {
+            Token::End => {}
+            Token::Open | Token::Close => self.mark(start, MarkKind::Punctuation),
+            Token::And | Token::Or | Token::Not => self.mark(start, MarkKind::Keyword),
+            Token::Text(text) => self.mark(start, text.mark_kind(place == LexerState::Value)),
+            Token::Key { .. } => {
+                let is_operator = |c: char| is_blank(c) || ":=<>!~".contains(c);
+                let name_end =
+                    start + self.query[start..self.at].trim_end_matches(is_operator).len();
+                Lexer { at: name_end, ..*self }.mark(start, MarkKind::Field);
+                self.mark(name_end, MarkKind::Operator);
+            }
+        }
     }
 
     /// Skips what another parser has read.
@@ -51,6 +85,7 @@ impl<'a> Lexer<'a> {
         let rest = self.rest().trim_start_matches(is_blank);
         let (operator, length) = operator(rest)?;
         self.at = self.query.len() - rest[length..].trim_start_matches(is_blank).len();
+        self.mark(self.query.len() - rest.len(), MarkKind::Operator);
         Some(operator)
     }
 
@@ -106,6 +141,7 @@ impl<'a> Lexer<'a> {
                 None => Token::Text(self.text(place)?),
             },
         };
+        self.mark_token(&token, start, place);
         Ok((token, start))
     }
 
@@ -118,7 +154,7 @@ impl<'a> Lexer<'a> {
     pub(super) fn opens_list(&mut self) -> Option<usize> {
         let opens = self.rest().starts_with('(').then_some(self.at);
         self.at += usize::from(opens.is_some());
-        opens
+        opens.inspect(|start| self.mark(*start, MarkKind::Punctuation))
     }
 
     /// The operator before a value in a list, as in `field:(>1 <5)`.
@@ -137,7 +173,11 @@ impl<'a> Lexer<'a> {
             Some('[' | '{') if opens_other_syntax(self.rest()) => {
                 Err(other_syntax(self.rest(), start))
             }
-            _ => Ok(Some((self.text(LexerState::Term)?.without_trailing_noise(), start))),
+            _ => {
+                let text = self.text(LexerState::Term)?;
+                self.mark(start, text.mark_kind(true));
+                Ok(Some((text.without_trailing_noise(), start)))
+            }
         }
     }
 

@@ -26,7 +26,9 @@ mod semantics_tests;
 #[cfg(test)]
 mod tests;
 
-pub use describe::{Clause, Completion, Description, ResultKind, Suggestion, Term, describe};
+pub use describe::{
+    Clause, ColumnRole, Completion, Description, Outcome, ResultKind, Suggestion, Term, describe,
+};
 pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;

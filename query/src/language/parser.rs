@@ -5,6 +5,7 @@ use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTes
 
 use super::error::{LanguageError, shown};
 use super::lexer::{ConditionEnd, Lexer, LexerState};
+use super::marks::Expected;
 use super::meaning::meaning;
 use super::progress::Progress;
 use super::token::{Operator, SearchText, Token};
@@ -56,7 +57,7 @@ struct ValueList<'a> {
 
 impl<'a> Parser<'a> {
     pub(super) fn new(query: &'a str, progress: &'a Progress) -> Parser<'a> {
-        Parser { lexer: Lexer::new(query), peeked: None, progress, step: None }
+        Parser { lexer: Lexer::new(query).marking(progress), peeked: None, progress, step: None }
     }
 
     /// A parser for the condition that begins at a position within a step.
@@ -67,7 +68,7 @@ impl<'a> Parser<'a> {
         progress: &'a Progress,
         step: &'a mut dyn StepContext,
     ) -> Parser<'a> {
-        let lexer = Lexer::within_step(query, position, end);
+        let lexer = Lexer::within_step(query, position, end).marking(progress);
         Parser { lexer, peeked: None, progress, step: Some(step) }
     }
 
@@ -210,6 +211,9 @@ impl<'a> Parser<'a> {
         list: Option<&ValueList<'_>>,
     ) -> Result<Option<Condition>, LanguageError> {
         let position = self.peek(place(list))?.1;
+        if list.is_none() {
+            self.progress.expect(position, || Expected::Condition);
+        }
         if list.is_none()
             && let Some(value) = self.value_at(position)?
         {

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::ops::Range;
 
 use super::error::LanguageError;
-use super::marks::{Mark, MarkKind};
+use super::marks::{Expected, Mark, MarkKind};
 use crate::limits::{PIPE_PARTS_MAX, QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX};
 
 /// What has been read of a query. The parsers of conditions and of steps call each other, and
@@ -16,6 +16,9 @@ pub(super) struct Progress {
     patterns: Cell<usize>,
     parts: Cell<usize>,
     marks: RefCell<Vec<Mark>>,
+    /// The position at which an editor asks what can stand there, and the answers so far.
+    asked_at: Option<usize>,
+    expected: RefCell<Vec<Expected>>,
 }
 
 impl Progress {
@@ -56,9 +59,41 @@ impl Progress {
         })
     }
 
-    /// Notes what a part of the text is.
+    /// Notes what a part of the text is. A part that is read again loses its earlier marks.
     pub(super) fn mark(&self, range: Range<usize>, kind: MarkKind) {
-        self.marks.borrow_mut().push(Mark { range, kind });
+        let mut marks = self.marks.borrow_mut();
+        while marks.pop_if(|last| last.range.end > range.start).is_some() {}
+        marks.extend((!range.is_empty()).then_some(Mark { range, kind }));
+    }
+
+    /// The end of the last mark.
+    pub(super) fn marked_end(&self) -> usize {
+        self.marks.borrow().last().map_or(0, |mark| mark.range.end)
+    }
+
+    /// Leaves all levels, so that a parser can start again after an error.
+    pub(super) fn restart(&self) {
+        self.depth.set(0);
+    }
+
+    /// Also collects what the parsers look for at a position.
+    pub(super) fn asking_at(position: usize) -> Progress {
+        Progress { asked_at: Some(position), ..Progress::default() }
+    }
+
+    /// Notes what a parser looks for at a position.
+    pub(super) fn expect(&self, position: usize, expected: impl FnOnce() -> Expected) {
+        if self.asked_at == Some(position) {
+            self.expected.borrow_mut().push(expected());
+        }
+    }
+
+    pub(super) fn into_marks(self) -> Vec<Mark> {
+        self.marks.into_inner()
+    }
+
+    pub(super) fn into_expected(self) -> Vec<Expected> {
+        self.expected.into_inner()
     }
 }
 

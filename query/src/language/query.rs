@@ -122,6 +122,16 @@ impl Query {
         self.translated_text().split_at(self.filter_end)
     }
 
+    /// The position in the translated text of the first step that passes no records, or its length.
+    pub(super) fn records_end(&self) -> usize {
+        self.table_at.or(self.patterns_at).unwrap_or(self.translated_text().len())
+    }
+
+    /// The position in the typed text for one in the translated text.
+    pub(super) fn typed_position(&self, position: usize) -> usize {
+        self.translation.typed_position(position)
+    }
+
     /// The condition on stored records, which comes before all steps.
     pub fn filter(&self) -> &Predicate {
         &self.filter

@@ -1,5 +1,7 @@
 //! Defines the tokens of a query.
 
+use super::marks::MarkKind;
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
     Open,
@@ -32,6 +34,15 @@ pub(super) enum SearchText {
 }
 
 impl SearchText {
+    pub(super) fn mark_kind(&self, is_value: bool) -> MarkKind {
+        match self {
+            SearchText::Quoted(_) => MarkKind::Text,
+            SearchText::Regex { .. } => MarkKind::Regex,
+            SearchText::Bare { .. } if is_value => MarkKind::Value,
+            SearchText::Bare { .. } => MarkKind::Word,
+        }
+    }
+
     /// Removes a trailing comma, and closing brackets that belong to the text from which the value
     /// was copied.
     pub(super) fn without_trailing_noise(self) -> SearchText {

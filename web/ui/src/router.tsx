@@ -7,6 +7,8 @@ import {
   lazyRouteComponent,
   redirect,
 } from "@tanstack/react-router";
+import { client } from "./api/client";
+import { describing } from "./query/described";
 import { ALL_TIME, defaultFrom, SCOPE_NAMES, type ScopeSearch } from "./scope/scope";
 import { NotFound } from "./shell/NotFound";
 import { Shell } from "./shell/Shell";
@@ -36,7 +38,13 @@ function withRange({ search }: { search: ScopeSearch }): void {
   throw redirect({ to: ".", search: { ...search, from: defaultFrom() }, replace: true } as never);
 }
 
-const rootRoute = createRootRoute({ component: Shell, notFoundComponent: NotFound });
+const rootRoute = createRootRoute({
+  component: Shell,
+  notFoundComponent: NotFound,
+  // What a page asks for depends on what its query is, so the description comes first.
+  beforeLoad: ({ location }) =>
+    client.prefetchQuery(describing(pick(location.search as Search, ["q"]).q ?? "")),
+});
 
 /** Addresses of earlier versions: a search, which without a range is one of all time, or a tail. */
 const indexRoute = createRoute({

@@ -33,11 +33,27 @@ pub struct Term {
     pub value: Option<String>,
 }
 
-/// The clauses of a query. The first is the filter, even if it is empty.
-pub(super) fn of(query: &str, marks: &[Mark]) -> Vec<Clause> {
-    let filter = filter_of(marks);
-    let end = marks.get(filter.len()).map_or(query.len(), |pipe| pipe.range.start);
-    vec![clause(query, 0..end, filter)]
+/// The clauses of a query before `records_end`. The first is the filter, even if it is empty.
+pub(super) fn of(query: &str, marks: &[Mark], records_end: usize) -> Vec<Clause> {
+    let marks = &marks[..marks.partition_point(|mark| mark.range.start < records_end)];
+    let mut depth = 0;
+    let mut pipes: Vec<usize> = (0..marks.len())
+        .filter(|i| {
+            depth += nesting(query, &marks[*i]);
+            marks[*i].kind == MarkKind::Pipe && depth <= 0
+        })
+        .collect();
+    pipes.push(marks.len());
+    let position = |i: usize| marks.get(i).map_or(records_end, |mark| mark.range.start);
+    let mut clauses = vec![clause(query, 0..position(pipes[0]), &marks[..pipes[0]])];
+    for (&pipe, &next) in pipes.iter().zip(&pipes[1..]) {
+        if let [_, step, condition @ ..] = &marks[pipe..next]
+            && query[step.range.clone()].eq_ignore_ascii_case("where")
+        {
+            clauses.push(clause(query, position(pipe)..position(next), condition));
+        }
+    }
+    clauses
 }
 
 fn filter_of(marks: &[Mark]) -> &[Mark] {

@@ -1,12 +1,14 @@
-//! Finds out what can stand at the caret. It adds a letter to the text before the caret and asks
-//! what the parser reads that letter as, so that no second grammar is needed.
+//! Finds out what can stand at the caret. It puts a letter there and asks the parser what it reads
+//! that letter as, and what it looks for in its place. So there is no second grammar.
 
 use needle_storage::predicate::{Facet, Field};
 
 use super::clauses::nesting;
 use super::read::{self, name_of, unquoted};
 use crate::language::facet;
-use crate::language::marks::{Mark, MarkKind};
+use crate::language::marks::{Expected, Mark, MarkKind};
+use crate::language::progress::Progress;
+use crate::language::steps::names::{AGGREGATES, Entry, FUNCTIONS, RELATIONS, STEPS};
 use crate::language::token::{SearchText, is_blank};
 
 /// What can replace the text from `start` to the caret.
@@ -62,6 +64,25 @@ const STATES: [(&str, &str, &str); 12] = [
     ("kind", "consumer", "spans that handle messages"),
 ];
 
+/// The words within steps.
+const KEYWORDS: [(&str, &str); 15] = [
+    ("by", "groups by fields"),
+    ("every", "groups by time, as in `every 1m`"),
+    ("as", "names the column"),
+    ("in", "the zone of the buckets, as in `in 'Europe/Berlin'`"),
+    ("over", "the time that each bucket covers, as in `over 5m`"),
+    ("fill", "also the buckets without rows"),
+    ("weight", "how many times a row counts"),
+    ("where", "only the rows that match"),
+    ("ago", "in an earlier time range, as in `ago 7d`"),
+    ("json", "the keys of a JSON object"),
+    ("logfmt", "key=value pairs"),
+    ("from", "the field to read instead of the message"),
+    ("desc", "largest first"),
+    ("asc", "smallest first"),
+    ("patterns", "the patterns of the messages"),
+];
+
 /// `None` within a word, a phrase or a regular expression.
 pub(super) fn at(query: &str, caret: usize) -> Option<Completion> {
     let (before, after) = query.split_at_checked(caret)?;
@@ -71,31 +92,93 @@ pub(super) fn at(query: &str, caret: usize) -> Option<Completion> {
     let probe = format!("{before}x");
     let marks = read::marks(&probe);
     let (last, earlier) = marks.split_last().filter(|(last, _)| last.range.end == probe.len())?;
-    let start = last.range.start;
-    let mut completion =
-        Completion { start, typed: before[start..].to_owned(), ..Completion::default() };
-    match (last.kind, compared_field(&probe, earlier)) {
-        (MarkKind::Word, _) => {
-            (completion.field, completion.condition) = (true, true);
-            for (name, help) in TESTS {
-                completion.suggest(name, ":", MarkKind::Field, help);
-            }
-        }
-        (MarkKind::Value | MarkKind::Text, Some(field)) => completion.value_of(field)?,
-        _ => return None,
+    if matches!(last.kind, MarkKind::Value | MarkKind::Text | MarkKind::Regex) {
+        return Completion::of(before, last.range.start).value_of(compared_field(&probe, earlier)?);
     }
-    Some(completion)
+    let is_name = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.' | '-' | '@' | '/');
+    let word = &before[before.trim_end_matches(is_name).len()..];
+    let start = caret - word.trim_start_matches('-').len();
+    let progress = Progress::asking_at(start);
+    read::read(&format!("{}x", &before[..start]), &progress);
+    Completion::of(before, start).word_of(&progress.into_expected())
 }
 
 impl Completion {
+    fn of(before: &str, start: usize) -> Completion {
+        Completion { start, typed: before[start..].to_owned(), ..Completion::default() }
+    }
+
     fn suggest(&mut self, word: &str, follows: &str, kind: MarkKind, help: &'static str) {
-        if word.to_lowercase().starts_with(&self.typed.to_lowercase()) && word != self.typed {
-            let (label, text) = (word.to_owned(), format!("{word}{follows}"));
-            self.suggestions.push(Suggestion { label, text, kind, help });
+        let text = format!("{word}{follows}");
+        let is_new = self.suggestions.iter().all(|other| other.text != text);
+        if is_new
+            && word.to_lowercase().starts_with(&self.typed.to_lowercase())
+            && word != self.typed
+        {
+            self.suggestions.push(Suggestion { label: word.to_owned(), text, kind, help });
         }
     }
 
-    fn value_of(&mut self, field: String) -> Option<()> {
+    fn suggest_all<T>(&mut self, entries: &[Entry<T>], kind: MarkKind) {
+        for Entry { name, form, help, .. } in entries {
+            let rest = &form[name.len()..];
+            let follows = if rest == "()" { rest } else { rest.get(..1).unwrap_or(" ") };
+            self.suggest(name, follows, kind, help);
+        }
+    }
+
+    fn suggest_keyword(&mut self, keyword: &str, kind: MarkKind) {
+        let help = KEYWORDS.iter().find(|(word, _)| *word == keyword).map_or("", |(_, help)| help);
+        self.suggest(keyword, " ", kind, help);
+    }
+
+    fn suggest_name(&mut self, name: &str, of_records: bool) {
+        let help = if of_records { "a field of an earlier step" } else { "a column" };
+        let is_plain = !name.contains(|c| is_blank(c) || matches!(c, '|' | ','));
+        let count = self.suggestions.len();
+        self.suggest(name, "", MarkKind::Field, help);
+        if let Some(added) = self.suggestions.get_mut(count).filter(|_| !is_plain) {
+            added.text = format!("\"{name}\"");
+        }
+    }
+
+    fn word_of(mut self, expected: &[Expected]) -> Option<Completion> {
+        self.condition = expected.contains(&Expected::Condition);
+        // A condition of the filter has no scope.
+        self.field = expected == [Expected::Condition];
+        for expected in expected {
+            match expected {
+                Expected::Condition => {}
+                Expected::Keyword(keyword) => self.suggest_keyword(keyword, MarkKind::Keyword),
+                Expected::Step => {
+                    self.suggest_all(&STEPS, MarkKind::Step);
+                    self.suggest_all(&AGGREGATES, MarkKind::Function);
+                    self.suggest_keyword("patterns", MarkKind::Step);
+                }
+                Expected::Name { made, of_records } => {
+                    self.field |= of_records;
+                    made.iter().for_each(|name| self.suggest_name(name, *of_records));
+                }
+                Expected::Call { of_records, over_rows } => {
+                    self.suggest_all(
+                        if *over_rows { &AGGREGATES } else { &[] },
+                        MarkKind::Function,
+                    );
+                    self.suggest_all(
+                        if *of_records { &RELATIONS } else { &[] },
+                        MarkKind::Relation,
+                    );
+                    self.suggest_all(&FUNCTIONS, MarkKind::Function);
+                }
+            }
+        }
+        if self.condition && self.field {
+            TESTS.iter().for_each(|(name, help)| self.suggest(name, ":", MarkKind::Field, help));
+        }
+        (!expected.is_empty()).then_some(self)
+    }
+
+    fn value_of(mut self, field: String) -> Option<Completion> {
         let closing = if self.typed.starts_with('"') { "\"" } else { "" };
         self.typed = match unquoted(&format!("{}{closing}", self.typed))? {
             SearchText::Quoted(text) => text,
@@ -107,7 +190,7 @@ impl Completion {
             self.values_of = Some(field.clone());
         }
         states.for_each(|(_, value, help)| self.suggest(value, " ", MarkKind::Value, help));
-        Some(())
+        Some(self)
     }
 }
 

@@ -3,12 +3,16 @@
 
 mod clauses;
 mod complete;
+mod outcome;
 mod read;
 #[cfg(test)]
 mod tests;
 
 pub use clauses::{Clause, Term};
 pub use complete::{Completion, Suggestion};
+pub use outcome::{ColumnRole, Outcome, ResultKind};
+
+use std::collections::HashMap;
 
 use super::marks::Mark;
 use super::query::Query;
@@ -18,12 +22,13 @@ use super::query::Query;
 pub struct Description {
     /// The parts of the query in their order, also those after an error.
     pub marks: Vec<Mark>,
-    /// What is wrong, and its byte offset.
-    pub error: Option<(String, usize)>,
-    /// What the query returns. `None` if it has an error.
-    pub result: Option<ResultKind>,
-    /// Whether a tail takes the query.
-    pub can_tail: bool,
+    /// What the query returns, or what is wrong with it and the byte offset of that.
+    pub outcome: Result<Outcome, (String, usize)>,
+    /// What can stand at the caret.
+    pub completion: Option<Completion>,
+    /// The query in needle's syntax, if it is written in that of another tool. The offsets below
+    /// refer to it.
+    pub translated: Option<String>,
     /// The end of the filter: the first `|`, or the end of the query.
     pub filter_end: usize,
     /// The end of the part that passes records: the `|` of the first step that does not.
@@ -32,47 +37,44 @@ pub struct Description {
     pub clauses: Vec<Clause>,
     /// The words and phrases that the filter searches for, in lower case.
     pub words: Vec<String>,
-    /// What can stand at the caret.
-    pub completion: Option<Completion>,
-}
-
-/// What a query returns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ResultKind {
-    /// Logs and spans.
-    Records,
-    /// Rows and columns.
-    Table,
-    /// The patterns of messages.
-    Patterns,
 }
 
 /// Describes a query. `caret` is a byte offset, at which the query is being typed.
-pub fn describe(query: &str, caret: Option<usize>) -> Description {
-    let marks = read::marks(query);
-    let outcome = Query::read(query);
-    let result = outcome.as_ref().ok().map(result_of);
-    let clauses = clauses::of(query, &marks);
-    let filter_end = clauses[0].range.end;
+pub fn describe(typed: &str, caret: Option<usize>) -> Description {
+    let query = Query::read(typed);
+    let text = query.as_ref().map_or(typed, Query::translated_text);
+    let marks = read::marks(text);
+    let records_end = query.as_ref().map_or(text.len(), Query::records_end);
+    let clauses = clauses::of(text, &marks, records_end);
+    let translated = query.as_ref().ok().filter(|_| text != typed);
     Description {
-        error: outcome.err().map(|error| (error.message, error.position)),
-        result,
-        can_tail: result == Some(ResultKind::Records),
-        filter_end,
-        records_end: filter_end,
-        words: clauses::searched_words(query, &marks),
+        outcome: match &query {
+            Ok(query) => Ok(outcome::of(query)),
+            Err(error) => Err((error.message.clone(), error.position)),
+        },
+        completion: caret.and_then(|caret| complete::at(typed, caret)),
+        translated: translated.map(|_| text.to_owned()),
+        filter_end: clauses[0].range.end,
+        records_end,
+        words: clauses::searched_words(text, &marks),
         clauses,
-        completion: caret.and_then(|caret| complete::at(query, caret)),
-        marks,
+        marks: match translated {
+            Some(query) => typed_marks(query, &marks),
+            None => marks,
+        },
     }
 }
 
-fn result_of(query: &Query) -> ResultKind {
-    if query.asks_for_patterns() {
-        ResultKind::Patterns
-    } else if query.makes_table() {
-        ResultKind::Table
-    } else {
-        ResultKind::Records
+/// The marks of a query in another syntax. A part with a counterpart in the translation has the
+/// kind of that, as `or` has that of `OR`.
+fn typed_marks(query: &Query, translated: &[Mark]) -> Vec<Mark> {
+    let typed = |Mark { range, kind }: &Mark| {
+        (query.typed_position(range.start)..query.typed_position(range.end), *kind)
+    };
+    let kinds: HashMap<_, _> = translated.iter().map(typed).collect();
+    let mut marks = read::marks(query.text());
+    for mark in &mut marks {
+        mark.kind = kinds.get(&mark.range).copied().unwrap_or(mark.kind);
     }
+    marks
 }

@@ -1,6 +1,8 @@
 use super::*;
 use crate::language::marks::MarkKind;
 
+mod steps;
+
 /// The marks of a query as `kind[text]`.
 fn marked(query: &str) -> String {
     let shown = |mark: Mark| format!("{:?}[{}]", mark.kind, &query[mark.range]);
@@ -33,13 +35,12 @@ fn a_wrong_query_is_marked_after_its_error() {
         marked(query),
         "Field[level] Operator[>=] Value[wran] Field[a] Operator[:] Value[1] Text[\"open]"
     );
-    let Description { error, result, can_tail, .. } = describe(query, None);
-    assert_eq!((error.map(|(_, position)| position), result, can_tail), (Some(7), None, false));
+    assert_eq!(describe(query, None).outcome.unwrap_err().1, 7);
 }
 
 #[test]
 fn the_result_is_records_a_table_or_patterns() {
-    let result = |query| describe(query, None).result;
+    let result = |query| describe(query, None).outcome.ok().map(|outcome| outcome.result);
     assert_eq!(result(""), Some(ResultKind::Records));
     assert_eq!(result("a \"|\" || b"), Some(ResultKind::Records));
     assert_eq!(result("a | count() by service"), Some(ResultKind::Table));
@@ -63,6 +64,15 @@ fn a_filter_is_divided_into_its_terms() {
         ("n>1", false, Some("n"), None),
     ];
     assert_eq!(terms, wanted);
+}
+
+#[test]
+fn the_clauses_of_another_syntax_are_those_of_its_translation() {
+    let query = "a:1 or b:2 | count()";
+    let Description { translated, clauses, .. } = describe(query, None);
+    assert_eq!((translated.as_deref(), clauses[0].has_or), (Some("a:1 OR b:2 | count()"), true));
+    assert!(marked(query).contains("Keyword[or]"));
+    assert_eq!(describe("a:1 OR b:2", None).translated, None);
 }
 
 #[test]

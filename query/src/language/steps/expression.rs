@@ -15,7 +15,7 @@ use super::scope::{Scope, value_test};
 use crate::language::error::{LanguageError, nearest, shown, suggestion};
 use crate::language::fields;
 use crate::language::lexer::{self, ConditionEnd};
-use crate::language::marks::MarkKind;
+use crate::language::marks::{Expected, MarkKind};
 use crate::language::parser::{Parser, StepContext, Subject};
 use crate::language::values::{Operand, compile, interval_ns};
 use crate::limits::PIPE_RELATIONS_MAX;
@@ -146,6 +146,8 @@ impl<'a> StepParser<'a> {
     /// A field or a call, with the name of its column.
     pub(super) fn field_or_call(&mut self, example: &str) -> Parsed<(String, Expression)> {
         let position = self.scanner.position();
+        self.expect_name(position);
+        self.expect_call(position);
         if self.scanner.called().is_some() {
             let value = self.call()?;
             return Ok((column_name(&self.scanner.query[position..self.scanner.at]), value));
@@ -159,6 +161,19 @@ impl<'a> StepParser<'a> {
             }
             (value, ..) => Ok((name.to_owned(), value?)),
         }
+    }
+
+    /// Tells an editor that the names of the scope can stand at a position.
+    pub(super) fn expect_name(&self, position: usize) {
+        let of_records = !self.scope.is_table;
+        let expected = || Expected::Name { made: self.scope.made_names(), of_records };
+        self.scanner.progress.expect(position, expected);
+    }
+
+    fn expect_call(&self, position: usize) {
+        let over_rows = !matches!(self.call_target, CallTarget::Column);
+        let expected = || Expected::Call { of_records: !self.scope.is_table, over_rows };
+        self.scanner.progress.expect(position, expected);
     }
 
     fn call(&mut self) -> Parsed<Expression> {
@@ -285,6 +300,7 @@ impl<'a> StepParser<'a> {
             Some(kinship) => Relation::Journey(kinship),
             None => {
                 let position = self.scanner.position();
+                self.expect_name(position);
                 let name = self.scanner.name(form)?;
                 let stored =
                     fields::stored(name).map_err(|problem| LanguageError::new(position, problem));
@@ -359,6 +375,9 @@ impl<'a> StepParser<'a> {
         let (opened, position, word) =
             (self.scanner.at - 1, self.scanner.position(), self.scanner.word());
         let is_alone = self.scanner.rest()[word.len()..].trim_start().starts_with(')');
+        for keyword in ["where", "ago"] {
+            self.scanner.progress.expect(position, || Expected::Keyword(keyword));
+        }
         let is_keyword = ["where", "ago"].iter().any(|keyword| keyword.eq_ignore_ascii_case(word));
         let argument = match word {
             "" if is_alone || self.scanner.rest().is_empty() => None,
@@ -466,6 +485,8 @@ impl StepContext for StepParser<'_> {
         if scanner.position() != position {
             return Ok(None);
         }
+        self.expect_name(position + usize::from(scanner.rest().starts_with('$')));
+        self.expect_call(position);
         let word = scanner.word();
         let is_call = scanner.rest()[word.len()..].starts_with('(');
         let starts_name = |c: char| c.is_alphabetic() || matches!(c, '_' | '@' | '"');

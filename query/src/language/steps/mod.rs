@@ -14,7 +14,7 @@ use self::names::{STEPS, StepKind};
 use self::scanner::Scanner;
 use super::error::LanguageError;
 use super::lexer::ConditionEnd;
-use super::marks::MarkKind;
+use super::marks::{Expected, MarkKind};
 use super::progress::Progress;
 use crate::limits::{PIPE_LIMIT_MAX, PIPE_STEPS_MAX};
 
@@ -71,6 +71,7 @@ impl StepParser<'_> {
     /// Reads the text up to the next `|`.
     fn step(&mut self) -> Result<Vec<Step>, LanguageError> {
         let (word, position) = (self.scanner.word(), self.scanner.position());
+        self.scanner.progress.expect(position, || Expected::Step);
         let Some(entry) = names::find(&STEPS, word) else {
             let is_name = word.starts_with(char::is_alphabetic) && self.scanner.called().is_none();
             if is_name && names::aggregate(word).is_none() {
@@ -88,6 +89,7 @@ impl StepParser<'_> {
             StepKind::Parse => self.parse()?,
             StepKind::Expand => {
                 let position = self.scanner.position();
+                self.expect_name(position);
                 let name = self.scanner.name(entry.form)?;
                 let output = self.assigned(name, self.scope.value(name, position)?);
                 self.scope.add_members(name, output.column);

@@ -1,7 +1,7 @@
 //! Reads the words, texts and signs of steps, and marks them.
 
 use crate::language::error::LanguageError;
-use crate::language::marks::MarkKind;
+use crate::language::marks::{Expected, MarkKind};
 use crate::language::progress::Progress;
 use crate::language::token::is_blank;
 
@@ -70,7 +70,8 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads a keyword in any case, if it is next.
-    pub(super) fn keyword(&mut self, keyword: &str) -> bool {
+    pub(super) fn keyword(&mut self, keyword: &'static str) -> bool {
+        self.progress.expect(self.position(), || Expected::Keyword(keyword));
         let is_next =
             self.word().split('\'').next().is_some_and(|word| word.eq_ignore_ascii_case(keyword));
         if is_next {

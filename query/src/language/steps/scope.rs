@@ -67,6 +67,16 @@ impl Scope {
         names
     }
 
+    /// The names of the columns and of the parsed fields, the latest first.
+    pub(super) fn made_names(&self) -> Vec<String> {
+        let names = self.made.iter().rev().flat_map(|made| match made {
+            Made::Column(name, _) => vec![name.clone()],
+            Made::Parsed(_, names) => names.clone().unwrap_or_default(),
+            Made::Members(..) => Vec::new(),
+        });
+        names.collect()
+    }
+
     /// The name under which a step stores a field: `set msg = ...` replaces `body`.
     pub(super) fn own_name<'n>(&self, name: &'n str) -> &'n str {
         if self.is_table { name } else { usual_name(name) }

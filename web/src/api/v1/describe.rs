@@ -37,6 +37,19 @@ pub(crate) struct QueryDescription {
     result: Option<QueryResult>,
     /// Whether `GET /api/v1/tail` takes the query.
     can_tail: bool,
+    /// Whether a step orders the records, so that they have no further page.
+    sorted: bool,
+    /// The names that the query gives to new fields of the records.
+    fields: Vec<String>,
+    /// Whether a further condition that is not about `fields` keeps the same records in the filter
+    /// as in a `where` after the steps.
+    filter_takes_conditions: bool,
+    /// What each column of the table is.
+    columns: Vec<QueryColumnRole>,
+    /// The query in needle's syntax, if it is written in that of another tool. Then `filter_end`,
+    /// `records_end` and `clauses` refer to this text.
+    #[schema(required)]
+    translated: Option<String>,
     /// The end of the filter: the first `|`, or the end of the query.
     filter_end: usize,
     /// The end of the part that passes records: the `|` of the first step that does not.
@@ -108,6 +121,16 @@ enum QueryResult {
     Records,
     Table,
     Patterns,
+}
+
+/// A `group` says what its row is about, a `value` was computed for it, and an `id` opens a
+/// journey.
+#[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum QueryColumnRole {
+    Group,
+    Value,
+    Id,
 }
 
 /// The filter or a `where`, with the blanks after it. A `where` begins with its `|`.
@@ -208,15 +231,31 @@ impl From<query::Description> for QueryDescription {
             end: range.end,
             kind: kind.into(),
         };
+        let (outcome, error) = match found.outcome {
+            Ok(outcome) => (outcome, None),
+            Err((message, position)) => {
+                (Default::default(), Some(QueryFault { message, position }))
+            }
+        };
+        let role = |role| match role {
+            query::ColumnRole::Group => QueryColumnRole::Group,
+            query::ColumnRole::Value => QueryColumnRole::Value,
+            query::ColumnRole::Id => QueryColumnRole::Id,
+        };
         QueryDescription {
             tokens: found.marks.into_iter().map(token).collect(),
-            error: found.error.map(|(message, position)| QueryFault { message, position }),
-            result: found.result.map(|result| match result {
+            result: error.is_none().then_some(match outcome.result {
                 query::ResultKind::Records => QueryResult::Records,
                 query::ResultKind::Table => QueryResult::Table,
                 query::ResultKind::Patterns => QueryResult::Patterns,
             }),
-            can_tail: found.can_tail,
+            error,
+            can_tail: outcome.can_tail,
+            sorted: outcome.sorted,
+            fields: outcome.fields,
+            filter_takes_conditions: outcome.filter_takes_conditions,
+            columns: outcome.columns.into_iter().map(role).collect(),
+            translated: found.translated,
             filter_end: found.filter_end,
             records_end: found.records_end,
             clauses: found.clauses.into_iter().map(QueryClause::from).collect(),

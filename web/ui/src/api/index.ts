@@ -2,6 +2,7 @@
 
 export * from "./http";
 export * from "./journeys";
+export * from "./query";
 export * from "./records";
 export type { Schemas, Value } from "./schema";
 export * from "./server";

@@ -60,12 +60,18 @@ export function latency(
   return get("/api/v1/latency", { q, start, end, buckets }, signal);
 }
 
-export function aggregate(p: Scoped, signal?: AbortSignal): Promise<TableAnswer> {
-  return get("/api/v1/aggregate", { q: p.q, start: p.start, end: p.end }, signal);
+export interface AggregateParameters extends Scoped {
+  /** Where the days of `every` begin, unless the query names a zone. */
+  timezone?: string;
 }
 
-export function aggregateAddress(p: Scoped): string {
-  return address("/api/v1/aggregate", { q: p.q, start: p.start, end: p.end });
+export function aggregate(p: AggregateParameters, signal?: AbortSignal): Promise<TableAnswer> {
+  const { q, start, end, timezone } = p;
+  return get("/api/v1/aggregate", { q, start, end, timezone }, signal);
+}
+
+export function aggregateAddress({ q, start, end, timezone }: AggregateParameters): string {
+  return address("/api/v1/aggregate", { q, start, end, timezone });
 }
 
 export function fields(p: Times & { q?: string }, signal?: AbortSignal): Promise<FieldsAnswer> {

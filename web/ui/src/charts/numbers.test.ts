@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { TableAnswer } from "../api";
 import { COMPLETE } from "../api/samples";
-import { formatCell, timeSeriesOf, wholeSteps } from "./numbers";
+import { columnsOf, formatCell, timeSeriesOf, wholeSteps } from "./numbers";
 
 const answer = (columns: [string, string][], rows: TableAnswer["rows"]): TableAnswer => ({
   columns: columns.map(([name, type]) => ({ name, type })),
@@ -32,6 +32,19 @@ it("makes a series of each group, the largest first, with gaps where there is no
   ]);
 });
 
+it("tells numbers from groups by the roles that the query gives them", () => {
+  const table = answer(
+    [
+      ["time", "timestamp"],
+      ["floor(size)", "int"],
+      ["share", "double"],
+    ],
+    [["2026-01-01T00:00:00Z", 500, 0.5]],
+  );
+  const columns = columnsOf(table, ["group", "group", "value"]);
+  expect(timeSeriesOf(table, columns)?.series).toEqual([{ name: "500", values: [0.5] }]);
+});
+
 it("has no series without a time", () => {
   expect(
     timeSeriesOf(
@@ -49,6 +62,8 @@ it("has no series without a time", () => {
 it("writes numbers with their units", () => {
   expect(formatCell(2_500_000, "duration", "duration")).toBe("2.5 ms");
   expect(formatCell(1234567, "int", "count()")).toBe("1,234,567");
+  expect(formatCell(1500, "double", "avg(duration_ms)")).toBe("1,500");
+  expect(formatCell(["web", "db"], "list", "services")).toBe("web, db");
   expect(formatCell(null, "int", "count()")).toBe("–");
 });
 

@@ -1,6 +1,6 @@
 // Tables of numbers as charts: one series for each group, by time or by group.
 
-import type { TableAnswer, Value } from "../api";
+import type { QueryDescription, TableAnswer, Value } from "../api";
 import { valueText } from "../text/value";
 import { formatDuration } from "../time/duration";
 
@@ -19,25 +19,32 @@ export interface TimeSeries {
 
 export const SERIES_MAX = 12;
 
-const isNumber = (type: string) => ["int", "uint", "double", "duration"].includes(type);
+export const isNumber = (type: string) => ["int", "uint", "double", "duration"].includes(type);
 
-/** Columns by what they are: the time, groups, numbers. */
-export function columnsOf({ columns }: TableAnswer): {
+/** What each column is, by the description of the query. SQL has none. */
+export type Roles = readonly QueryDescription["columns"][number][] | undefined;
+
+interface Columns {
   time: number;
   groups: number[];
   numbers: number[];
-} {
+}
+
+/** Columns by what they are. Without roles, numbers are those that are named like a function. */
+export function columnsOf({ columns, rows }: TableAnswer, roles?: Roles): Columns {
   const time = columns.findIndex((column) => column.name === "time" && column.type === "timestamp");
   const others = columns.map((_, i) => i).filter((i) => i !== time);
-  const numbers = others.filter(
-    (i) => isNumber(columns[i]?.type ?? "") && /\(|^(count|rate)$/.test(columns[i]?.name ?? ""),
-  );
-  return { time, groups: others.filter((i) => !numbers.includes(i)), numbers };
+  const isValue = (i: number) =>
+    roles ? roles[i] === "value" : /\(|^(count|rate)$/.test(columns[i]?.name ?? "");
+  const hasNumbers = (i: number) =>
+    isNumber(columns[i]?.type ?? "") || rows.some((row) => numberOf(row[i]) !== null);
+  const numbers = others.filter((i) => isValue(i) && hasNumbers(i));
+  return { time, groups: others.filter((i) => !isValue(i)), numbers };
 }
 
 /** The rows of an answer with a time, one series for each group and function; the largest first. */
-export function timeSeriesOf(answer: TableAnswer): TimeSeries | null {
-  const { time, groups, numbers } = columnsOf(answer);
+export function timeSeriesOf(answer: TableAnswer, columns = columnsOf(answer)): TimeSeries | null {
+  const { time, groups, numbers } = columns;
   if (time < 0 || numbers.length === 0) return null;
   const xs = [...new Set(answer.rows.map((row) => Date.parse(String(row[time])) / 1000))].sort(
     (a, b) => a - b,
@@ -84,16 +91,16 @@ export function numberOf(value: Value | undefined): number | null {
 export function formatCell(value: Value | undefined, type: string, name: string): string {
   if (value === null || value === undefined) return "–";
   const number = numberOf(value);
+  if (type === "list" && Array.isArray(value)) return value.map(valueText).join(", ");
   if (number === null) return valueText(value);
-  if (type === "duration" || /duration/.test(name)) return formatDuration(number);
+  if (isDuration({ name, type })) return formatDuration(number);
   return Number.isInteger(number)
     ? number.toLocaleString("en")
     : number.toLocaleString("en", { maximumSignificantDigits: 4 });
 }
 
-export function isDuration(answer: TableAnswer): boolean {
-  const { numbers } = columnsOf(answer);
-  return numbers.every(
-    (i) => answer.columns[i]?.type === "duration" || /duration/.test(answer.columns[i]?.name ?? ""),
-  );
+/** SQL has the durations of spans as integers, in the column `duration_ns`. */
+export function isDuration(column: TableAnswer["columns"][number] | undefined): boolean {
+  const { name = "", type = "" } = column ?? {};
+  return type === "duration" || (name.includes("duration_ns") && !name.startsWith("count"));
 }

@@ -26,7 +26,7 @@ const spent = (ids: number, steps: [string, string, number, number][]): TimeSpen
 });
 
 it("compares with the same query without the chosen condition", () => {
-  const choice = { q: "a OR b", of: "is:root", pick: "duration>1s" };
+  const choice = { q: "(a OR b)", of: "is:root", pick: "duration>1s" };
   expect(selectedQuery(choice)).toBe("(a OR b) is:root duration>1s");
   expect(baselineQuery(choice)).toBe("(a OR b) is:root -(duration>1s)");
 });

@@ -7,6 +7,7 @@ import { FAILED_REQUESTS, REQUESTS } from "../services/requests";
 
 /** Which records are compared, and the condition that tells the selected ones from the others. */
 export interface Choice {
+  /** The records of the scope, as `narrowable` writes them. */
   q: string;
   /** Which records of the query: root spans, requests served. */
   of: string;

@@ -7,24 +7,24 @@ import type { Chosen } from "../charts/Plot";
 import { VolumeChart } from "../charts/VolumeChart";
 import { Icon } from "../design/Icon";
 import { Failure } from "../design/Notice";
+import type { Query } from "../query/described";
 import { allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { formatDuration } from "../time/duration";
 import { useLatency, useVolume } from "./useVolume";
 
 interface ChartsProps {
-  /** The query without its pipe. */
-  q: string;
+  query: Query;
   onCompare: (of: string, pick: string) => void;
   onShow: (condition: string) => void;
 }
 
-export default function Charts({ q, onCompare, onShow }: ChartsProps) {
+export default function Charts({ query, onCompare, onShow }: ChartsProps) {
   const { times, zone, go } = useScope();
-  const volume = useVolume(q);
-  const latency = useLatency(q);
+  const volume = useVolume(query);
+  const latency = useLatency(query);
   const [chosen, setChosen] = useState<Chosen | null>(null);
-  useEffect(() => setChosen(null), [q, times]);
+  useEffect(() => setChosen(null), [query, times]);
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],

@@ -1,13 +1,12 @@
 // Which fields of the records are columns, and whether long messages wrap. It stands in the
 // address.
 
-import { useQuery } from "@tanstack/react-query";
-import { fields } from "../api";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
 import { DEFAULT_COLUMNS } from "../records/RecordsView";
-import { useScope, type Scope } from "../scope/ScopeProvider";
+import type { Scope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
+import { useFields } from "./useFields";
 
 interface ColumnsMenuProps {
   columns: readonly string[];
@@ -16,19 +15,8 @@ interface ColumnsMenuProps {
 }
 
 export function ColumnsMenu({ columns, wrap, go }: ColumnsMenuProps) {
-  const { times } = useScope();
-  const known = useQuery({
-    queryKey: ["fields", times],
-    queryFn: ({ signal }) => fields(times, signal),
-    retry: false,
-  });
-  const names = [
-    ...new Set([
-      ...columns,
-      ...DEFAULT_COLUMNS,
-      ...(known.data?.fields ?? []).map((field) => field.name),
-    ]),
-  ];
+  const known = useFields().map((field) => field.name);
+  const names = [...new Set([...columns, ...DEFAULT_COLUMNS, ...known])];
   const toggle = (name: string) => {
     const next = columns.includes(name)
       ? columns.filter((one) => one !== name)

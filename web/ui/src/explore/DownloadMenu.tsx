@@ -1,12 +1,21 @@
 // The matches as a file: records as JSON lines, tables as CSV.
 
 import { useMutation } from "@tanstack/react-query";
-import { aggregateAddress, ApiError, journeys, search, type Scoped } from "../api";
+import {
+  aggregateAddress,
+  ApiError,
+  journeys,
+  search,
+  type AggregateParameters,
+  type Scoped,
+} from "../api";
 import { saveFile } from "../design/saveFile";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
+import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { jsonText } from "../text/value";
+import { tableRequest } from "./table";
 
 const PAGE_RECORDS = 5_000;
 const RECORDS_MAX = 50_000;
@@ -23,18 +32,18 @@ async function recordLines(scoped: Scoped): Promise<{ text: string; whole: boole
   return { text: `${lines.join("\n")}\n`, whole: cursor === undefined };
 }
 
-async function tableAsCsv(scoped: Scoped): Promise<Blob> {
-  const response = await fetch(aggregateAddress(scoped), { headers: { accept: "text/csv" } });
+async function tableAsCsv(request: AggregateParameters): Promise<Blob> {
+  const response = await fetch(aggregateAddress(request), { headers: { accept: "text/csv" } });
   if (!response.ok) throw new ApiError(response.status, await response.text());
   return response.blob();
 }
 
-export function DownloadMenu({ q, view }: { q: string; view: string }) {
-  const { times } = useScope();
-  const scoped = { q, ...times };
+export function DownloadMenu({ view }: { view: string }) {
+  const scope = useScope();
+  const scoped = { q: recordsPart(scope.query), ...scope.times };
   const download = useMutation({
     mutationFn: async (what: "records" | "requests" | "table") => {
-      if (what === "table") return saveFile(await tableAsCsv(scoped), "needle.csv");
+      if (what === "table") return saveFile(await tableAsCsv(tableRequest(scope)), "needle.csv");
       if (what === "requests") {
         const { journeys: list } = await journeys({ ...scoped, limit: 1_000 });
         return saveFile(

@@ -3,12 +3,15 @@
 import { useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useCallback, useMemo, useState } from "react";
 import { CompareView } from "../compare/CompareView";
+import { DataLine } from "../components/Data";
 import { Icon } from "../design/Icon";
+import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { Tabs } from "../design/Tabs";
-import { addCondition, splitPipe } from "../query/edit";
-import { QueryProblem, useQueryProblem } from "../query/QueryProblem";
-import { DEFAULT_COLUMNS, RecordsView } from "../records/RecordsView";
+import { addCondition, narrowable, recordsPart, withoutTable } from "../query/edit";
+import { QueryProblem } from "../query/QueryProblem";
+import { viewFor } from "../query/useAsk";
+import { defaultColumns, RecordsView } from "../records/RecordsView";
 import { useScope } from "../scope/ScopeProvider";
 import { useStoreIsEmpty } from "../welcome/useStoreIsEmpty";
 import { ColumnsMenu } from "./ColumnsMenu";
@@ -39,20 +42,17 @@ const SORTS = [
 
 export function ExplorePage() {
   const address = useSearch({ from: "/explore" });
-  const { q, search: scopeSearch, go } = useScope();
-  const { search: words, pipe } = splitPipe(q);
-  const plain = words.trim();
-  const view: View =
-    VIEWS.find((one) => one.value === address.view)?.value ?? (pipe ? "chart" : "journeys");
+  const { q, query, search: scopeSearch, go } = useScope();
+  const plain = recordsPart(query);
+  const view: View = VIEWS.find((one) => one.value === address.view)?.value ?? viewFor(query);
   const [filters, setFilters] = useState(false);
-  const problem = useQueryProblem(q);
   const storeIsEmpty = useStoreIsEmpty();
 
   const columns = useMemo(
-    () => (address.cols ? address.cols.split(",") : DEFAULT_COLUMNS),
-    [address.cols],
+    () => (address.cols ? address.cols.split(",") : defaultColumns(query.fields)),
+    [address.cols, query.fields],
   );
-  const filter = useCallback((added: string) => go({ q: addCondition(q, added) }), [go, q]);
+  const filter = useCallback((added: string) => go({ q: addCondition(query, added) }), [go, query]);
   const placeKey = `${JSON.stringify(scopeSearch)} ${view} ${address.sort ?? ""} ${address.order ?? ""}`;
 
   if (storeIsEmpty)
@@ -61,18 +61,23 @@ export function ExplorePage() {
         <Welcome />
       </Suspense>
     );
-  if (problem) return <QueryProblem problem={problem} query={q} />;
+  if (query.error) return <QueryProblem text={q} {...query.error} />;
   return (
     <div className="flex min-h-0 flex-1 flex-col">
       <h1 className="visually-hidden">Explore</h1>
+      {query.translated !== null && (
+        <Notice tone="info" className="m-2 wrap-anywhere">
+          Searching for <DataLine text={query.translated} className="font-mono" />
+        </Notice>
+      )}
       {view !== "chart" && (
         <Suspense fallback={<div className="explore-charts" />}>
           <Charts
-            q={plain}
+            query={query}
             onCompare={(of, pick) => go({ view: "compare", of, pick })}
             onShow={(condition) =>
               go({
-                q: addCondition(plain, condition),
+                q: addCondition(withoutTable(query), condition),
                 view: view === "compare" ? "journeys" : view,
               })
             }
@@ -101,11 +106,11 @@ export function ExplorePage() {
           {view === "records" && (
             <ColumnsMenu columns={columns} wrap={address.wrap === "1"} go={go} />
           )}
-          <DownloadMenu q={view === "chart" ? q : plain} view={view} />
+          <DownloadMenu view={view} />
         </div>
       </div>
       <div className="relative flex min-h-0 flex-1">
-        <Facets q={plain} open={filters} onQuery={(next) => go({ q: `${next} ${pipe}`.trim() })} />
+        <Facets open={filters} />
         {view === "journeys" && (
           <JourneysView
             q={plain}
@@ -116,7 +121,7 @@ export function ExplorePage() {
         )}
         {view === "records" && (
           <RecordsView
-            q={plain}
+            query={query}
             order={address.order === "asc" ? "asc" : "desc"}
             columns={columns}
             wrap={address.wrap === "1"}
@@ -129,17 +134,19 @@ export function ExplorePage() {
           <PatternsView
             q={plain}
             placeKey={placeKey}
-            onShow={(condition) => go({ q: addCondition(plain, condition), view: "records" })}
+            onShow={(condition) =>
+              go({ q: addCondition(withoutTable(query), condition), view: "records" })
+            }
           />
         )}
         {view === "chart" && (
           <Suspense>
-            <ChartView q={q} placeKey={placeKey} />
+            <ChartView placeKey={placeKey} />
           </Suspense>
         )}
         {view === "compare" && (
           <CompareView
-            choice={{ q: plain, of: address.of ?? "", pick: address.pick ?? "" }}
+            choice={{ q: narrowable(query), of: address.of ?? "", pick: address.pick ?? "" }}
             onChoice={(of, pick) => go({ of, pick })}
             onFilter={(condition) => go({ q: condition, view: "journeys", of: "", pick: "" })}
           />

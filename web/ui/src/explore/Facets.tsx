@@ -2,12 +2,21 @@
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { fields, fieldValues } from "../api";
+import { fieldValues } from "../api";
 import { Icon } from "../design/Icon";
 import { moveFocus } from "../design/moveFocus";
-import { condition, hasCondition, removeCondition, addCondition, canFilter } from "../query/edit";
+import {
+  addCondition,
+  canFilter,
+  condition,
+  recordsPart,
+  removeTerm,
+  replaceTerm,
+  termFor,
+} from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
+import { useFields } from "./useFields";
 
 /** In the order in which people ask; those that no record has are left out. */
 const FIRST_FIELDS = ["service", "level", "status", "name", "version", "env", "host"];
@@ -22,13 +31,7 @@ function storedFields(): string[] {
   }
 }
 
-interface FacetsProps {
-  q: string;
-  open: boolean;
-  onQuery: (q: string) => void;
-}
-
-export function Facets({ q, open, onQuery }: FacetsProps) {
+export function Facets({ open }: { open: boolean }) {
   const [added, setAdded] = useState(storedFields);
   const change = (next: string[]) => {
     setAdded(next);
@@ -41,14 +44,12 @@ export function Facets({ q, open, onQuery }: FacetsProps) {
   return (
     <aside aria-label="Filters" className="facets" data-open={open}>
       {FIRST_FIELDS.map((name) => (
-        <Facet key={name} name={name} q={q} onQuery={onQuery} />
+        <Facet key={name} name={name} />
       ))}
       {added.map((name) => (
         <Facet
           key={name}
           name={name}
-          q={q}
-          onQuery={onQuery}
           onRemove={() => change(added.filter((one) => one !== name))}
         />
       ))}
@@ -59,13 +60,12 @@ export function Facets({ q, open, onQuery }: FacetsProps) {
 
 interface FacetProps {
   name: string;
-  q: string;
-  onQuery: (q: string) => void;
   onRemove?: () => void;
 }
 
-function Facet({ name, q, onQuery, onRemove }: FacetProps) {
-  const { times, asOf } = useScope();
+function Facet({ name, onRemove }: FacetProps) {
+  const { query: described, times, asOf } = useScope();
+  const q = recordsPart(described);
   const [limit, setLimit] = useState(VALUES_MAX);
   const query = useQuery({
     queryKey: ["facet", name, q, times, asOf, limit],
@@ -101,8 +101,6 @@ function Facet({ name, q, onQuery, onRemove }: FacetProps) {
             value={one.value}
             count={one.count}
             total={total}
-            q={q}
-            onQuery={onQuery}
           />
         ))}
       </ul>
@@ -127,11 +125,16 @@ interface FacetValueProps extends FacetProps {
   isStop: boolean;
 }
 
-function FacetValue({ name, value, count, total, isStop, q, onQuery }: FacetValueProps) {
-  const exclude = () =>
-    onQuery(addCondition(removeCondition(q, only), condition(name, value, true)));
-  const only = condition(name, value);
-  const chosen = hasCondition(q, only);
+function FacetValue({ name, value, count, total, isStop }: FacetValueProps) {
+  const { query, go } = useScope();
+  const term = termFor(query, name, value);
+  const chosen = term !== undefined;
+  const toggle = () =>
+    go({ q: term ? removeTerm(query, term) : addCondition(query, condition(name, value)) });
+  const exclude = () => {
+    const others = condition(name, value, true);
+    go({ q: term ? replaceTerm(query, term, others) : addCondition(query, others) });
+  };
   const shown = visibleText(value) || "(empty)";
   return (
     <li className="facet-value" data-chosen={chosen}>
@@ -142,7 +145,7 @@ function FacetValue({ name, value, count, total, isStop, q, onQuery }: FacetValu
         tabIndex={isStop ? 0 : -1}
         title={shown}
         onKeyDown={(event) => event.key === "Delete" && exclude()}
-        onClick={() => onQuery(chosen ? removeCondition(q, only) : addCondition(q, only))}
+        onClick={toggle}
       >
         <bdi>{shown}</bdi>
       </button>
@@ -167,13 +170,7 @@ function FacetValue({ name, value, count, total, isStop, q, onQuery }: FacetValu
 }
 
 function AddFacet({ shown, onAdd }: { shown: readonly string[]; onAdd: (name: string) => void }) {
-  const { times } = useScope();
-  const known = useQuery({
-    queryKey: ["fields", times],
-    queryFn: ({ signal }) => fields(times, signal),
-    retry: false,
-  });
-  const others = (known.data?.fields ?? []).filter(
+  const others = useFields().filter(
     (field) =>
       !shown.includes(field.name) &&
       canFilter(field.name) &&

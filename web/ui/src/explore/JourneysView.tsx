@@ -16,6 +16,7 @@ import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { Meter } from "../design/Meter";
 import { Failure } from "../design/Notice";
+import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { serviceColor } from "../services/color";
 import { visibleText } from "../text/visible";
@@ -59,34 +60,37 @@ export function JourneysView({ q, sort, onSort, placeKey }: JourneysViewProps) {
       </div>
     );
   if (query.isPending) return <LoadingRows />;
-  if (rows.length === 0) return <Nothing q={q} what="requests" />;
+  if (rows.length === 0) return <Nothing what="requests" />;
   const completeness = pages?.[0]?.completeness;
   return (
-    <DataTable
-      label="Journeys"
-      columns={columns}
-      rows={rows}
-      rowKey={(row) => row.id}
-      placeKey={placeKey}
-      sorting={sort === "slowest" ? { id: "duration", desc: true } : { id: "start", desc: true }}
-      onSort={({ id }) => onSort(id === "duration" ? "slowest" : "newest")}
-      sortedByServer
-      detail={(row) => <JourneyPeek id={row.id} />}
-      narrow={(row) => <NarrowRow row={row} />}
-      onEnd={() => {
-        if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
-      }}
-      footer={
-        <span className="inline-flex flex-wrap justify-center gap-x-3">
-          {query.hasNextPage
-            ? "Loading more"
-            : `${rows.length.toLocaleString("en")} requests · End of results`}
-          {completeness && (completeness.reasons?.length ?? 0) > 0 && (
-            <CompletenessNote completeness={completeness} />
-          )}
-        </span>
-      }
-    />
+    <div className="flex min-w-0 flex-1 flex-col">
+      <Notes notes={pages?.[0]?.notes} />
+      <DataTable
+        label="Journeys"
+        columns={columns}
+        rows={rows}
+        rowKey={(row) => row.id}
+        placeKey={placeKey}
+        sorting={sort === "slowest" ? { id: "duration", desc: true } : { id: "start", desc: true }}
+        onSort={({ id }) => onSort(id === "duration" ? "slowest" : "newest")}
+        sortedByServer
+        detail={(row) => <JourneyPeek id={row.id} />}
+        narrow={(row) => <NarrowRow row={row} />}
+        onEnd={() => {
+          if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
+        }}
+        footer={
+          <span className="inline-flex flex-wrap justify-center gap-x-3">
+            {query.hasNextPage
+              ? "Loading more"
+              : `${rows.length.toLocaleString("en")} requests · End of results`}
+            {completeness && (completeness.reasons?.length ?? 0) > 0 && (
+              <CompletenessNote completeness={completeness} />
+            )}
+          </span>
+        }
+      />
+    </div>
   );
 }
 

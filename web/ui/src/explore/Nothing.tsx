@@ -1,9 +1,19 @@
 // Nothing matches: where there would be matches, and which condition rules them out.
 
 import { useQuery } from "@tanstack/react-query";
-import { count, fieldValues, histogram, type Times } from "../api";
+import { count, fieldValues, histogram, search, type Times } from "../api";
 import { Empty } from "../design/Empty";
-import { addCondition, condition, topConditions } from "../query/edit";
+import type { Query } from "../query/described";
+import {
+  condition,
+  recordsPart,
+  removeTerm,
+  replaceTerm,
+  requiredTerms,
+  textOf,
+  withoutTable,
+} from "../query/edit";
+import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { nearest } from "../text/nearest";
 import { clockAt, instantOfMillis } from "../time/instant";
@@ -33,11 +43,16 @@ interface Advice {
 const CONDITIONS_MAX = 6;
 
 /** Values that may have been meant, and the query without each of its conditions. */
-async function advise(q: string, times: Times, signal: AbortSignal): Promise<Advice[]> {
-  const conditions = topConditions(q).slice(0, CONDITIONS_MAX);
+async function advise(query: Query, times: Times, signal: AbortSignal): Promise<Advice[]> {
+  const conditions = requiredTerms(query).slice(0, CONDITIONS_MAX);
   const advice = await Promise.all(
-    conditions.map(async ({ text, rest, field, value }): Promise<Advice | null> => {
+    conditions.map(async (term): Promise<Advice | null> => {
+      const { field, value } = term;
+      const text = textOf(query, term);
+      // The fields of steps have no stored values to suggest.
+      const isStored = term.end <= query.filter_end;
       if (
+        isStored &&
         field !== null &&
         value !== null &&
         (await count({ q: text, ...times }, signal)).count === 0
@@ -50,10 +65,11 @@ async function advise(q: string, times: Times, signal: AbortSignal): Promise<Adv
         if (meant === null) return null;
         return {
           label: `No ${field} ${value}. Did you mean ${meant}?`,
-          q: addCondition(rest, condition(field, meant)),
+          q: replaceTerm(query, term, condition(field, meant)),
         };
       }
       if (conditions.length < 2) return null;
+      const rest = removeTerm(query, term);
       const { count: found } = await count({ q: rest, ...times }, signal);
       return found === 0
         ? null
@@ -63,8 +79,9 @@ async function advise(q: string, times: Times, signal: AbortSignal): Promise<Adv
   return advice.filter((one) => one !== null);
 }
 
-export function Nothing({ q, what }: { q: string; what: string }) {
-  const { range, times, zone, go } = useScope();
+export function Nothing({ what }: { what: string }) {
+  const { query, range, times, zone, go } = useScope();
+  const q = recordsPart(query);
   const limited = times.start !== undefined || times.end !== undefined;
   const other = useQuery({
     queryKey: ["elsewhere", q],
@@ -74,8 +91,14 @@ export function Nothing({ q, what }: { q: string; what: string }) {
   });
   const advice = useQuery({
     queryKey: ["advice", q, times],
-    queryFn: ({ signal }) => advise(q, times, signal),
-    enabled: q.trim() !== "",
+    queryFn: ({ signal }) => advise(withoutTable(query), times, signal),
+    enabled: q !== "",
+    retry: false,
+  });
+  const notes = useQuery({
+    queryKey: ["notes", q, times],
+    queryFn: async ({ signal }) => (await search({ q, ...times, limit: 1 }, signal)).notes ?? [],
+    enabled: q !== "",
     retry: false,
   });
   const day = (millis: number) => clockAt(instantOfMillis(millis), zone).date;
@@ -83,6 +106,7 @@ export function Nothing({ q, what }: { q: string; what: string }) {
   const place = limited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
   return (
     <Empty title={`No ${what}${place}`}>
+      <Notes notes={notes.data} />
       {found && (
         <p>
           {found.total.toLocaleString("en")} {found.total === 1 ? "match" : "matches"}{" "}
@@ -112,7 +136,7 @@ export function Nothing({ q, what }: { q: string; what: string }) {
           </button>
         </p>
       ))}
-      {q.trim() !== "" && (
+      {q !== "" && (
         <p className="text-sm">Words match whole words; add * for the rest of a word.</p>
       )}
     </Empty>

@@ -89,7 +89,7 @@ export function PatternsView({ q, placeKey, onShow }: PatternsViewProps) {
       </div>
     );
   if (query.isPending) return <LoadingRows />;
-  if (rows.length === 0) return <Nothing q={q} what="log messages" />;
+  if (rows.length === 0) return <Nothing what="log messages" />;
   return (
     <DataTable
       label="Patterns"

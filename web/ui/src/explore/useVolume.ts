@@ -3,7 +3,8 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { histogram, latency, type ApiError, type LatencyAnswer } from "../api";
 import { barsOf, type Bars } from "../charts/bars";
-import { hasConditionOn, allOf } from "../query/edit";
+import type { Query } from "../query/described";
+import { allOf, hasConditionOn, narrowable, recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { REQUESTS } from "../services/requests";
 
@@ -23,7 +24,8 @@ export interface Loaded<T> {
   error: ApiError | null;
 }
 
-export function useVolume(q: string): Loaded<Bars> {
+export function useVolume(described: Query): Loaded<Bars> {
+  const q = recordsPart(described);
   const { times, asOf } = useScope();
   const buckets = bucketsOfScreen();
   const query = useQuery<Bars, ApiError>({
@@ -31,7 +33,10 @@ export function useVolume(q: string): Loaded<Bars> {
     queryFn: async ({ signal }) => {
       const ask = (of: string, by: string) => histogram({ q: of, ...times, by, buckets }, signal);
       return barsOf(
-        ...(await Promise.all([ask(q, "level"), ask(allOf(q, "kind:span"), "status")])),
+        ...(await Promise.all([
+          ask(q, "level"),
+          ask(allOf(narrowable(described), "kind:span"), "status"),
+        ])),
       );
     },
     placeholderData: keepPreviousData,
@@ -47,10 +52,10 @@ export interface MeasuredSpans {
   words: string;
 }
 
-export function measuredSpans(q: string): MeasuredSpans {
-  if (hasConditionOn(q, ["kind", "is", "name", "duration", "span_kind"]))
+export function measuredSpans(query: Query): MeasuredSpans {
+  if (hasConditionOn(query, ["kind", "is", "name", "duration", "span_kind"]))
     return { condition: "kind:span", words: "matching spans" };
-  if (hasConditionOn(q, ["service"])) return { condition: REQUESTS, words: "requests served" };
+  if (hasConditionOn(query, ["service"])) return { condition: REQUESTS, words: "requests served" };
   return { condition: "is:root", words: "whole requests" };
 }
 
@@ -58,10 +63,11 @@ export interface Measured extends Loaded<LatencyAnswer> {
   spans: MeasuredSpans;
 }
 
-export function useLatency(q: string): Measured {
+export function useLatency(described: Query): Measured {
+  const q = narrowable(described);
   const { times, asOf } = useScope();
   const buckets = bucketsOfScreen();
-  const preferred = measuredSpans(q);
+  const preferred = measuredSpans(described);
   const query = useQuery<{ answer: LatencyAnswer; spans: MeasuredSpans }, ApiError>({
     queryKey: ["latency", q, times, asOf, buckets],
     queryFn: async ({ signal }) => {

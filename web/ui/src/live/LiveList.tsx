@@ -10,7 +10,7 @@ import { Icon } from "../design/Icon";
 import { moveFocus } from "../design/moveFocus";
 import { useNarrow } from "../design/useMedia";
 import { levelOf } from "../level";
-import { Message } from "../records/RecordsView";
+import { MadeFields, Message } from "../records/RecordsView";
 import { RecordDetail } from "../records/RecordDetail";
 import { useScope } from "../scope/ScopeProvider";
 import { messageOf } from "../text/value";
@@ -24,6 +24,8 @@ import type { Tail } from "./useTail";
 interface LiveListProps {
   tail: Tail;
   words: readonly string[];
+  /** The fields that steps of the query make. */
+  fields: readonly string[];
   highlights: readonly string[];
   held: boolean;
   open: ReadonlySet<string>;
@@ -131,6 +133,7 @@ function Item({
   naming,
   onNamed,
   words,
+  fields,
   highlights,
   onFilter,
 }: ItemProps) {
@@ -161,6 +164,7 @@ function Item({
       <Row
         record={item.record}
         words={words}
+        fields={fields}
         highlights={highlights}
         isLast={isLast}
         isOpen={isOpen}
@@ -178,13 +182,14 @@ function Item({
 interface RowProps {
   record: LogOrSpan;
   words: readonly string[];
+  fields: readonly string[];
   highlights: readonly string[];
   isLast: boolean;
   isOpen: boolean;
   onToggle: () => void;
 }
 
-function Row({ record, words, highlights, isLast, isOpen, onToggle }: RowProps) {
+function Row({ record, words, fields, highlights, isLast, isOpen, onToggle }: RowProps) {
   const { zone } = useScope();
   const level = levelOf(record);
   const color = colorOf(`${messageOf(record)} ${record.service ?? ""}`, highlights);
@@ -219,6 +224,7 @@ function Row({ record, words, highlights, isLast, isOpen, onToggle }: RowProps) 
         )}
       </span>
       <span className="live-message">
+        <MadeFields record={record} names={fields} />
         <Message record={record} words={words} />
       </span>
     </div>

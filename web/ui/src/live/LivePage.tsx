@@ -2,12 +2,14 @@
 // an opened row or scrolling up hold it still, so that a click hits the row that was meant.
 
 import { Link, useSearch } from "@tanstack/react-router";
-import { useMemo, useRef, useState } from "react";
+import { useRef, useState } from "react";
 import type { LogOrSpan } from "../api";
+import { Empty } from "../design/Empty";
 import { Icon } from "../design/Icon";
 import { useHotkeys } from "../keys/hotkeys";
-import { addCondition, wordsToMark } from "../query/edit";
-import { QueryProblem } from "../query/QueryProblem";
+import { undescribed, type Query } from "../query/described";
+import { addCondition } from "../query/edit";
+import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { ITEMS_MAX } from "./buffer";
@@ -20,6 +22,32 @@ import { useTail, type Tail } from "./useTail";
 
 export function LivePage() {
   const { q = "" } = useSearch({ from: "/live" });
+  const scope = useScope();
+  // The scope keeps the query of the page before, but a tail follows only that of its address.
+  const query = q === scope.q ? scope.query : undescribed(q);
+  if (query.error) return <QueryProblem text={q} {...query.error} />;
+  return query.can_tail ? <Following query={query} /> : <NoTail query={query} />;
+}
+
+function NoTail({ query }: { query: Query }) {
+  const filter = query.text.slice(0, query.filter_end).trim();
+  return (
+    <Empty title="This query can't be followed" whole>
+      <p>Live shows each record as it comes. A step of this query needs other records, too.</p>
+      <p className="space-x-2">
+        <Link to="/explore" search={{ q: query.text }} className="button">
+          Run it in Explore
+        </Link>
+        <Link to="/live" search={{ q: filter }} className="button">
+          Follow without the steps
+        </Link>
+      </p>
+    </Empty>
+  );
+}
+
+function Following({ query }: { query: Query }) {
+  const { text: q, words } = query;
   const { go } = useScope();
   const [paused, setPaused] = useState(false);
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
@@ -27,7 +55,6 @@ export function LivePage() {
   const held = paused || reading.within || reading.scrolledUp || open.size > 0;
   const tail = useTail(q, held);
   const highlights = useHighlights();
-  const words = useMemo(() => wordsToMark(q), [q]);
   const [naming, setNaming] = useState<string | null>(null);
 
   const follow = () => {
@@ -40,7 +67,7 @@ export function LivePage() {
     Escape: () => (held ? follow() : false),
     m: () => setNaming(tail.mark()),
   });
-  if (tail.error?.status === 400) return <QueryProblem problem={tail.error} query={q} />;
+  if (tail.error?.status === 400) return <QueryFailure text={q} error={tail.error} />;
   return (
     <div className="flex min-h-0 flex-1 flex-col">
       <h1 className="visually-hidden">Live</h1>
@@ -79,6 +106,7 @@ export function LivePage() {
         <LiveList
           tail={tail}
           words={words}
+          fields={query.fields}
           highlights={highlights.words}
           held={held}
           open={open}
@@ -86,7 +114,7 @@ export function LivePage() {
           setReading={setReading}
           naming={naming}
           onNamed={() => setNaming(null)}
-          onFilter={(added) => go({ q: addCondition(q, added) })}
+          onFilter={(added) => go({ q: addCondition(query, added) })}
           follow={follow}
         />
       )}

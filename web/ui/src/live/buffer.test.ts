@@ -49,3 +49,9 @@ it("filters what was not read yet, too", () => {
   buffer.replace([record(1)]);
   expect(keys(buffer)).toEqual(["log1"]);
 });
+
+it("keeps each row of an expanded record once", () => {
+  const buffer = new LiveBuffer();
+  buffer.add(...["a", "b", "a"].map((tags) => ({ ...record(1), attributes: { tags } })));
+  expect(buffer.records.map(({ attributes }) => attributes["tags"])).toEqual(["a", "b"]);
+});

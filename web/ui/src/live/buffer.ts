@@ -1,6 +1,7 @@
 // What a tail has caught, oldest first: records, gaps, and the markers of the reader.
 
 import type { LogOrSpan } from "../api";
+import { valueText } from "../text/value";
 
 export type LiveItem =
   | { type: "record"; key: string; record: LogOrSpan }
@@ -9,7 +10,9 @@ export type LiveItem =
 
 export const ITEMS_MAX = 5_000;
 
-const keyOf = (record: LogOrSpan) => `${record.kind}${record.record_id}`;
+// `expand` makes several rows of a record, which differ in an attribute.
+const keyOf = ({ kind, record_id, attributes }: LogOrSpan) =>
+  `${kind}${record_id}${Object.values(attributes).map(valueText).join(" ")}`;
 
 export class LiveBuffer {
   private list: LiveItem[] = [];

@@ -1,15 +1,17 @@
 // The box at the top of every page: a query, or an id in any form. What was typed is never changed.
 
 import { useNavigate, useRouterState } from "@tanstack/react-router";
-import { useEffect, useRef, useState } from "react";
+import { lazy, Suspense, useEffect, useRef, useState } from "react";
 import { Icon } from "../design/Icon";
-import { meantId, type IdChoice } from "../ids/lookup";
+import type { IdChoice } from "../ids/lookup";
 import { useScope } from "../scope/ScopeProvider";
-import { IdChoices } from "./IdChoices";
+import { Colored } from "./Colored";
 import { SUGGESTIONS_ID, suggestionId, SuggestionList } from "./SuggestionList";
+import { useAsk } from "./useAsk";
 import { useCompletion } from "./useCompletion";
 
-const LINES_MAX = 6;
+// The first page needs neither the lookup of ids nor their list.
+const IdChoices = lazy(async () => ({ default: (await import("./IdChoices")).IdChoices }));
 
 export function QueryBox() {
   const scope = useScope();
@@ -17,7 +19,7 @@ export function QueryBox() {
   const [choices, setChoices] = useState<{ ids: IdChoice[]; more: boolean } | null>(null);
   const [looking, setLooking] = useState(false);
   const box = useRef<HTMLTextAreaElement>(null);
-  const completion = useCompletion(box, setDraft);
+  const completion = useCompletion(box, draft, setDraft);
   const { open, search } = useOpen();
   useEffect(() => setDraft(scope.q), [scope.q]);
 
@@ -26,7 +28,9 @@ export function QueryBox() {
     setChoices(null);
     setLooking(true);
     // Without an answer the text is searched for, and the page says what is wrong.
-    const meant = await meantId(text, scope.times).catch(() => null);
+    const meant = await import("../ids/lookup")
+      .then(({ meantId }) => meantId(text, scope.times))
+      .catch(() => null);
     setLooking(false);
     if (meant === null) search(text);
     else if ("open" in meant) open(meant.open);
@@ -43,39 +47,47 @@ export function QueryBox() {
       }}
     >
       <Icon name={looking ? "refresh" : "search"} size={16} />
-      <textarea
-        ref={box}
-        id="query"
-        aria-autocomplete="list"
-        aria-haspopup="listbox"
-        aria-controls={suggesting ? SUGGESTIONS_ID : undefined}
-        aria-activedescendant={completion.chosen >= 0 ? suggestionId(completion.chosen) : undefined}
-        aria-label="Search or paste an ID"
-        rows={Math.min(LINES_MAX, draft.split("\n").length)}
-        placeholder="Search or paste an ID"
-        spellCheck={false}
-        autoCapitalize="off"
-        autoComplete="off"
-        value={draft}
-        onChange={(event) => {
-          setDraft(event.target.value);
-          setChoices(null);
-          completion.onInput(event.target);
-        }}
-        onBlur={completion.close}
-        onKeyDown={(event) => {
-          if (event.nativeEvent.isComposing) return;
-          if (completion.onKey(event)) event.preventDefault();
-          else if (event.key === "Enter" && !event.shiftKey) {
-            event.preventDefault();
-            void run(draft);
-          } else if (event.key === "Escape") {
-            event.preventDefault();
-            if (choices) setChoices(null);
-            else event.currentTarget.blur();
-          }
-        }}
-      />
+      <div className="query-text">
+        <div>
+          <Colored text={draft} known={completion.known} isTyping={draft.trim() !== scope.q} />
+          <textarea
+            ref={box}
+            id="query"
+            aria-autocomplete="list"
+            aria-haspopup="listbox"
+            aria-controls={suggesting ? SUGGESTIONS_ID : undefined}
+            aria-activedescendant={
+              completion.chosen >= 0 ? suggestionId(completion.chosen) : undefined
+            }
+            aria-label="Search or paste an ID"
+            rows={1}
+            placeholder="Search or paste an ID"
+            spellCheck={false}
+            autoCapitalize="off"
+            autoComplete="off"
+            value={draft}
+            onChange={(event) => {
+              setDraft(event.target.value);
+              setChoices(null);
+              completion.onInput(event.target);
+            }}
+            onBlur={completion.close}
+            onPointerDown={completion.close}
+            onKeyDown={(event) => {
+              if (event.nativeEvent.isComposing) return;
+              if (completion.onKey(event)) event.preventDefault();
+              else if (event.key === "Enter" && !event.shiftKey) {
+                event.preventDefault();
+                void run(draft);
+              } else if (event.key === "Escape") {
+                event.preventDefault();
+                if (choices) setChoices(null);
+                else event.currentTarget.blur();
+              }
+            }}
+          />
+        </div>
+      </div>
       {draft !== "" && (
         <button
           type="button"
@@ -94,12 +106,14 @@ export function QueryBox() {
       </button>
       <SuggestionList {...completion} />
       {choices && (
-        <IdChoices
-          {...choices}
-          onOpen={open}
-          onSearch={() => void search(draft)}
-          close={() => setChoices(null)}
-        />
+        <Suspense>
+          <IdChoices
+            {...choices}
+            onOpen={open}
+            onSearch={() => void search(draft)}
+            close={() => setChoices(null)}
+          />
+        </Suspense>
       )}
     </form>
   );
@@ -109,6 +123,7 @@ export function QueryBox() {
 function useOpen(): { open: (id: string) => void; search: (q: string) => void } {
   const scope = useScope();
   const navigate = useNavigate();
+  const ask = useAsk();
   const path = useRouterState({ select: (state) => state.location.pathname });
   const { q: _q, ...rest } = scope.search;
   const tz = rest.tz ? { tz: rest.tz } : {};
@@ -116,9 +131,9 @@ function useOpen(): { open: (id: string) => void; search: (q: string) => void } 
     open: (id) => void navigate({ to: "/journey/$id", params: { id }, search: tz }),
     search: (text) => {
       const q = text.trim();
-      if (path === "/live" || path === "/explore") scope.go({ q, pick: "", of: "" });
-      else void navigate({ to: "/explore", search: { ...rest, ...(q && { q }) } });
-      scope.refresh();
+      if (path === "/live" || path === "/explore") void ask(q).then(scope.refresh);
+      else
+        void navigate({ to: "/explore", search: { ...rest, ...(q && { q }) } }).then(scope.refresh);
     },
   };
 }

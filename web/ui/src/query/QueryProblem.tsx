@@ -1,51 +1,50 @@
-// A query that cannot be read: where the fault is, and what would work.
+// A query that the server refuses: where the fault is, and what would work.
 
-import { useQuery } from "@tanstack/react-query";
-import { aggregate, ApiError, count } from "../api";
-import { Notice } from "../design/Notice";
-import { useScope } from "../scope/ScopeProvider";
-import { columnOfByte, splitPipe } from "./edit";
+import { ApiError } from "../api";
+import { Failure, Notice } from "../design/Notice";
+import { indexOfByte } from "./described";
 import { SyntaxExamples } from "./SyntaxExamples";
 
-/** The server's word on a query; null while it is fine or not known. */
-export function useQueryProblem(q: string): ApiError | null {
-  const { times } = useScope();
-  const check = useQuery<unknown, ApiError>({
-    queryKey: ["check", q],
-    queryFn: ({ signal }) => {
-      const { pipe } = splitPipe(q);
-      return pipe ? aggregate({ q, ...times }, signal) : count({ q, ...times }, signal);
-    },
-    enabled: q !== "",
-    retry: false,
-  });
-  return check.error?.status === 400 ? check.error : null;
+interface QueryProblemProps {
+  text: string;
+  message: string;
+  /** An index into the text. */
+  position?: number | undefined;
 }
 
-export function QueryProblem({ problem, query }: { problem: ApiError; query: string }) {
+export function QueryProblem({ text, message, position }: QueryProblemProps) {
   return (
     <div className="mx-auto w-full max-w-3xl overflow-y-auto px-4 py-6">
       <Notice tone="error">
-        {problem.position !== undefined && <Caret query={query} position={problem.position} />}
-        <p className="data font-medium">{problem.message}</p>
+        {position !== undefined && <Caret text={text} position={position} />}
+        <p className="data font-medium">{message}</p>
       </Notice>
       <SyntaxExamples />
     </div>
   );
 }
 
-/** The line with the fault, and a caret below it. */
-function Caret({ query, position }: { query: string; position: number }) {
-  const column = columnOfByte(query, position);
-  const characters = [...query];
-  const lineStart = characters.lastIndexOf("\n", Math.max(0, column - 1)) + 1;
-  const lineEnd = characters.indexOf("\n", column);
-  const line = characters.slice(lineStart, lineEnd < 0 ? undefined : lineEnd).join("");
+/** A request for a query that failed, with a caret if the server names a position. */
+export function QueryFailure(props: { text: string; error: Error; retry?: () => void }) {
+  const { text, error } = props;
+  if (!(error instanceof ApiError) || error.position === undefined) {
+    return (
+      <div className="p-4">
+        <Failure {...props} />
+      </div>
+    );
+  }
+  const position = indexOfByte(text)(error.position);
+  return <QueryProblem text={text} message={error.message} position={position} />;
+}
+
+/** The query, and a caret below the fault. It stays there when the text wraps. */
+function Caret({ text, position }: { text: string; position: number }) {
   return (
-    <pre className="mb-1 overflow-x-auto font-mono text-base leading-5">
-      {line}
-      {"\n"}
-      {" ".repeat(Math.max(0, column - lineStart))}^
+    <pre className="query-fault">
+      {text.slice(0, position)}
+      <span className="query-caret" role="img" aria-label="the error is here" />
+      {text.slice(position)}
     </pre>
   );
 }

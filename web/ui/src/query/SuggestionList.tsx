@@ -1,4 +1,4 @@
-// The suggestions below the query box, with how many records each would find.
+// The suggestions below the query box, each with its meaning or its number of records.
 
 import { visibleText } from "../text/visible";
 import type { Completion } from "./useCompletion";
@@ -9,30 +9,36 @@ export function suggestionId(index: number): string {
   return `${SUGGESTIONS_ID}-${index}`;
 }
 
+function reveal(option: HTMLElement | null): void {
+  option?.scrollIntoView({ block: "nearest" });
+}
+
 export function SuggestionList({ suggestions, chosen, take }: Completion) {
   if (suggestions.length === 0) return null;
   return (
     <div className="pop absolute inset-x-0 top-full z-50 mt-1 max-w-xl p-1">
-      <div id={SUGGESTIONS_ID} role="listbox" aria-label="Suggestions">
+      <div
+        id={SUGGESTIONS_ID}
+        role="listbox"
+        aria-label="Suggestions"
+        tabIndex={-1}
+        className="max-h-80 overflow-y-auto"
+        onPointerDown={(event) => event.preventDefault()}
+      >
         {suggestions.map((one, i) => (
           // The box keeps the focus and takes the keys.
           // oxlint-disable-next-line jsx-a11y/click-events-have-key-events, jsx-a11y/interactive-supports-focus
           <div
-            key={one.label}
+            key={one.text}
+            ref={i === chosen ? reveal : undefined}
             id={suggestionId(i)}
             role="option"
             aria-selected={i === chosen}
             className={`menu-item cursor-pointer justify-between gap-4 font-mono ${i === chosen ? "bg-accent-soft text-accent-strong" : ""}`}
-            onPointerDown={(event) => event.preventDefault()}
             onClick={() => take(one)}
           >
-            <bdi className="truncate">{visibleText(one.label) || '""'}</bdi>
-            {one.count > 0 && (
-              <span className="shrink-0 text-xs text-muted tabular-nums">
-                {one.atLeast ? "≥ " : ""}
-                {one.count.toLocaleString("en")}
-              </span>
-            )}
+            <bdi className="max-w-4/5 shrink-0 truncate">{visibleText(one.label) || '""'}</bdi>
+            <span className="truncate font-sans text-xs text-muted tabular-nums">{one.about}</span>
           </div>
         ))}
       </div>

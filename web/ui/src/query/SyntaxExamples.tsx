@@ -1,6 +1,6 @@
 // The query language by example; each example can be tried.
 
-import { useScope } from "../scope/ScopeProvider";
+import { useAsk } from "./useAsk";
 
 export const EXAMPLES: readonly [string, string][] = [
   ["timeout payment", "both words, in any case; timeo* for the rest of a word"],
@@ -10,10 +10,14 @@ export const EXAMPLES: readonly [string, string][] = [
   ["http.response.status_code>=500", "any attribute, compared as a number"],
   ["-service:web (timeout OR refused)", "not, or, parentheses"],
   ["| p95(duration) by service every 5m", "numbers instead of records"],
+  ["| count() by service | where count>100", "steps run in the order written"],
+  ["| parse 'took <ms> ms' | sort -ms", "a field from the message, largest first"],
+  ["is:root | where journey(level:error)", "requests with an error in any service"],
+  ["has:error | where -descendant(has:error)", "where errors begin"],
 ];
 
 export function SyntaxExamples() {
-  const { go } = useScope();
+  const ask = useAsk();
   return (
     <section className="mt-6">
       <h2 className="mb-2 text-sm font-semibold text-muted">Search syntax</h2>
@@ -23,9 +27,9 @@ export function SyntaxExamples() {
             <button
               type="button"
               className="flex w-full flex-wrap gap-x-4 px-3 py-1.5 text-left text-sm hover:bg-hover"
-              onClick={() => go({ q: query })}
+              onClick={() => void ask(query)}
             >
-              <span className="w-72 font-mono">{query}</span>
+              <span className="w-84 max-w-full font-mono">{query}</span>
               <span className="text-muted">{does}</span>
             </button>
           </li>

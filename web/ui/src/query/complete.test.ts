@@ -1,25 +1,33 @@
 import { describe, expect, it } from "vitest";
-import { askedAt, fieldsFor, hasFewValues, textOfField, textOfValue } from "./complete";
+import { askedAt, fieldsFor, hasFewValues, textOfField } from "./complete";
+import { undescribed, type Query } from "./described";
 
-const at = (marked: string) => askedAt(marked.replace("|", ""), marked.indexOf("|"));
 const field = (name: string, count: number, type = "string") => ({ name, type, count });
 
-describe("what is asked for", () => {
-  it.each([
-    ["ser|", { field: null, typed: "ser", from: 0 }],
-    ["-(http.re|", { field: null, typed: "http.re", from: 2 }],
-    ["timeout (-http.re|", { field: null, typed: "http.re", from: 10 }],
-    ["service:|", { field: "service", typed: "", from: 8 }],
-    ["a b level>=wa|) c", { field: "level", typed: "wa", from: 11 }],
-    ['name:"GET /it|', { field: "name", typed: "GET /it", from: 5 }],
-    ['name:"say \\"hi|', { field: "name", typed: 'say "hi', from: 5 }],
-    ['"in a phrase ser|', null],
-    ['"a \\" phrase" ser|', { field: null, typed: "ser", from: 14 }],
-    ["ser|vice", null],
-    ["service:pay*|", null],
-    ["|", null],
-    ["status_code>=50|", { field: "status_code", typed: "50", from: 13 }],
-  ])("%s", (text, expected) => expect(at(text)).toEqual(expected));
+describe("while the next answer is under way", () => {
+  const suggestions = ["set", "sort"].map(
+    (label) => ({ label, text: `${label} `, kind: "step", help: "" }) as const,
+  );
+  const completion = {
+    start: 4,
+    typed: "s",
+    field: false,
+    condition: false,
+    values_of: null,
+    suggestions,
+  };
+  const known: Query = { ...undescribed("a | s"), caret: 5, completion };
+  const labels = (text: string) =>
+    askedAt(text, text.length, known)?.suggestions.map(({ label }) => label);
+
+  it("the suggestions follow the word that is being typed", () => {
+    expect(labels("a | s")).toEqual(["set", "sort"]);
+    expect(labels("a | so")).toEqual(["sort"]);
+  });
+
+  it("there are none for another word", () => {
+    expect(["a | s ", "b | s", "a"].map(labels)).toEqual([undefined, undefined, undefined]);
+  });
 });
 
 describe("suggested fields", () => {
@@ -47,18 +55,10 @@ describe("suggested fields", () => {
       "service:",
       "duration>",
     ]);
-    expect(["payments", "GET /items", 'a"b', "OR"].map(textOfValue)).toEqual([
-      "payments ",
-      '"GET /items" ',
-      '"a\\"b" ',
-      '"OR" ',
-    ]);
   });
 
   it("have values worth a list only where records share them", () => {
-    expect(
-      ["service", "trace_id", "body", "unheard.of"].map((name) => hasFewValues(name, fields)),
-    ).toEqual([true, false, false, true]);
-    expect(["has", "is", "trace"].some((name) => hasFewValues(name, fields))).toBe(false);
+    const names = ["service", "trace_id", "unheard.of"];
+    expect(names.map((name) => hasFewValues(name, fields))).toEqual([true, false, true]);
   });
 });

@@ -1,36 +1,29 @@
-// What could follow where the caret stands: the name of a field, or one of its values.
+// What could follow where the caret stands. The server says which kinds of words; the stored fields
+// and their values are ranked here.
 
-import type { Field as StoredField } from "../api";
-import { canFilter, quote } from "./edit";
+import type { Field as StoredField, QueryCompletion } from "../api";
+import type { Query } from "./described";
+import { canFilter } from "./edit";
 
 type Field = Pick<StoredField, "name" | "type" | "count">;
 
-export interface Asked {
-  /** The field whose value is being typed; null while its name is. */
-  field: string | null;
-  typed: string;
-  /** Where the typed part begins in the text; it ends at the caret. */
-  from: number;
+/**
+ * What can stand at the caret. While the answer for the latest text is under way, that for an
+ * earlier one holds as long as the same word is being typed.
+ */
+export function askedAt(text: string, caret: number, known: Query): QueryCompletion | null {
+  const { completion } = known;
+  if (!completion || (known.typed === text && known.caret === caret)) return completion;
+  const { start } = completion;
+  const typed = text.slice(start, caret);
+  const isSameWord = caret >= start && text.startsWith(known.typed.slice(0, start));
+  if (!isSameWord || !/^[\p{L}\p{N}_.-]*$/u.test(typed)) return null;
+  const suggestions = completion.suggestions.filter(({ label }) => continues(label, typed));
+  return { ...completion, typed, suggestions };
 }
 
-const NAME = /(?:^|[\s(])-?([A-Za-z_@][\w.@/-]*)$/;
-const VALUE =
-  /(?:^|[\s(])-?([A-Za-z_@][\w.@/-]*)(?::|!=|>=|<=|>|<|=)("(?:[^"\\]|\\.)*|[^\s()":<>=*]*)$/;
-
-/** Null inside of phrases and words, and where anything may follow. */
-export function askedAt(text: string, caret: number): Asked | null {
-  const before = text.slice(0, caret);
-  if (!/^($|[\s)])/.test(text.slice(caret))) return null;
-  const match = VALUE.exec(before) ?? NAME.exec(before);
-  if (!match || isInPhrase(before.slice(0, match.index))) return null;
-  const [, name = "", value] = match;
-  if (value === undefined) return { field: null, typed: name, from: caret - name.length };
-  const typed = value.startsWith('"') ? value.slice(1).replace(/\\(.)/g, "$1") : value;
-  return { field: name, typed, from: caret - value.length };
-}
-
-function isInPhrase(text: string): boolean {
-  return text.replace(/\\./g, "").split('"').length % 2 === 0;
+export function continues(word: string, typed: string): boolean {
+  return word.toLowerCase().startsWith(typed.toLowerCase()) && word !== typed;
 }
 
 const SUGGESTIONS_MAX = 8;
@@ -55,23 +48,12 @@ export function fieldsFor(typed: string, fields: readonly Field[]): Field[] {
     .map((one) => one.field);
 }
 
-/** What stands in the query for a name: a duration is compared, all else looked for. */
+/** What begins a condition on a field: a duration is compared, all else looked for. */
 export function textOfField(field: Field): string {
   return `${field.name}${field.type === "duration" ? ">" : ":"}`;
 }
 
-/** A value as the query takes it, and room for the next word. */
-export function textOfValue(value: string): string {
-  const bare = /^[A-Za-z0-9_][\w.@-]*$/.test(value) && !/^(AND|OR|NOT)$/.test(value);
-  return `${bare ? value : quote(value)} `;
-}
-
-/** Conditions that look like a field. The server refuses to list their values. */
-const NOT_FIELDS = new Set(["has", "is", "id", "trace", "request", "span"]);
-
-/** Ids and texts are different in every record: their most frequent values help nobody. */
+/** Ids and durations are different in every record: their most frequent values help nobody. */
 export function hasFewValues(field: string, fields: readonly Field[]): boolean {
-  if (NOT_FIELDS.has(field)) return false;
-  const known = fields.find((one) => one.name === field);
-  return known === undefined || (!["id", "duration"].includes(known.type) && known.name !== "body");
+  return !fields.some((one) => one.name === field && ["id", "duration"].includes(one.type));
 }

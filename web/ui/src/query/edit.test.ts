@@ -1,5 +1,39 @@
 import { describe, expect, it } from "vitest";
-import { addCondition, canFilter, columnOfByte, condition, shellQuote, wordsToMark } from "./edit";
+import { undescribed, type Query } from "./described";
+import {
+  addCondition,
+  allOf,
+  canFilter,
+  condition,
+  hasConditionOn,
+  narrowable,
+  noneOf,
+  removeTerm,
+  replaceTerm,
+  shellQuote,
+  termFor,
+} from "./edit";
+
+/** A query as the server describes it, from its clauses. Each of their terms is one word. */
+function described(parts: string[], table = "", more: Partial<Query> = {}): Query {
+  let start = 0;
+  const clauses = parts.flatMap((part, i) => {
+    const words = [...part.matchAll(/\S+/g)].slice(i === 0 ? 0 : 2);
+    const terms = words
+      .filter(([word]) => word !== "OR" && word !== "AND")
+      .map(({ 0: word, index }) => {
+        const [, sign, field = null, value = null] = /^(-?)(\w+):(\w+)$/.exec(word) ?? [];
+        const from = start + index;
+        return { start: from, end: from + word.length, negated: sign === "-", field, value };
+      });
+    const clause = { start, end: start + part.length, has_or: part.includes(" OR "), terms };
+    start += part.length;
+    return i === 0 || part.startsWith("| where") ? [clause] : [];
+  });
+  const filter_end = parts[0]?.length ?? 0;
+  const query = undescribed(parts.join("") + table);
+  return { ...query, clauses, filter_end, records_end: start, ...more };
+}
 
 describe("a condition", () => {
   it.each([
@@ -9,6 +43,7 @@ describe("a condition", () => {
     ["level", "error", true, "-level:error"],
     ["url.path", "/api/*", false, 'url.path:"/api/*"'],
     ["note", "OR", false, 'note:"OR"'],
+    ["price", "$total", false, 'price:"$total"'],
     ["empty", "", false, 'empty:""'],
   ])("%s = %s", (field, value, negated, expected) =>
     expect(condition(field, value, negated)).toBe(expected),
@@ -21,37 +56,62 @@ describe("a condition", () => {
   });
 });
 
-describe("adding a condition", () => {
-  it.each([
-    ["", "a:b", "a:b"],
-    ["timeout", "a:b", "timeout a:b"],
-    ["  Timeout   level:WARN ", "a:b", "Timeout   level:WARN a:b"],
-    ["a OR b", "c:d", "(a OR b) c:d"],
-    ["(a OR b) c", "d:e", "(a OR b) c d:e"],
-    ['"this OR that"', "c:d", '"this OR that" c:d'],
-    ["/x OR y/", "c:d", "/x OR y/ c:d"],
-    ["error | count() by service", "a:b", "error a:b | count() by service"],
-    ["a OR b | count()", "c:d", "(a OR b) c:d | count()"],
-    ['"a | b"', "c:d", '"a | b" c:d'],
-    ["url.path:/api/* x OR y", "c:d", "(url.path:/api/* x OR y) c:d"],
-  ])("%s + %s", (query, added, expected) => expect(addCondition(query, added)).toBe(expected));
+describe("an added condition", () => {
+  it("goes into the filter, with brackets around an OR", () => {
+    expect(addCondition(described([""]), "a:b")).toBe("a:b");
+    expect(addCondition(described(["  Timeout   x "]), "a:b")).toBe("Timeout   x a:b");
+    expect(addCondition(described(["a OR b "], "| count()"), "c:d")).toBe("(a OR b) c:d | count()");
+    const related = described(["a ", "| where journey(b)"]);
+    expect(addCondition(related, "c:d")).toBe("a c:d | where journey(b)");
+  });
+
+  it("comes after the step that makes its field", () => {
+    const query = described(["a ", "| set n = 1 "], "| count()", { fields: ["n"] });
+    expect(addCondition(query, "-n:1")).toBe("a | set n = 1 | where -n:1 | count()");
+    expect(addCondition(query, "c:d")).toBe("a c:d | set n = 1 | count()");
+  });
+
+  it("comes after steps that choose among the records, in a last where without an OR", () => {
+    const after = (...steps: string[]) =>
+      addCondition(described(["", ...steps], "", { filter_takes_conditions: false }), "c:d");
+    expect(after("| limit 5")).toBe("| limit 5 | where c:d");
+    expect(after("| limit 5 ", "| where a")).toBe("| limit 5 | where a c:d");
+    expect(after("| limit 5 ", "| where a OR b")).toBe("| limit 5 | where a OR b | where c:d");
+  });
 });
 
-it("marks words and phrases, not fields", () => {
-  expect(
-    wordsToMark('Timeout "card declined" service:pay -web level>=warn refus* | count()'),
-  ).toEqual(["timeout", "card declined", "refus"]);
-  expect(wordsToMark('body:"not this" NOT a')).toEqual([]);
+describe("a term", () => {
+  const without = (query: Query, field: string) => {
+    const term = termFor(query, field, "1");
+    return term && removeTerm(query, term);
+  };
+
+  it("is removed with its AND, and with a where that has no other", () => {
+    const query = described(["a:1 AND x AND b:1 ", "| where c:1 "], "| count()");
+    expect(without(query, "a")).toBe("x AND b:1 | where c:1 | count()");
+    expect(without(query, "b")).toBe("a:1 AND x | where c:1 | count()");
+    expect(without(query, "c")).toBe("a:1 AND x AND b:1 | count()");
+    expect(without(described(["a:1"]), "a")).toBe("");
+  });
+
+  it("is not required if it is negated or beside an OR", () => {
+    expect(without(described(["-a:1"]), "a")).toBeUndefined();
+    expect(without(described(["x OR a:1"]), "a")).toBeUndefined();
+  });
+
+  it("is replaced in its place", () => {
+    const query = described(["x a:1 y"]);
+    const term = termFor(query, "a", "1");
+    expect(term && replaceTerm(query, term, "-a:1")).toBe("x -a:1 y");
+    expect([hasConditionOn(query, ["a"]), hasConditionOn(query, ["x"])]).toEqual([true, false]);
+  });
 });
 
-it("marks single Chinese characters, and keeps the marks at the end of a word", () => {
-  expect(wordsToMark("错 ไม่ cafe\u0301, a")).toEqual(["错", "ไม่", "cafe\u0301"]);
-});
-
-it("finds the column of a byte offset", () => {
-  expect(columnOfByte("abc (", 4)).toBe(4);
-  expect(columnOfByte("größe:(", 8)).toBe(6);
-  expect(columnOfByte("😀 (", 5)).toBe(2);
+it("joins conditions so that all hold", () => {
+  expect(allOf(narrowable(described(["a OR b"])), "", undefined, "c")).toBe("(a OR b) c");
+  const sorted = narrowable(described(["a ", "| sort n "], "| count()"));
+  expect([allOf(sorted), allOf(sorted, "c")]).toEqual([sorted, "a | sort n | where c"]);
+  expect(noneOf(" a b ")).toBe("-(a b)");
 });
 
 it("quotes for a shell", () => {

@@ -1,6 +1,7 @@
 // Edits of the query text. What was typed stays as it was typed; conditions are added beside it.
 
-import { tokens } from "./grammar";
+import type { QueryClause, QueryTerm } from "../api";
+import type { Query } from "./described";
 
 /** Characters that may stand in a field name without being read as something else. */
 const FIELD_NAME = /^[A-Za-z_@][\w.@/-]*$/;
@@ -13,160 +14,117 @@ export function quote(value: string): string {
   return `"${value.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
 
-/** `field:value`, quoted when the value could be read otherwise; negated with `-`. */
-export function condition(field: string, value: string, excluded = false): string {
+/** A value, quoted when it could be read otherwise. */
+export function literal(value: string): string {
   const bare = /^[A-Za-z0-9_][\w.@-]*$/.test(value) && !/^(AND|OR|NOT)$/.test(value);
-  return `${excluded ? "-" : ""}${field}:${bare ? value : quote(value)}`;
+  return bare ? value : quote(value);
 }
+
+/** `field:value`; negated with `-`. */
+export function condition(field: string, value: string, excluded = false): string {
+  return `${excluded ? "-" : ""}${field}:${literal(value)}`;
+}
+
+/** The query without the steps that make a table or patterns of its records. */
+export function withoutTable(query: Query): Query {
+  if (query.records_end === query.text.length) return query;
+  return { ...query, text: query.text.slice(0, query.records_end), result: "records", columns: [] };
+}
+
+/** The part of a query that passes records. */
+export function recordsPart(query: Query): string {
+  return query.text.slice(0, query.records_end).trim();
+}
+
+/** The steps that make a table or patterns of the records; empty if there are none. */
+export function tablePart(query: Query): string {
+  return query.text.slice(query.records_end).trim();
+}
+
+/** A step that keeps all records, and gives way to the first condition that is added. */
+const KEEP_ALL = "| where *";
+
+/** The records of a query, written so that `allOf` can add conditions to them. */
+export function narrowable(query: Query): string {
+  if (query.records_end === query.filter_end) return filterOf(query);
+  const last = query.clauses.at(-1);
+  const isOpen = last?.end === query.records_end && !last.has_or;
+  return isOpen ? recordsPart(query) : `${recordsPart(query)} ${KEEP_ALL}`;
+}
+
+function filterOf({ text, filter_end, clauses }: Query): string {
+  const filter = text.slice(0, filter_end).trim();
+  return clauses[0]?.has_or ? `(${filter})` : filter;
+}
+
+/** Conditions that all have to hold. None has an OR of its own; the first may be `narrowable`. */
+export function allOf(...conditions: readonly (string | undefined)[]): string {
+  const [first = "", ...added] = conditions.map((one) => one?.trim()).filter(Boolean);
+  const givesWay = added.length > 0 && first.endsWith(KEEP_ALL);
+  return [givesWay ? first.slice(0, -" *".length) : first, ...added].join(" ");
+}
+
+export function noneOf(conditions: string): string {
+  return `-(${conditions.trim()})`;
+}
+
+const joined = (...parts: string[]) =>
+  parts
+    .map((part) => part.trim())
+    .filter(Boolean)
+    .join(" ");
 
 /**
- * Adds a condition to a query: before a pipe, and with brackets around an OR that it would split.
+ * Narrows the records of a query. The filter takes the condition, because it uses the index, unless
+ * a step could change the outcome: then it comes after the steps.
  */
-export function addCondition(query: string, added: string): string {
-  const { search, pipe } = splitPipe(query);
-  const typed = search.trim();
-  const both = typed === "" ? added : `${hasTopLevelOr(typed) ? `(${typed})` : typed} ${added}`;
-  return pipe === "" ? both : `${both} ${pipe}`;
+export function addCondition(query: Query, added: string): string {
+  const usesSteps = query.fields.some((field) => added.includes(field));
+  if (query.filter_takes_conditions && !usesSteps)
+    return joined(filterOf(query), added, query.text.slice(query.filter_end));
+  return joined(allOf(narrowable(query), added), tablePart(query));
 }
 
-/** Removes a condition that stands in a query by itself. */
-export function removeCondition(query: string, removed: string): string {
-  for (const token of tokens(query)) {
-    if (token.depth !== 0 || token.kind !== "field") continue;
-    const from =
-      query.slice(0, token.start).endsWith("-") && removed.startsWith("-")
-        ? token.start - 1
-        : token.start;
-    if (!query.slice(from).startsWith(removed)) continue;
-    const rest = query.slice(from + removed.length);
-    if (rest === "" || /^\s/.test(rest)) return (query.slice(0, from) + rest.trimStart()).trim();
-  }
-  return query;
+/** The conditions that every record of a query fulfils. */
+export function requiredTerms(query: Query): QueryTerm[] {
+  return query.clauses.flatMap((clause) => (clause.has_or ? [] : clause.terms));
 }
 
-/** Whether a condition stands in a query by itself, joined to the rest by AND. */
-export function hasCondition(query: string, wanted: string): boolean {
-  return !hasTopLevelOr(splitPipe(query).search) && removeCondition(query, wanted) !== query;
-}
-
-export interface TopCondition {
-  text: string;
-  /** The query without it. */
-  rest: string;
-  /** Of `field:value`; null of all else. */
-  field: string | null;
-  value: string | null;
-}
-
-/** The parts of a query that all have to hold; none where it has an OR of its own. */
-export function topConditions(query: string): TopCondition[] {
-  const { search } = splitPipe(query);
-  if (hasTopLevelOr(search)) return [];
-  const parts = [...tokens(search)].filter(
-    (token) => token.depth === 0 && !["and", "not", "open", "close"].includes(token.kind),
-  );
-  return parts.map(({ start }, i) => {
-    const end = parts[i + 1]?.start ?? search.length;
-    const text = search
-      .slice(start, end)
-      .replace(/\s+(AND\s*)?(NOT|-)?\s*$/, "")
-      .trim();
-    const from = search.slice(0, start).endsWith("-") ? start - 1 : start;
-    const rest = `${search.slice(0, from)} ${search.slice(start + text.length)}`
-      .replace(/\s+/g, " ")
-      .trim();
-    const match = /^([\w.@/-]+):("?)([^"()*]+)\2$/.exec(text);
-    return {
-      text: search.slice(from, start) + text,
-      rest,
-      field: match?.[1] ?? null,
-      value: match?.[3] ?? null,
-    };
-  });
-}
-
-/** Whether a text has conditions on fields or a pipe: then it is a query, and no prose. */
-export function hasConditions(text: string): boolean {
-  for (const { kind } of tokens(text)) if (kind === "field" || kind === "pipe") return true;
-  return false;
-}
-
-/** Whether a condition on one of these fields stands in a query. */
-export function hasConditionOn(query: string, fields: readonly string[]): boolean {
-  for (const { kind, text } of tokens(query)) {
-    if (kind === "field" && fields.includes(/^"?([\w.@/-]+)/.exec(text)?.[1]?.toLowerCase() ?? ""))
-      return true;
-  }
-  return false;
-}
-
-/** Several queries that all have to hold. */
-export function allOf(...queries: readonly (string | undefined)[]): string {
-  return queries.reduce<string>(
-    (all, query) => (query?.trim() ? addCondition(all, inBrackets(query)) : all),
-    "",
+/** The term by which a query requires this value of a field. */
+export function termFor(query: Query, field: string, value: string): QueryTerm | undefined {
+  return requiredTerms(query).find(
+    (term) => !term.negated && term.field === field && term.value === value,
   );
 }
 
-export function noneOf(query: string): string {
-  return `-(${query.trim()})`;
+export function textOf({ text }: Query, { start, end }: QueryTerm): string {
+  return text.slice(start, end);
 }
 
-function inBrackets(query: string): string {
-  return hasTopLevelOr(query) ? `(${query.trim()})` : query.trim();
+/** The query with another condition in place of one of its required terms. */
+export function replaceTerm({ text }: Query, { start, end }: QueryTerm, other: string): string {
+  return (text.slice(0, start) + other + text.slice(end)).trim();
 }
 
-function hasTopLevelOr(query: string): boolean {
-  for (const token of tokens(query)) if (token.depth === 0 && token.kind === "or") return true;
-  return false;
+/** The query without one of its required terms, and without a `where` that has no other. */
+export function removeTerm(query: Query, term: QueryTerm): string {
+  const clause = query.clauses.find(({ terms }) => terms.includes(term));
+  const [start, end] = clause ? removedRange(clause, term) : [0, 0];
+  return joined(query.text.slice(0, start), query.text.slice(end));
 }
 
-/** What is searched for, and what is made of it. */
-export function splitPipe(query: string): { search: string; pipe: string } {
-  for (const token of tokens(query)) {
-    if (token.depth === 0 && token.kind === "pipe") {
-      return { search: query.slice(0, token.start), pipe: query.slice(token.start) };
-    }
-  }
-  return { search: query, pipe: "" };
+/** An AND between the term and its neighbour goes with it. */
+function removedRange({ start, end, terms }: QueryClause, term: QueryTerm): [number, number] {
+  const index = terms.indexOf(term);
+  const [before, after] = [terms[index - 1], terms[index + 1]];
+  if (before) return [before.end, term.end];
+  return after ? [term.start, after.start] : [start, end];
 }
 
-/** In these scripts, one character is often a word. */
-const UNSPACED = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u;
-
-/**
- * The words and phrases that a reader would like to see marked in the results, lower case. Those
- * that must not be there are not.
- */
-export function wordsToMark(query: string): string[] {
-  const words: string[] = [];
-  let negated = false;
-  let negatedFrom: number | null = null;
-  for (const { kind, text, depth } of tokens(splitPipe(query).search)) {
-    if (kind === "not") {
-      negated = !negated;
-      continue;
-    }
-    if (kind === "open" && negated) negatedFrom ??= depth;
-    if (kind === "close" && depth === negatedFrom) negatedFrom = null;
-    // A star within a word stands for letters that are not known.
-    const word = (
-      kind === "word"
-        ? text.replace(/\*$/, "").replace(/^[^\p{L}\p{N}*]+|[^\p{L}\p{M}\p{N}*]+$/gu, "")
-        : text
-    ).toLowerCase();
-    const isText = kind === "phrase" || (kind === "word" && !word.includes("*"));
-    const isLongEnough = word.length > 1 || UNSPACED.test(word);
-    if (isText && !negated && negatedFrom === null && isLongEnough) words.push(word);
-    negated = false;
-  }
-  return words;
-}
-
-/** The column of a byte offset, for a caret below the text. */
-export function columnOfByte(query: string, byteOffset: number): number {
-  const bytes = new TextEncoder().encode(query).slice(0, byteOffset);
-  return [...new TextDecoder().decode(bytes)].length;
+/** Whether the filter or a `where` tests one of these fields. */
+export function hasConditionOn(query: Query, fields: readonly string[]): boolean {
+  const tested = query.clauses.flatMap(({ terms }) => terms.map((term) => term.field));
+  return tested.some((field) => field !== null && fields.includes(field.toLowerCase()));
 }
 
 /** Quotes an argument for a POSIX shell. */

@@ -8,23 +8,30 @@ import type { Filter } from "../components/RecordFields";
 import { CompletenessNote, LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
-import { Failure, Notice } from "../design/Notice";
 import { Nothing } from "../explore/Nothing";
 import { levelOf } from "../level";
-import { wordsToMark } from "../query/edit";
+import type { Query } from "../query/described";
+import { recordsPart } from "../query/edit";
+import { Notes } from "../query/Notes";
+import { QueryFailure } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { fieldOf, prefixLength, reasonOf } from "./message";
+import { fieldOf, madeField, prefixLength, reasonOf } from "./message";
 import { RecordDetail } from "./RecordDetail";
-import { useRecords } from "./useRecords";
+import { useRecords, type Found } from "./useRecords";
 
 export const DEFAULT_COLUMNS = ["service", "level"];
 
+/** The columns until the reader chooses others. `body` is the message, which is always shown. */
+export function defaultColumns(madeBySteps: readonly string[]): string[] {
+  return [...new Set([...DEFAULT_COLUMNS, ...madeBySteps])].filter((name) => name !== "body");
+}
+
 interface RecordsViewProps {
-  q: string;
+  query: Query;
   order: "asc" | "desc";
   columns: readonly string[];
   wrap: boolean;
@@ -34,7 +41,7 @@ interface RecordsViewProps {
 }
 
 export function RecordsView({
-  q,
+  query,
   order,
   columns,
   wrap,
@@ -43,45 +50,36 @@ export function RecordsView({
   onFilter,
 }: RecordsViewProps) {
   const { zone } = useScope();
-  const found = useRecords(q, order);
-  const words = useMemo(() => wordsToMark(q), [q]);
-  const shown = useColumns(columns, words, wrap, found.records);
-  if (found.error && found.records.length === 0) {
-    return (
-      <div className="p-4">
-        <Failure error={found.error} retry={found.retry} />
-      </div>
-    );
-  }
+  const found = useRecords(query, order);
+  const { words, sorted } = query;
+  const shown = useColumns(columns, query, wrap, found.records);
+  if (found.error && found.records.length === 0)
+    return <QueryFailure text={recordsPart(query)} error={found.error} retry={found.retry} />;
   if (found.pending) return <LoadingRows />;
-  if (found.records.length === 0) return <Nothing q={q} what="records" />;
+  if (found.records.length === 0) return <Nothing what="records" />;
   return (
     <div className="flex min-w-0 flex-1 flex-col">
-      {found.notes.map((note) => (
-        <Notice key={note} tone="warn" className="m-2">
-          <DataLine text={note} />
-        </Notice>
-      ))}
+      <Notes notes={found.notes} />
       <DataTable
         label="Records"
         columns={shown}
         rows={found.records}
-        rowKey={(record) => `${record.kind}${record.record_id}`}
+        rowKey={found.keyOf}
         placeKey={placeKey}
-        sorting={{ id: "time", desc: order === "desc" }}
-        onSort={() => onOrder(order === "desc" ? "asc" : "desc")}
+        {...(!sorted && {
+          sorting: { id: "time", desc: order === "desc" },
+          onSort: () => onOrder(order === "desc" ? "asc" : "desc"),
+        })}
         sortedByServer
         unfoldsOnClick
         detail={(record) => (
           <RecordDetail record={record} words={words} zone={zone} onFilter={onFilter} />
         )}
-        narrow={(record) => <NarrowRecord record={record} words={words} />}
+        narrow={(record) => <NarrowRecord record={record} query={query} />}
         onEnd={found.loadMore}
         footer={
           <span className="inline-flex flex-wrap justify-center gap-x-3">
-            {found.more
-              ? "Loading more"
-              : `${found.records.length.toLocaleString("en")} records · End of results`}
+            {endOf(found)}
             {found.completeness?.state !== "complete" && found.completeness && (
               <CompletenessNote completeness={found.completeness} />
             )}
@@ -92,9 +90,15 @@ export function RecordsView({
   );
 }
 
+function endOf({ more, cut, records }: Found): string {
+  const count = records.length.toLocaleString("en");
+  if (more) return "Loading more";
+  return cut ? `The first ${count} records in this order` : `${count} records · End of results`;
+}
+
 function useColumns(
   names: readonly string[],
-  words: readonly string[],
+  { words, fields }: Query,
   wrap: boolean,
   records: readonly LogOrSpan[],
 ) {
@@ -112,7 +116,12 @@ function useColumns(
           : name === "level"
             ? "64px"
             : "minmax(80px, 180px)",
-      cell: (record) => <FieldCell record={record} name={name} />,
+      cell: (record) =>
+        fields.includes(name) ? (
+          <bdi>{visibleText(madeField(record, name))}</bdi>
+        ) : (
+          <FieldCell record={record} name={name} />
+        ),
     }));
     const time: Column<LogOrSpan> = {
       id: "time",
@@ -128,7 +137,7 @@ function useColumns(
       cell: (record) => <Message record={record} words={words} wrap={wrap} loud={!allBad} />,
     };
     return [time, ...own, message];
-  }, [names, words, wrap, zone, allBad, width]);
+  }, [names, words, fields, wrap, zone, allBad, width]);
 }
 
 /** Fields of our own; all others are named as they were sent. */
@@ -184,7 +193,7 @@ export function Message({ record, words, wrap = false, loud = true }: MessagePro
   );
 }
 
-function NarrowRecord({ record, words }: { record: LogOrSpan; words: readonly string[] }) {
+function NarrowRecord({ record, query }: { record: LogOrSpan; query: Query }) {
   const { zone } = useScope();
   const level = levelOf(record);
   return (
@@ -195,8 +204,21 @@ function NarrowRecord({ record, words }: { record: LogOrSpan; words: readonly st
         {level !== "none" && <LevelWord level={level} />}
       </div>
       <div className="truncate text-sm">
-        <Message record={record} words={words} />
+        <MadeFields record={record} names={query.fields} />
+        <Message record={record} words={query.words} />
       </div>
     </div>
   );
+}
+
+/** The fields that steps gave a record, where there is no room for columns. */
+export function MadeFields({ record, names }: { record: LogOrSpan; names: readonly string[] }) {
+  const shown = names.filter((name) => name !== "body" && madeField(record, name) !== "");
+  return shown.map((name) => (
+    <DataLine
+      key={name}
+      text={`${name}=${madeField(record, name)}`}
+      className="mr-2 font-mono text-xs text-info"
+    />
+  ));
 }

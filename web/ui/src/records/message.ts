@@ -74,6 +74,11 @@ export function fieldOf(record: LogOrSpan, name: string): string {
   );
 }
 
+/** A field that a step of the query made, as text. */
+export function madeField(record: LogOrSpan, name: string): string {
+  return valueText(record.attributes?.[name] ?? undefined);
+}
+
 const ALIASES: Record<string, string> = {
   env: "deployment.environment.name",
   host: "host.name",

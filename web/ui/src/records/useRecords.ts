@@ -9,23 +9,33 @@ import {
   type LogOrSpan,
   type SearchAnswer,
 } from "../api";
+import type { Query } from "../query/described";
+import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
 const PAGE_RECORDS = 100;
+/** Sorted records have no further page, so that their only one is larger. */
+const SORTED_RECORDS = 1_000;
 
 export interface Found {
   records: LogOrSpan[];
+  keyOf: (record: LogOrSpan) => string;
   completeness: Completeness | null;
   /** What the server says about the query. */
   notes: readonly string[];
   pending: boolean;
   more: boolean;
+  /** There may be more records, but no further page. */
+  cut: boolean;
   error: ApiError | null;
   loadMore: () => void;
   retry: () => void;
 }
 
-export function useRecords(q: string, order: "asc" | "desc"): Found {
+export function useRecords(described: Query, byTime: "asc" | "desc"): Found {
+  const q = recordsPart(described);
+  const { sorted } = described;
+  const [order, limit] = sorted ? ["desc" as const, SORTED_RECORDS] : [byTime, PAGE_RECORDS];
   const { times, asOf } = useScope();
   const query = useInfiniteQuery<
     SearchAnswer,
@@ -37,17 +47,20 @@ export function useRecords(q: string, order: "asc" | "desc"): Found {
     queryKey: ["records", q, times, asOf, order],
     initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
-      search({ q, ...times, order, cursor: pageParam, limit: PAGE_RECORDS }, signal),
+      search({ q, ...times, order, cursor: pageParam, limit }, signal),
     getNextPageParam: (page) => page.next_cursor ?? undefined,
     placeholderData: (before) => before,
   });
   const pages = query.data?.pages;
+  const keys = useMemo(() => keyed(pages ?? []), [pages]);
   return {
-    records: useMemo(() => distinct(pages ?? []), [pages]),
+    records: useMemo(() => [...keys.keys()], [keys]),
+    keyOf: (record) => keys.get(record) ?? "",
     completeness: worstOf(pages ?? []),
     notes: pages?.[0]?.notes ?? [],
     pending: query.isPending,
     more: query.hasNextPage,
+    cut: sorted && keys.size === SORTED_RECORDS,
     error: query.error,
     loadMore: () => {
       if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
@@ -56,16 +69,19 @@ export function useRecords(q: string, order: "asc" | "desc"): Found {
   };
 }
 
-function distinct(pages: readonly SearchAnswer[]): LogOrSpan[] {
-  const seen = new Set<string>();
-  return pages.flatMap((page) =>
-    page.records.filter((record) => {
-      const key = `${record.kind}${record.record_id}`;
-      if (seen.has(key)) return false;
-      seen.add(key);
-      return true;
-    }),
-  );
+/** The rows with their keys. `expand` makes several rows of a record; a later page may repeat one. */
+function keyed(pages: readonly SearchAnswer[]): Map<LogOrSpan, string> {
+  const keys = new Map<string, LogOrSpan>();
+  for (const page of pages) {
+    const rows = new Map<string, number>();
+    for (const record of page.records) {
+      const id = `${record.kind}${record.record_id}`;
+      rows.set(id, (rows.get(id) ?? 0) + 1);
+      const key = `${id} ${rows.get(id)}`;
+      if (!keys.has(key)) keys.set(key, record);
+    }
+  }
+  return new Map([...keys].map(([key, record]) => [record, key]));
 }
 
 /** One page that is not whole makes the list not whole. */

@@ -1,6 +1,7 @@
 // Gives every page the same query, time range and clock. Relative times are pinned once, so that
 // all parts of a page, and the page one comes back to, are about the same time.
 
+import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import {
   createContext,
@@ -12,6 +13,7 @@ import {
   useState,
 } from "react";
 import type { ReactNode } from "react";
+import { describing, undescribed, type Query } from "../query/described";
 import type { Zone } from "../time/instant";
 import { resolveRange, type ResolvedRange, type TimeRange } from "../time/range";
 import { useZone } from "../time/useZone";
@@ -19,6 +21,8 @@ import { rangeOf, rememberRange, type ScopeSearch } from "./scope";
 
 export interface Scope {
   q: string;
+  /** `q` as the server reads it. */
+  query: Query;
   range: TimeRange;
   /** The range in the form of the API. */
   times: ResolvedRange;
@@ -43,6 +47,8 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
   const last = useRef<ScopeSearch>({});
   const own = address.from !== undefined || address.to !== undefined;
   const { q = "", from = "", to = "", tz = "" } = own ? address : { ...last.current, ...address };
+  const described = useQuery(describing(q)).data;
+  const query = useMemo(() => described ?? undescribed(q), [described, q]);
   const { asOf } = pinned;
   if (pinned.range !== `${from} ${to}`) setPinned({ range: `${from} ${to}`, asOf: Date.now() });
   useEffect(() => {
@@ -64,6 +70,7 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
     const range = rangeOf({ from, to });
     return {
       q,
+      query,
       range,
       times: resolveRange(range, zone, asOf),
       zone,
@@ -72,7 +79,7 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
       refresh,
       go,
     };
-  }, [q, from, to, tz, zone, asOf, refresh, go]);
+  }, [q, query, from, to, tz, zone, asOf, refresh, go]);
   return <Context value={scope}>{children}</Context>;
 }
 

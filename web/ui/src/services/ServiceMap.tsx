@@ -26,6 +26,7 @@ import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { useNarrow } from "../design/useMedia";
+import { recordsPart } from "../query/edit";
 import { useScope, type Scope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
@@ -60,7 +61,8 @@ const STEPS = [
 ] as const;
 
 export default function ServiceMap({ focus, steps, onChange }: ServiceMapProps) {
-  const { q, times, asOf } = useScope();
+  const { query: described, times, asOf } = useScope();
+  const q = recordsPart(described);
   const narrow = useNarrow();
   const query = useQuery<GraphAnswer, ApiError>({
     queryKey: ["graph", q, times, asOf],
@@ -184,7 +186,7 @@ interface PictureProps {
 }
 
 function Picture({ shown, around, onFocus }: PictureProps) {
-  const summaries = useSummaries(useScope().q).data;
+  const summaries = useSummaries(recordsPart(useScope().query)).data;
   const nodes = useMemo((): ServiceNode[] => {
     const errorShareOf = (name: string) => {
       const summary = summaries?.get(name);

@@ -12,7 +12,7 @@ import {
   type Times,
 } from "../api";
 import { numberOf } from "../charts/numbers";
-import { allOf } from "../query/edit";
+import { allOf, narrowable } from "../query/edit";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import type { Period } from "../time/range";
@@ -135,7 +135,8 @@ export function useSummaries(q: string) {
 }
 
 export function useServices() {
-  const { q, times, asOf } = useScope();
+  const { query: described, times, asOf } = useScope();
+  const q = narrowable(described);
   return useQuery<ServicesNow, ApiError>({
     queryKey: ["services", q, times, asOf],
     queryFn: ({ signal }) => load(times, q, signal),

@@ -2,10 +2,11 @@
 
 import { aggregateAddress, journeyAddress, searchAddress } from "../api";
 import type { CopyChoice } from "../design/Copy";
-import { shellQuote, splitPipe } from "../query/edit";
+import { tableRequest } from "../explore/table";
+import { recordsPart, shellQuote } from "../query/edit";
 import type { Scope } from "../scope/ScopeProvider";
 
-type Shared = Pick<Scope, "q" | "range" | "times">;
+type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone">;
 
 export function shareChoices(path: string, search: URLSearchParams, scope: Shared): CopyChoice[] {
   const [, page = "", name = ""] = path.split("/");
@@ -46,10 +47,10 @@ function programs(
     case "journey":
       return [command(`trace ${shellQuote(name)}`), curl(journeyAddress(name))];
     case "explore": {
-      const isPiped = splitPipe(q).pipe !== "";
-      const address = isPiped
-        ? location.origin + aggregateAddress({ q, ...times })
-        : searchAddress({ q: query, ...times });
+      const address =
+        scope.query.result === "table"
+          ? location.origin + aggregateAddress(tableRequest(scope))
+          : searchAddress({ q: recordsPart(scope.query) || "*", ...times });
       return [command(`grep ${shellQuote(query)}${since}`), curl(address)];
     }
     case "services":

@@ -14,7 +14,7 @@ import { Columns } from "./Columns";
 import "./sql.css";
 
 const AnswerTable = lazy(async () => ({
-  default: (await import("../explore/ChartView")).AnswerTable,
+  default: (await import("../explore/AnswerTable")).AnswerTable,
 }));
 
 const EXAMPLES = [
