@@ -104,7 +104,9 @@ fn any_row() -> impl Strategy<Value = Row> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 4, ..ProptestConfig::default() })]
     #[test]
-    fn a_group_has_the_records_that_its_value_finds(all in prop::collection::vec(any_row(), 60..120)) {
+    fn a_group_has_the_records_that_its_value_finds(
+        all in prop::collection::vec(any_row(), 60..120),
+    ) {
         let store = TestStore::of(&all);
         for (name, single) in NAMES {
             let of_all = groups(&store, "*", name);

@@ -59,7 +59,8 @@ fn a_mixed_value_is_a_number_where_a_number_is_needed() {
             ("SELECT b FROM logs WHERE b = (SELECT max(b) FROM logs)", "2000"),
             ("SELECT count(*) FROM logs l JOIN logs m ON l.b < m.b", "3"),
             (
-                "SELECT count(*) FROM logs l WHERE EXISTS (SELECT 1 FROM logs m WHERE m.b = l.b AND m.b * 2 > 20)",
+                "SELECT count(*) FROM logs l WHERE EXISTS (SELECT 1 FROM logs m WHERE m.b = l.b \
+                 AND m.b * 2 > 20)",
                 "2",
             ),
             (
@@ -69,12 +70,14 @@ fn a_mixed_value_is_a_number_where_a_number_is_needed() {
             ("SELECT first_value(b ORDER BY b), max(CAST(b AS TEXT)) FROM logs", "9,9"),
             ("SELECT upper(b), sum(b), max(b * b) FROM logs WHERE b < 10 GROUP BY 1", "9,9,81"),
             (
-                "SELECT approx_median(b) > 9, approx_percentile_cont(b, 0.5) > 9, median(b) > 9, stddev(b) > 9, corr(b, b) > 0, sum(b) FROM logs",
+                "SELECT approx_median(b) > 9, approx_percentile_cont(b, 0.5) > 9, median(b) > 9, \
+                 stddev(b) > 9, corr(b, b) > 0, sum(b) FROM logs",
                 "true,true,true,true,true,2109",
             ),
             ("SELECT approx_percentile_cont(0.5) WITHIN GROUP (ORDER BY b) > 9 FROM logs", "true"),
             (
-                "SELECT round(b) > 9, floor(b) > 9, ceil(b) > 9, ln(b) > 1, b % 3 FROM logs WHERE b = 100",
+                "SELECT round(b) > 9, floor(b) > 9, ceil(b) > 9, ln(b) > 1, b % 3 FROM logs WHERE \
+                 b = 100",
                 "true,true,true,true,1",
             ),
             ("SELECT sum(b) OVER (ORDER BY b) FROM logs WHERE b > 0 ORDER BY b", "9;109;2109"),
@@ -132,7 +135,8 @@ fn a_sum_does_not_wrap_around() {
 #[test]
 fn a_position_orders_by_an_expression_of_aggregates() {
     let store = TestStore::of(&[log("n", "1"), Row { service: "till", ..log("n", "2") }]);
-    let share = "SELECT service, count(*) FILTER (WHERE n > 1) * 100 / count(*) FROM logs GROUP BY service ORDER BY 2 DESC";
+    let share = "SELECT service, count(*) FILTER (WHERE n > 1) * 100 / count(*) FROM logs GROUP \
+     BY service ORDER BY 2 DESC";
     check(&store, &[(share, "till,100;script,0")]);
 }
 
@@ -154,7 +158,8 @@ fn the_names_of_the_query_language_are_columns() {
             ("SELECT sum(duration) FROM logs WHERE duration > 1000000000", "3500000000"),
             ("SELECT duration FROM spans", "7"),
             (
-                r#"SELECT max(env), max("http.response.status_code"), max(msg), max(app) FROM logs"#,
+                r#"SELECT max(env), max("http.response.status_code"), max(msg), max(app)
+                 FROM logs"#,
                 "prod,404,paid,script",
             ),
             ("SELECT count(*) FROM logs WHERE levelname = 'info' AND app = 'script'", "6"),
@@ -189,7 +194,8 @@ fn functions_read_json() {
             ),
             ("SELECT k FROM logs WHERE json_get(body, 'n') > 9", "1"),
             (
-                "SELECT k FROM logs WHERE body -> 'a' -> '$ref' ->> 0 = '7' AND '10' = body ->> 'n'",
+                "SELECT k FROM logs WHERE body -> 'a' -> '$ref' ->> 0 = '7' AND '10' = body ->> \
+                 'n'",
                 "1",
             ),
             ("SELECT k FROM logs WHERE body ->> 'n' IS NULL", "2"),
