@@ -1,4 +1,4 @@
-// The fields that a menu of Explore offers: the stored ones, and those that steps of the query make.
+// The fields that a menu of Explore offers: the stored ones, and those that steps make.
 
 import { useQuery } from "@tanstack/react-query";
 import { fields, type Field } from "../api";

@@ -150,15 +150,8 @@ fn cells(record: &Record) -> Vec<String> {
         Record::Span(span) => {
             let events = "[{\"time\":1,\"name\":\"exception\",\"attributes\":{\"exception.message\":\"card refused\"}}]";
             let events = (!span.events.is_empty()).then(|| events.to_owned());
-            (
-                None,
-                None,
-                None,
-                None,
-                Some(span.duration_ns.to_string()),
-                Some(span.name.clone()),
-                events,
-            )
+            let duration = Some(span.duration_ns.to_string());
+            (None, None, None, None, duration, Some(span.name.clone()), events)
         }
     };
     let value = ["code", "route"]
