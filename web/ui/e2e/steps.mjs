@@ -59,7 +59,7 @@ try {
     await open(page, "");
     const take = async (typed, option) => {
       await box(page).pressSequentially(typed);
-      await page.getByRole("option", { name: option }).click();
+      await page.getByRole("listbox").getByRole("option", { name: option }).click();
     };
     await take(`größe OR ${batch} tier:fr`, /^free/);
     await take("| wh", /^where keeps what matches/);
