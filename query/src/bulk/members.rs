@@ -31,6 +31,8 @@ pub(crate) struct BulkJourney {
     pub(crate) lacks_parents: bool,
     /// Its nodes in pre-order, if they are wanted.
     pub(crate) nodes: Vec<TreeNode>,
+    /// Whether its nodes are not wanted, although those of other journeys are.
+    pub(super) needs_no_tree: bool,
     /// What the stitcher made of it, if that was needed.
     pub(crate) tree: Option<StitchedJourney>,
     /// The headers of its records, until they are stitched.

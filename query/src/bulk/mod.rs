@@ -22,9 +22,12 @@ mod reaching;
 mod reader;
 mod trees;
 
+use std::sync::Arc;
+
 use needle_sql::steps::Seeds;
-use needle_storage::model::{Record, RecordId, UnixNanos};
-use needle_storage::{Coverage, ReadError, RecordPlace};
+use needle_storage::model::{Record, RecordId, UnixNanos, column};
+use needle_storage::predicate::{Predicate, RecordSet};
+use needle_storage::{ColumnScan, Coverage, ReadError, RecordPlace};
 
 use crate::limits::BULK_CHUNK_RECORDS;
 use crate::stitch::{CollectedRecords, RecordBits, SourceInterner};
@@ -58,6 +61,16 @@ pub(crate) fn journeys<E: From<ReadError>>(
     detail: Detail,
     visit: &mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
 ) -> Result<Coverage, E> {
+    journeys_with(reader, seeds, (detail, &Predicate::All), visit)
+}
+
+/// The same, but a journey without a record that matches `trees_with` may lack its tree.
+pub(crate) fn journeys_with<E: From<ReadError>>(
+    reader: &impl BulkReader,
+    seeds: &Seeds,
+    (detail, trees_with): (Detail, &Predicate),
+    visit: &mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
+) -> Result<Coverage, E> {
     let read = Reading::new(reader);
     let mut periods = Periods::new(&read, seeds, detail == Detail::Extent);
     let mut verdicts = Verdicts::default();
@@ -71,7 +84,7 @@ pub(crate) fn journeys<E: From<ReadError>>(
         let groups = Groups::of(graph, &verdicts);
         for chunk in chunks::of(groups.iter()) {
             let mut take = |journey| output.push(&read, journey);
-            resolve(&read, &chunk, (&periods.seeds, &verdicts), detail, &mut take)?;
+            resolve(&read, &chunk, (&periods.seeds, &verdicts), (detail, trees_with), &mut take)?;
             output.flush(&read)?;
             output.told.drain(..).for_each(|seed| periods.seeds.remove(seed));
         }
@@ -92,14 +105,21 @@ fn resolve<E: From<ReadError>>(
     read: &Reading<'_, impl BulkReader>,
     groups: &[Group<'_>],
     (seeds, verdicts): (&RecordBits, &Verdicts),
-    detail: Detail,
+    (detail, trees_with): (Detail, &Predicate),
     take: &mut dyn FnMut(BulkJourney) -> Result<(), E>,
 ) -> Result<(), E> {
     let (mut all, mut places) = (Vec::with_capacity(groups.len()), Vec::new());
+    let has_trees = matches!(detail, Detail::Shape(_) | Detail::Tree(_));
+    let is_selective = has_trees && !matches!(trees_with, Predicate::All);
+    let matching = is_selective.then(|| matching(read, groups, trees_with)).transpose()?;
     for (at, group) in groups.iter().enumerate() {
         let needs_outlines = if group.is_plain {
             let (mut journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
+            let has_match =
+                |found: &RecordSet| group.records().any(|it| found.contains(it.record_id));
+            journey.needs_no_tree = !matching.as_ref().is_none_or(has_match);
             let needs_headers = match detail {
+                _ if journey.needs_no_tree => may_have_copies,
                 Detail::Members => may_have_copies,
                 Detail::Extent => false,
                 Detail::Shape(_) => {
@@ -138,6 +158,28 @@ fn resolve<E: From<ReadError>>(
         }
     }
     Ok(())
+}
+
+/// The records of some groups that match a predicate.
+fn matching(
+    read: &Reading<'_, impl BulkReader>,
+    groups: &[Group<'_>],
+    predicate: &Predicate,
+) -> Result<RecordSet, ReadError> {
+    let records = groups.iter().flat_map(|group| group.records());
+    let among = Arc::new(records.map(|record| (record.record_id, record.time)).collect());
+    let predicate = &Predicate::And(vec![predicate.clone(), Predicate::Among(among)]);
+    let columns = &[column::RECORD_ID, column::TIMESTAMP];
+    let scan =
+        ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+    let mut found = Vec::new();
+    read.unless(&|| false, |snapshot, cancelled| {
+        snapshot.scan_columns(&scan, cancelled, &mut |view, rows| {
+            let rows = rows.iter().map(|row| *row as usize);
+            found.extend(rows.map(|row| (view.record_id(row), view.time(row))));
+        })
+    })?;
+    Ok(found.into_iter().collect())
 }
 
 /// Journeys on their way to the caller.

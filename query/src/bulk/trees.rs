@@ -48,7 +48,10 @@ impl Stitcher {
         let mut uncertain = Vec::new();
         for (at, journey) in journeys.iter_mut().enumerate() {
             read.check()?;
-            let Some(mut collected) = journey.collected.take() else { continue };
+            let Some(mut collected) = journey.collected.take().filter(|_| !journey.needs_no_tree)
+            else {
+                continue;
+            };
             let copy = collected.copy_for_second_pass();
             journey.tree = stitch(&journey.opening, &mut collected, self.options, Arc::default());
             if let Some((copy, tree)) = copy.zip(journey.tree.as_ref()) {
@@ -70,7 +73,8 @@ impl Stitcher {
                 }
             }
         }
-        journeys.iter_mut().filter(|journey| journey.nodes.is_empty()).for_each(place_members);
+        let is_stitched = |it: &&mut BulkJourney| it.nodes.is_empty() && !it.needs_no_tree;
+        journeys.iter_mut().filter(is_stitched).for_each(place_members);
         Ok(())
     }
 

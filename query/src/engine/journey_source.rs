@@ -21,6 +21,7 @@ impl JourneySource for QueryContext {
         &self,
         seeds: &Seeds,
         detail: JourneyDetail,
+        trees_with: &Predicate,
         visit: &mut JourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError> {
         let now = now();
@@ -29,7 +30,7 @@ impl JourneySource for QueryContext {
             JourneyDetail::Shape => Detail::Shape(now),
             JourneyDetail::Tree | JourneyDetail::Summary => Detail::Tree(now),
         };
-        bulk::journeys(self, seeds, wanted, &mut |journeys| {
+        bulk::journeys_with(self, seeds, (wanted, trees_with), &mut |journeys| {
             let trees = journeys.into_iter().map(|journey| tree_of(journey, detail, now));
             visit(&trees.collect::<Vec<_>>())
         })

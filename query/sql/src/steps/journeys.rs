@@ -13,11 +13,13 @@ pub type JourneyVisitor<'a> = dyn FnMut(&[JourneyTree]) -> Result<(), SqlError> 
 /// Stitches the journeys of many records.
 pub trait JourneySource {
     /// Passes the journeys of the seeds to `visit`, in chunks of bounded size. Each seed that has
-    /// an id is a seed of exactly one of them.
+    /// an id is a seed of exactly one of them. A journey without a record that matches
+    /// `trees_with` may lack its nodes.
     fn journeys(
         &self,
         seeds: &Seeds,
         detail: JourneyDetail,
+        trees_with: &Predicate,
         visit: &mut JourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError>;
 

@@ -49,7 +49,7 @@ fn in_bulk(context: &QueryContext, seeds: &Seeds, detail: JourneyDetail) -> Vec<
         all.extend_from_slice(chunk);
         Ok(())
     };
-    context.journeys(seeds, detail, &mut keep).expect("not cancelled");
+    context.journeys(seeds, detail, &Predicate::All, &mut keep).expect("not cancelled");
     all
 }
 
@@ -162,11 +162,14 @@ fn journeys_in_bulk_are_the_single_journeys() {
 fn a_cancelled_query_ends_and_an_unreadable_shard_is_reported() {
     let store = TestStore::of_records(&requests(0, 10));
     let all = seeds("kind:span", None);
-    let cancelled = context(&store, true).journeys(&all, JourneyDetail::Tree, &mut |_| Ok(()));
+    let cancelled =
+        context(&store, true).journeys(&all, JourneyDetail::Tree, &Predicate::All, &mut |_| Ok(()));
     assert!(matches!(cancelled, Err(SqlError::Storage(reason)) if reason == "cancelled"));
     store.flush();
     let store = store.reopened_without_logs_after(0);
-    let coverage = context(&store, false).journeys(&all, JourneyDetail::Members, &mut |_| Ok(()));
+    let coverage =
+        context(&store, false)
+            .journeys(&all, JourneyDetail::Members, &Predicate::All, &mut |_| Ok(()));
     let completeness = search::completeness(&coverage.expect("an answer"));
     assert!(completeness.state == CompletenessState::Partial && completeness.shards_failed > 0);
 }

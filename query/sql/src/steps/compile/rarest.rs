@@ -11,7 +11,7 @@ use needle_storage::{ReadError, ScanPartition, TableScan};
 
 use super::plan::Plan;
 use super::planner::{Planned, Planner};
-use super::relations::value_of_none;
+use super::relations::{stored_part, value_of_none};
 use crate::limits::{RAREST_BOUNDS, RAREST_CHECKS_PER_RECORD};
 use crate::steps::compute::holds;
 use crate::steps::journeys::Seeds;
@@ -103,8 +103,5 @@ fn required_match(condition: &Condition) -> Option<Predicate> {
         }
         _ => return None,
     };
-    let parts = related.condition.conjuncts().into_iter().cloned();
-    let stored: Vec<Predicate> = parts.filter_map(Condition::into_stored).collect();
-    (matches!(related.relation, Relation::Journey(_)) && !stored.is_empty())
-        .then_some(Predicate::And(stored))
+    stored_part(related).filter(|_| matches!(related.relation, Relation::Journey(_)))
 }

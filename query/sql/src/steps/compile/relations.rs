@@ -17,7 +17,7 @@ use super::planner::{Planned, Planner};
 use crate::steps::compute::{Fold, Operation, RelatedValues, Values, holds};
 use crate::steps::journeys::{JourneyDetail, JourneyTree};
 use crate::steps::tree::{
-    AggregateFunction, Expression, Kinship, Part, Related, Relation, Visitor,
+    AggregateFunction, Condition, Expression, Kinship, Part, Related, Relation, Visitor,
 };
 
 /// Calls a visitor with the parts of a step.
@@ -26,6 +26,14 @@ pub(super) type Parts<'t, 'p> = dyn Fn(&mut Visitor<'t, '_>) + 'p;
 /// The value of a relation for a record without related records.
 pub(super) fn value_of_none(related: &Related) -> Scalar<'static> {
     related.call.as_ref().map_or(Scalar::Bool(false), |call| Fold::new(call.function).result())
+}
+
+/// A predicate that every record passes which counts for a relation; none if all records pass.
+pub(super) fn stored_part(related: &Related) -> Option<Predicate> {
+    let parts = related.condition.conjuncts().into_iter().cloned();
+    let stored =
+        parts.filter_map(Condition::into_stored).filter(|part| !matches!(part, Predicate::All));
+    Some(stored.collect()).filter(|all: &Vec<Predicate>| !all.is_empty()).map(Predicate::And)
 }
 
 impl Planner<'_> {
@@ -69,8 +77,7 @@ impl Planner<'_> {
         relations: &[(&Related, Kinship)],
         needs_self_time: bool,
     ) -> Planned<()> {
-        let needs_tree =
-            needs_self_time || relations.iter().any(|(_, kinship)| kinship.needs_tree());
+        let needs_tree = relations.iter().any(|(_, kinship)| kinship.needs_tree());
         let detail = match (needs_self_time, needs_tree) {
             (true, _) => JourneyDetail::Tree,
             (false, true) => JourneyDetail::Shape,
@@ -82,34 +89,43 @@ impl Planner<'_> {
             .collect();
         let mut self_times = self.related_values(Scalar::Null);
         let seeds = self.seeds(plan)?;
-        let coverage = self.inputs.journeys.journeys(&seeds, detail, &mut |trees| {
-            let members = trees.iter().flat_map(|tree| &tree.members);
-            let members: Arc<RecordSet> =
-                Arc::new(members.map(|member| (member.record_id, member.time)).collect());
-            for ((related, kinship), values) in relations.iter().zip(&mut values) {
-                let matches = self.matches(related, &members, plan.range)?;
-                for tree in trees {
-                    let results = self.in_journey(
-                        tree,
-                        related,
-                        *kinship,
-                        &matches,
-                        !plan.is_within_relation,
-                    )?;
-                    let seeds = tree.members.iter().filter(|member| member.is_seed);
-                    seeds
-                        .zip(results)
-                        .try_for_each(|(seed, value)| add(values, seed.record_id, value))?;
+        // In a journey without a match, a relation has the same value wherever a record stands.
+        let of_trees = relations.iter().filter(|(_, kinship)| kinship.needs_tree());
+        let matches = of_trees.map(|(related, _)| stored_part(related)).collect::<Option<_>>();
+        let trees_with = self.prepared(
+            &matches.filter(|_| !needs_self_time).map_or(Predicate::All, Predicate::Or),
+        )?;
+        let coverage =
+            self.inputs.journeys.journeys(&seeds, detail, &trees_with, &mut |trees| {
+                let members = trees.iter().flat_map(|tree| &tree.members);
+                let members: Arc<RecordSet> =
+                    Arc::new(members.map(|member| (member.record_id, member.time)).collect());
+                for ((related, kinship), values) in relations.iter().zip(&mut values) {
+                    let matches = self.matches(related, &members, plan.range)?;
+                    for tree in trees {
+                        let results = self.in_journey(
+                            tree,
+                            related,
+                            *kinship,
+                            &matches,
+                            !plan.is_within_relation,
+                        )?;
+                        let seeds = tree.members.iter().filter(|member| member.is_seed);
+                        seeds
+                            .zip(results)
+                            .try_for_each(|(seed, value)| add(values, seed.record_id, value))?;
+                    }
                 }
-            }
-            for tree in trees.iter().filter(|_| needs_self_time) {
-                for span in tree.members.iter().filter(|member| member.is_seed && member.is_span) {
-                    let nanos = Number::Int(tree.nodes[span.node as usize].self_time_ns);
-                    add(&mut self_times, span.record_id, Scalar::Duration(nanos))?;
+                for tree in trees.iter().filter(|_| needs_self_time) {
+                    for span in
+                        tree.members.iter().filter(|member| member.is_seed && member.is_span)
+                    {
+                        let nanos = Number::Int(tree.nodes[span.node as usize].self_time_ns);
+                        add(&mut self_times, span.record_id, Scalar::Duration(nanos))?;
+                    }
                 }
-            }
-            Ok(())
-        })?;
+                Ok(())
+            })?;
         self.inputs.source.note(coverage);
         let keys = relations.iter().map(|(related, _)| address(related));
         for (key, values) in

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampNanosecondArray};
 use datafusion::logical_expr::ident;
 use needle_storage::model::{Scalar, ScalarBuilder};
+use needle_storage::predicate::Predicate;
 
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
@@ -142,6 +143,7 @@ impl Planner<'_> {
         source.note(self.inputs.journeys.journeys(
             &seeds,
             JourneyDetail::Summary,
+            &Predicate::All,
             &mut |trees| {
                 let batch =
                     journey_batch(&trees.iter().flat_map(|tree| &tree.summary).collect::<Vec<_>>());
