@@ -159,7 +159,7 @@ impl QueryEngine {
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
-                answer.notes.extend(context.notes(&request.query, &selection.filter, is_empty));
+                answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
                     answer.notes.extend(selection.note_across_records());
                 }
@@ -178,7 +178,7 @@ impl QueryEngine {
         self.answer("count", tenant, move |context| {
             let selection = context.select(&request.query, request.start, request.end)?;
             let (count, coverage) = selection.count()?;
-            let notes = context.notes(&request.query, &selection.filter, count == 0);
+            let notes = selection.warnings(count == 0);
             Ok(CountAnswer { count, notes, completeness: search::completeness(&coverage) })
         })
         .await

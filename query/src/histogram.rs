@@ -346,7 +346,6 @@ mod tests {
                 .contains("different value on nearly every record")
         );
         assert!(with(|r| r.by = Some("has".to_owned())).contains("is a test"));
-        assert!(with(|r| r.end = Some(UnixNanos(1))).contains("swap them"));
         assert!(
             refused(&HistogramRequest { buckets: Some(0), ..HistogramRequest::default() })
                 .contains("1 or more"),

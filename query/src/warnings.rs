@@ -123,7 +123,11 @@ fn absent(field: &Field, known: &FieldCounts) -> Option<String> {
         .chain(all.into_iter().flat_map(|known| known.keys()).map(String::as_str))
         .filter(|candidate| *candidate != name)
         .collect();
+    let is_operand = |part: &str| candidates.contains(&part) || part.parse::<f64>().is_ok();
     Some(match nearest(&name, &candidates) {
+        _ if name.split(['+', '-', '*', '/', '%']).all(|part| part != name && is_operand(part)) => {
+            format!("no record has the field `{name}`: to compute, put blanks around the operator")
+        }
         Some(meant) => format!("no record has the field `{name}`; did you mean `{meant}`?"),
         None => format!(
             "no record has the field `{name}`: to search for the whole text, put it in quotes"

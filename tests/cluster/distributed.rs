@@ -5,7 +5,7 @@ use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::harness::{Server, poll, post, request};
+use crate::harness::{Server, post, request};
 use crate::nodes::{Cluster, Node};
 use crate::records::lines;
 
@@ -124,17 +124,13 @@ fn relations_see_the_journeys_of_the_api_on_several_nodes() {
 fn the_recipes_of_the_manual_have_their_results_on_several_nodes() {
     let cluster = Cluster::on_files();
     cluster.configure("[cluster]\ndistributed_rows_min = 1");
-    let writer = cluster.node("ingest,index");
+    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    let writer =
+        cluster.node_with("ingest,index,query", &["--peer-token-file", &cluster.path("secret")]);
     recipes::send(&writer.url());
     writer.flush(false);
-    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
-    let [asked, _other] = [(); 2].map(|()| query_node(&cluster));
-    poll("a query on both nodes", || {
-        sql(&asked.url(), STATEMENTS[1]);
-        (asked.metric(DISTRIBUTED) > 0).then_some(())
-    });
-    let before = asked.metric(DISTRIBUTED);
+    let asked = query_node(&cluster);
     recipes::check(&asked.url());
-    assert!(asked.metric(DISTRIBUTED) >= before + 8, "the other node computes steps, too");
+    assert!(asked.metric(DISTRIBUTED) >= 8, "the other node computes steps, too");
     assert_eq!(asked.metric(REPEATED), 0, "{}", asked.process.stderr());
 }

@@ -141,13 +141,14 @@ fn the_error_of_a_bad_query_has_a_caret() {
 #[test]
 fn a_too_long_query_is_rejected_with_the_limit() {
     let server = with_lines();
-    for (words, bound) in [(5_000, "32768"), (10_000, "65534")] {
+    // The second is also too long for a URL.
+    for words in [5_000, 10_000] {
         let query = (0..words).map(|n| format!("w{n}")).collect::<Vec<_>>().join(" OR ");
         let output = server.cli(&["grep", &query]);
         let stderr = stderr_of(&output);
         assert_eq!(output.status.code(), Some(2), "{stderr}");
         assert!(
-            stderr.contains("bytes") && stderr.contains(bound) && !stderr.contains("panicked"),
+            stderr.contains("bytes") && stderr.contains("32768") && !stderr.contains("panicked"),
             "{stderr}"
         );
     }

@@ -30,7 +30,9 @@ fn conditions_on_different_records_of_a_request_get_a_query_that_finds_them() {
     assert_eq!(query, "tier:free | where journey(service:mailer bounced)");
     assert_eq!(server.search(&query).len(), 1);
     let three = suggested("bounced AND name:check (tier:free OR tier:trial)").unwrap();
-    assert_eq!(three, "bounced | where journey(name:check) journey((tier:free OR tier:trial))");
+    assert_eq!(three, "bounced | where journey(name:check) journey(tier:free OR tier:trial)");
+    let misspelled = server.get("/api/v1/search", &[("q", "| where -journey(teir:x)")]).expect(200);
+    assert!(misspelled["notes"].to_string().contains("did you mean `tier`?"), "{misspelled}");
     assert_eq!(suggested("tier:paid bounced"), None, "they are in different requests");
     assert_eq!(suggested("tier:free nowhere"), None, "one of them matches nothing");
 }

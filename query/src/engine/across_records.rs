@@ -27,7 +27,9 @@ impl Selection {
         let groups = self.groups(filter.terms.iter().map(|term| &text[term.range.clone()]))?;
         let related = |subject: usize| {
             let others = groups.iter().enumerate().filter(|(place, _)| *place != subject);
-            others.map(|(_, group)| format!(" journey({group})")).collect::<String>()
+            others
+                .map(|(_, group)| format!(" journey({})", without_parentheses(group)))
+                .collect::<String>()
         };
         // The newest records of the rarest group are the most likely to have the others.
         let newest = groups.iter().map(|group| self.newest(group, ACROSS_RECORDS_MAX));
@@ -87,4 +89,10 @@ impl Selection {
         context.report = Default::default();
         context.select(&Query::parse(query).ok()?, self.start, self.end).ok()
     }
+}
+
+/// `a OR b` of `(a OR b)`.
+fn without_parentheses(group: &str) -> &str {
+    let inner = group.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    inner.filter(|inner| !inner.contains(['(', ')'])).unwrap_or(group)
 }

@@ -76,6 +76,12 @@ impl Selection {
         (Arc::new(snapshot.derived(Arc::new(self))), Predicate::All)
     }
 
+    /// The notes of the parser, and the warnings about the fields and values of the query.
+    pub(super) fn warnings(&self, is_empty: bool) -> Vec<String> {
+        let named = if self.query.has_steps() { &self.query.tested_fields() } else { &self.filter };
+        self.context.notes(&self.query, named, is_empty)
+    }
+
     /// The number of rows.
     pub(super) fn count(&self) -> Result<(u64, Coverage), QueryError> {
         let (snapshot, cancelled) = (&self.context.snapshot, self.context.cancelled());

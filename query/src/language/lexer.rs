@@ -100,6 +100,7 @@ impl<'a> Lexer<'a> {
         };
         matches!(word, "+" | "-" | "/" | "%")
             || word.starts_with(['<', '>'])
+            || (word.starts_with(|c: char| c.is_ascii_digit()) && word.contains(['<', '>']))
             || (word == "*" && is_between())
     }
 

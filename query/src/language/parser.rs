@@ -252,8 +252,8 @@ impl<'a> Parser<'a> {
                 if self.step.is_some() && self.lexer.is_operator(&text, position) =>
             {
                 let message = format!(
-                    "`{text}` cannot stand here: compute with `set x = a / b` before `where x>1`, and \
-                     compare two fields as in `where a>$b`"
+                    "`{text}` cannot stand here: a comparison begins with a field or a call, as in \
+                     `a>$b`, and arithmetic needs `set x = a / b`"
                 );
                 return Err(LanguageError::new(position, message));
             }

@@ -66,7 +66,7 @@ fn in_value(value: &mut Expression, change: &mut Change<'_>) {
         Expression::Total(value) => in_value(value, change),
         Expression::Related(related) => {
             let Related { relation, condition, call } = Arc::make_mut(related);
-            if let Relation::Same(key, _) = relation {
+            if let Relation::Same(key) = relation {
                 in_value(key, change);
             }
             in_condition(condition, change);

@@ -87,6 +87,11 @@ impl StoredField {
         self.numbers == [Field::Duration]
     }
 
+    /// Whether its groups are texts. Times and durations keep their type.
+    pub(crate) fn groups_as_text(&self) -> bool {
+        !self.is_time() && !self.is_duration()
+    }
+
     /// Whether it is the time of a record.
     pub fn is_time(&self) -> bool {
         self.numbers == [Field::Time]
@@ -290,8 +295,8 @@ pub struct Related {
 pub enum Relation {
     /// Records of its journey.
     Journey(Kinship),
-    /// The records in the time range whose stored field has the value of the current row.
-    Same(Expression, StoredField),
+    /// The records in the time range that have this value of the current row.
+    Same(Expression),
 }
 
 /// Which records of a journey are meant.
@@ -452,7 +457,7 @@ impl Expression {
             }
             Expression::Total(value) => value.visit(visit),
             Expression::Related(related) => {
-                if let Relation::Same(key, _) = &related.relation {
+                if let Relation::Same(key) = &related.relation {
                     key.visit(visit);
                 }
                 related.condition.visit(visit);

@@ -191,9 +191,18 @@ proptest! {
             for same in [format!("| set z = 1 {query}"), format!("{query} weight 1")] {
                 prop_assert_eq!(&answer, &texts(&table(&test_store, &same)), "{}", same);
             }
-            let mut sorted = answer;
+            // The minimum of mixed values is an integer if it is one in every group.
+            let is_mixed = query.contains("(mixed)");
+            let as_doubles = |rows: Vec<Vec<String>>| -> Vec<Vec<String>> {
+                let cell = |cell: String| match cell.parse::<f64>() {
+                    Ok(number) if is_mixed => format!("{number:.6e}"),
+                    _ => cell,
+                };
+                rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect()
+            };
+            let mut sorted = as_doubles(answer);
             sorted.sort();
-            let mut expected = expected_rows(&rows, pipe);
+            let mut expected = as_doubles(expected_rows(&rows, pipe));
             expected.sort();
             prop_assert_eq!(sorted, expected, "{}", query);
         }

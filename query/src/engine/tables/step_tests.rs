@@ -118,6 +118,9 @@ fn expressions_keep_their_types_and_are_null_for_wrong_ones() {
         | set body = 'other words' | where words -paid message:other | fields msg => 'other words'
         | where length(body) > 11 $a>$b a!=$b -(n<$a) | count() => 1
         | where a / b > 2 | count() => error: cannot stand here
+        | where 5<abs(a) | count() => error: cannot stand here
+        | where lenght(body)>10 | count() => error: did you mean length?
+        | where NOT(length(body)>99) | count() => 1
         | where -decendant(a:1) | count() => error: did you mean descendant?
         | fields sample_weight() => 1
         "#,
@@ -148,6 +151,10 @@ fn parse_and_expand_make_fields_and_rows() {
         | parse json from payload | count() by card.brand => - 3; 'visa' 1
         | parse json from payload | expand n | fields n => 1; "x"
         | parse json from payload | sum(ms) => 100
+        | parse json from payload | where card:* | fields card => {"brand":"visa"}
+        | parse '<verb> of' | where same(verb, users) | fields timestamp => @2; @1
+        | expand tags | where same(tags, orders) | fields timestamp, tags => @2 'b'; @1 'b'
+        | set t = total(ms) | where same(t, x) | count() => error: depends on other records
         | expand tags | count() by tags => 'b' 2; 'a' 1
         | expand tags | fields timestamp, tags => @2 'b'; @1 'a'; @1 'b'
         | expand items | where items.sku>1 | fields items.sku => 2
@@ -187,6 +194,7 @@ fn steps_run_in_the_order_written() {
         | count(where user:al) / count() as share, sum(k where -user:al) => 0.5 29
         | first(k), last(k), last(user where k>9), stddev(k), p12.5(k), min(timestamp) => 9 9 'cy' 39.753 9.0 @1
         | count(), avg(k), p50(k), max(k), distinct(user) weight k => 147 72.401 100.0 100 3
+        | distinct(k where user:al), count() => 2 6
         | count() by user | where usr:al => error: did you mean user?
         | count() by user | where journey(x) => error: needs records
         | where count() > 1 => error: function over many rows
@@ -213,6 +221,7 @@ fn buckets_can_be_filled_widened_moved_and_local() {
         "#,
     );
     check(&records, None, "| count(ago 1h) => error: has no start");
+    check(&records, Some((2, 1)), "| count() => error: swap them");
     let hours = [21, 22, 46, 47].map(|hour| of(hour * 3_600, "a"));
     check(
         &hours,
@@ -255,7 +264,13 @@ fn the_silence_since_a_start_counts() {
 }
 
 #[test]
-fn a_sum_beyond_64_bits_does_not_wrap() {
+fn integers_stay_exact_and_sums_do_not_wrap() {
+    let mixed = [r#"{"v":1234567890123456789}"#, r#"{"v":1234567890123456790}"#, r#"{"v":"-"}"#];
+    check(
+        &mixed.map(|v| log(1, "x", v)),
+        None,
+        "| min(v), max(v) => 1234567890123456789 1234567890123456790",
+    );
     let records = [1, 2].map(|second| log(second, "x", r#"{"v":9000000000000000000}"#));
     check(
         &records,
@@ -293,6 +308,8 @@ fn relations_follow_the_tree_and_fields() {
         name:bank | set x = ancestor(* | p50(duration) / count()) | fields x => 3.75s
         placed | where -same(order, paid) | fields timestamp => @26; @21
         paid | set w = timestamp - same(order, placed | min(timestamp)) | p50(w) => 5s
+        | count() by duration | where duration>2s => 5s 1; 10s 1
+        paid | where same(timestamp, *) | count() by timestamp => @25 1
         name:bank | where same(trace, * | count()):4 | count() => 1
         | journeys | where duration>2s | fields root, spans, errors, duration => 'web web' 4 3 10s
         "#,

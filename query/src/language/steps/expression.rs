@@ -13,7 +13,6 @@ use super::names::{self, AGGREGATES, FUNCTIONS, FunctionKind, RELATIONS, STEPS};
 use super::scanner::Scanner;
 use super::scope::{Scope, value_test};
 use crate::language::error::{LanguageError, nearest, shown, suggestion};
-use crate::language::fields;
 use crate::language::lexer::{self, ConditionEnd};
 use crate::language::marks::{Expected, MarkKind};
 use crate::language::parser::{Parser, StepContext, Subject};
@@ -302,10 +301,8 @@ impl<'a> StepParser<'a> {
                 let position = self.scanner.position();
                 self.expect_name(position);
                 let name = self.scanner.name(form)?;
-                let stored =
-                    fields::stored(name).map_err(|problem| LanguageError::new(position, problem));
                 self.comma(form)?;
-                Relation::Same(self.scope.value(name, position)?, stored?)
+                Relation::Same(self.scope.value(name, position)?)
             }
         };
         let before = self.relations;
@@ -505,6 +502,9 @@ impl StepContext for StepParser<'_> {
                 self.scanner = scanner;
                 self.call()?
             }
+            _ if is_call && is_compared(scanner.rest()) => {
+                return Err(unknown_name(word, "a function", position));
+            }
             _ if is_call => return misspelled_relation(word, position).map_or(Ok(None), Err),
             _ => return Ok(None),
         };
@@ -578,6 +578,15 @@ pub(super) fn unknown_name(name: &str, expected: &str, position: usize) -> Langu
         _ => suggestion(name, &known),
     };
     LanguageError::new(position, format!("`{}` is not {expected}{meant}", shown(name)))
+}
+
+/// Whether a text begins with what looks like a call before a comparison: `lenght(body)>10`.
+fn is_compared(text: &str) -> bool {
+    let after = text.split_once(')').map_or("", |(_, after)| after);
+    let name = text.split('(').next().unwrap_or(text);
+    !name.is_empty()
+        && name.chars().all(|c| c.is_alphanumeric() || c == '_')
+        && after.trim_start_matches([')', ' ']).starts_with(['<', '>', '='])
 }
 
 /// Without this error, `-decendant(x)` would search for words and keep every record.

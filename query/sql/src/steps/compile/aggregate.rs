@@ -5,7 +5,7 @@
 
 use arrow::datatypes::DataType;
 use datafusion::functions_aggregate::expr_fn::{avg, count, count_distinct, max, min, sum};
-use datafusion::logical_expr::{Expr, ExprFunctionExt as _, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
 
 use super::buckets::{BUCKET, Grouping, UNTIL};
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
@@ -238,10 +238,10 @@ impl Planner<'_> {
         let mut function = built_in.unwrap_or_else(|| fold.call(arguments));
         let filter = call.filter.as_ref().map(|filter| self.condition(plan, filter)).transpose()?;
         let period = context.has_periods.then(|| ident(PERIOD).eq(lit(call.ago_ns)));
-        if let Some(filter) =
-            filter.map(|filter| measured.input(filter)).into_iter().chain(period).reduce(Expr::and)
-        {
-            function = function.filter(filter).build()?;
+        let filter = filter.map(|filter| measured.input(filter)).into_iter().chain(period);
+        // `ExprFunctionExt::filter` would make `count_distinct` a plain count.
+        if let Expr::AggregateFunction(call) = &mut function {
+            call.params.filter = filter.reduce(Expr::and).map(Box::new);
         }
         let result = measured.grouping.add_call(function, fold);
         let kind = match (call.function, value.kind) {

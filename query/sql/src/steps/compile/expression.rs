@@ -78,19 +78,22 @@ impl Planner<'_> {
     /// The value of an expression where a number is expected: `status` is then a status code.
     pub(super) fn number(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
         match expression {
-            Expression::Stored(field)
-                if !field.is_time() && !field.is_duration() && !field.numbers.is_empty() =>
-            {
+            Expression::Stored(field) if field.groups_as_text() && !field.numbers.is_empty() => {
                 Ok(Value::of(plan.read(TableColumn::Scalar(field.numbers.clone())), Kind::Double))
             }
             other => self.value(plan, other),
         }
     }
 
-    /// The numbers of a stored field in an Arrow type, without their unit.
+    /// The numbers of a stored field without their unit, in an Arrow type where one holds them all.
     pub(super) fn stored_numbers(&self, plan: &mut Plan, field: &StoredField) -> Planned<Value> {
         let (value_type, kind) = match self.are_integers(&field.numbers)? {
             true => (ValueType::Int, Kind::Int),
+            // A double would round a large integer.
+            false if has_integers_and_texts(&field.numbers, self.known_fields()?) => {
+                let scalars = plan.read(TableColumn::Scalar(field.numbers.clone()));
+                return Ok(Value::of(scalars, Kind::Double));
+            }
             false => (ValueType::Double, Kind::Double),
         };
         Ok(Value::ordered(plan.read(TableColumn::Value(field.numbers.clone(), value_type)), kind))
@@ -114,7 +117,9 @@ impl Planner<'_> {
         plan: &mut Plan,
         expression: &Expression,
     ) -> Planned<(Expr, Option<Value>)> {
-        if let Expression::Stored(field) = expression {
+        if let Expression::Stored(field) = expression
+            && field.groups_as_text()
+        {
             let values = plan.read(field.values.clone());
             return Ok(match &field.values {
                 TableColumn::Id(ids) => (
@@ -125,7 +130,7 @@ impl Planner<'_> {
             });
         }
         let value = self.value(plan, expression)?;
-        if value.is_ordered {
+        if value.is_ordered && !plan.has_records() {
             return Ok((value.expr, None));
         }
         let expr = plan.extend(value.expr);
@@ -226,6 +231,20 @@ fn stored(plan: &mut Plan, field: &StoredField) -> Value {
 }
 
 fn has_only_integers(field: &Field, known: &FieldCounts) -> bool {
+    !known.more
+        && kinds_of(field, known).is_some_and(|kinds| {
+            !kinds.is_empty() && kinds.iter().all(|kind| *kind == ValueKind::Int)
+        })
+}
+
+fn has_integers_and_texts(fields: &[Field], known: &FieldCounts) -> bool {
+    let kinds: Vec<ValueKind> =
+        fields.iter().filter_map(|field| kinds_of(field, known)).flatten().collect();
+    kinds.contains(&ValueKind::Int) && kinds.contains(&ValueKind::String)
+}
+
+/// The types of the values of an attribute, without null; none if they are not listed.
+fn kinds_of(field: &Field, known: &FieldCounts) -> Option<Vec<ValueKind>> {
     let (keys, places) = match field {
         Field::Attribute(keys) => (keys, vec![&known.attributes]),
         Field::Resource(keys) => (keys, vec![&known.resource]),
@@ -234,11 +253,10 @@ fn has_only_integers(field: &Field, known: &FieldCounts) -> bool {
             keys,
             vec![&known.attributes, &known.resource, &known.scope, &known.events, &known.links],
         ),
-        _ => return false,
+        _ => return None,
     };
     let kinds = places.into_iter().flat_map(|place| kinds(keys, place));
-    let mut kinds = kinds.filter(|kind| *kind != ValueKind::Empty).peekable();
-    !known.more && kinds.peek().is_some() && kinds.all(|kind| kind == ValueKind::Int)
+    Some(kinds.filter(|kind| *kind != ValueKind::Empty).collect())
 }
 
 fn kind_of(value: &Scalar<'_>) -> Kind {

@@ -16,7 +16,7 @@ use needle_storage::{RecordColumn, TableColumn};
 
 use crate::columns::{ColumnKind, NamedColumn};
 use crate::steps::journeys::Seeds;
-use crate::steps::tree::ColumnId;
+use crate::steps::tree::{ColumnId, Step};
 use crate::table_provider::{QuerySource, RecordsTable};
 
 /// The rows after some steps.
@@ -31,6 +31,8 @@ pub(super) struct Plan {
     /// The order of the rows that `expand` made of one.
     pub(super) member_order: Vec<SortExpr>,
     pub(super) columns: HashMap<ColumnId, Value>,
+    /// The steps that have made these columns.
+    pub(super) assignments: Vec<Step>,
     /// The columns of a table, or the fields that steps gave to records. The fields of a `parse`
     /// have no name.
     pub(super) shown: Vec<(Option<String>, Value)>,
@@ -117,6 +119,7 @@ impl Plan {
             order: Vec::new(),
             member_order: Vec::new(),
             columns: HashMap::new(),
+            assignments: Vec::new(),
             shown: Vec::new(),
             related: HashMap::new(),
             is_within_relation: false,

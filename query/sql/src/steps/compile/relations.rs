@@ -59,8 +59,8 @@ impl Planner<'_> {
         for related in relations {
             match &related.relation {
                 Relation::Journey(kinship) => of_journeys.push((related, *kinship)),
-                Relation::Same(key, field) => {
-                    let value = self.same(plan, related, key, field)?;
+                Relation::Same(key) => {
+                    let value = self.same(plan, related, key)?;
                     plan.related.insert(address(related), value);
                 }
             }

@@ -14,9 +14,13 @@ use super::aggregate::{CallContext, Measured};
 use super::plan::Plan;
 use super::planner::{Planned, Planner, numbered};
 use super::relations::{entry_bytes, looked_up, value_of_none};
+use crate::error::refused;
 use crate::limits::SAME_KEYS_FEW;
-use crate::steps::compute::{Operation, Values, holds};
-use crate::steps::tree::{AggregateCall, AggregateFunction, Expression, Related, StoredField};
+use crate::steps::compute::{Values, holds};
+use crate::steps::tree::{
+    AggregateCall, AggregateFunction, ColumnId, Expression, Output, Part, Related, Step,
+    StoredField,
+};
 
 impl Planner<'_> {
     /// The column with the value of the relation.
@@ -25,22 +29,22 @@ impl Planner<'_> {
         plan: &mut Plan,
         related: &Related,
         key: &Expression,
-        field: &StoredField,
     ) -> Planned<Expr> {
-        // A value that a step has made is compared with the typed value of the field.
-        let is_stored = matches!(key, Expression::Stored(_));
-        let key_of = |plan: &mut Plan, value: &Expression| -> Planned<Expr> {
-            let value =
-                if is_stored { self.key(plan, value)?.0 } else { self.value(plan, value)?.expr };
-            Ok(plan.extend(if is_stored { value } else { Operation::Identity.of(vec![value]) }))
+        let (own_key, _) = self.key(plan, key)?;
+        let wanted = match key {
+            Expression::Stored(field) => {
+                self.few_keys(plan, own_key.clone())?.and_then(|keys| having(field, &keys))
+            }
+            _ => None,
         };
-        let own_key = key_of(plan, key)?;
-        let wanted = self.few_keys(plan, own_key.clone())?.and_then(|keys| having(field, &keys));
         let others = Plan::of_records(wanted.unwrap_or(Predicate::All), plan.range);
         let mut others = self.related_records(related, others)?;
+        for step in steps_that_make(key, &plan.assignments)? {
+            self.add(&mut others, step)?;
+        }
 
         let mut measured = Measured::default();
-        let other_key = measured.input(key_of(&mut others, &Expression::Stored(field.clone()))?);
+        let other_key = measured.input(self.key(&mut others, key)?.0);
         measured.grouping.keys.push(other_key.clone());
         let count = AggregateCall {
             function: AggregateFunction::Count,
@@ -90,6 +94,36 @@ impl Planner<'_> {
         })?;
         Ok((keys.len() <= SAME_KEYS_FEW).then_some(keys))
     }
+}
+
+/// The steps that give a record its key, in their order.
+fn steps_that_make<'s>(key: &Expression, assignments: &'s [Step]) -> Planned<Vec<&'s Step>> {
+    let (mut needed, mut steps) = (Vec::new(), Vec::new());
+    let note = |part: Part<'_>, needed: &mut Vec<ColumnId>| {
+        if let Part::Value(Expression::Column(column)) = part {
+            needed.push(*column);
+        }
+        true
+    };
+    key.visit(&mut |part| note(part, &mut needed));
+    for step in assignments.iter().rev() {
+        let (Step::Set(Output { column, .. })
+        | Step::Expand(Output { column, .. })
+        | Step::Parse { column, .. }) = step
+        else {
+            continue;
+        };
+        if needed.contains(column) {
+            if !step.is_row_by_row() {
+                return Err(refused(
+                    "the field of `same` depends on other records: make it without a relation or a total",
+                ));
+            }
+            step.visit(&mut |part| note(part, &mut needed));
+            steps.insert(0, step);
+        }
+    }
+    Ok(steps)
 }
 
 /// A predicate that the indexes can answer, for at least the records with one of some keys.

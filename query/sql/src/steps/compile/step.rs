@@ -30,11 +30,14 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    fn add(&self, plan: &mut Plan, step: &Step) -> Planned<()> {
+    pub(super) fn add(&self, plan: &mut Plan, step: &Step) -> Planned<()> {
         if let Step::Where(condition) = step {
             return self.keep(plan, condition);
         }
         self.relate(plan, &|visit| step.visit(visit))?;
+        if matches!(step, Step::Set(_) | Step::Parse { .. } | Step::Expand(_)) {
+            plan.assignments.push(step.clone());
+        }
         match step {
             Step::Set(output) => {
                 let value = self.output(plan, output)?;

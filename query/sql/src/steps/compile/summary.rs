@@ -206,12 +206,10 @@ fn numbers(aggregation: &Aggregation) -> Option<Option<&StoredField>> {
 fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
     match aggregation.groups.as_slice() {
         [] => Some(None),
-        [
-            Output {
-                value: Expression::Stored(StoredField { values: TableColumn::Text(facet), .. }),
-                ..
-            },
-        ] => Some(Some(facet.clone())),
+        [Output { value: Expression::Stored(field), .. }] if field.groups_as_text() => {
+            let TableColumn::Text(facet) = &field.values else { return None };
+            Some(Some(facet.clone()))
+        }
         _ => None,
     }
 }

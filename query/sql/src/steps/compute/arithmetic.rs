@@ -128,6 +128,7 @@ pub(super) fn of_number(
 pub(super) fn compare(left: &Scalar<'_>, comparison: Comparison, right: &Scalar<'_>) -> bool {
     let as_texts = || Some(left.text()?.cmp(&right.text()?));
     let order: Option<Ordering> = match (left, right) {
+        (Scalar::Bool(_), _) | (_, Scalar::Bool(_)) if comparison != Comparison::Equal => None,
         // Two ids of many digits may be one double.
         (Scalar::Text(_), Scalar::Text(_)) if comparison == Comparison::Equal => as_texts(),
         _ if quantity(left).is_none() && quantity(right).is_none() => as_texts(),

@@ -2,7 +2,7 @@
 //!
 //! The fields of a row are one binary value: [`FIELDS`], and then each name and its scalar.
 
-use needle_storage::model::{Number, Scalar};
+use needle_storage::model::{Number, Scalar, Value};
 use regex::Regex;
 use serde_json::Value as Json;
 
@@ -98,7 +98,17 @@ pub(super) fn member<'a>(bytes: &'a [u8], name: &str, bytes_max: usize) -> Scala
         return member(&fields.bytes, name, bytes_max).into_owned();
     }
     let named = encoded_fields(bytes).filter(|(other, _)| *other == name.as_bytes());
-    named.last().map_or(Scalar::Null, |(_, value)| Scalar::decode(value))
+    named.last().map_or_else(|| object(bytes, name), |(_, value)| Scalar::decode(value))
+}
+
+/// The object of the fields whose names begin with a name and a dot; null if there is none.
+fn object(bytes: &[u8], name: &str) -> Scalar<'static> {
+    let members = encoded_fields(bytes).filter_map(|(path, value)| {
+        let key = path.strip_prefix(name.as_bytes())?.strip_prefix(b".")?;
+        Some((String::from_utf8_lossy(key).into_owned(), Scalar::decode(value).to_value()))
+    });
+    let members: Vec<_> = members.collect();
+    if members.is_empty() { Scalar::Null } else { Scalar::of_value(&Value::Map(members)) }
 }
 
 /// The members of a list, also of one that is written as text. Another value is its own member.
