@@ -74,8 +74,8 @@ async function assertInert(name) {
     const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
     const hidden = [];
     while (walker.nextNode()) {
-      // What is typed stays what it is.
-      if (walker.currentNode.parentElement?.tagName === "TEXTAREA") continue;
+      // What is typed stays what it is, also in the colours that lie below the query box.
+      if (walker.currentNode.parentElement?.closest("textarea, .query-colors")) continue;
       const text = walker.currentNode.nodeValue ?? "";
       if (interpreted.test(text)) hidden.push(JSON.stringify(text.slice(0, 120)));
     }

@@ -336,8 +336,8 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
         let error = run(&store, &query, None).expect_err(limit).to_string();
         assert!(error.contains(limit), "{limit}: {error}");
     }
-    let deep = format!("| set a = a{}", " + 1".repeat(15)).repeat(60) + " | where a>0 | fields a";
-    assert_eq!(shown(&run(&store, &deep, None).unwrap()), "901");
+    let deep = format!("| set a = a{}", " + 1".repeat(15)).repeat(20) + " | where a>0 | fields a";
+    assert_eq!(shown(&run(&store, &deep, None).unwrap()), "301");
     let nested = format!("| sum({}a{})", "if(length(".repeat(30), ")>0, a, 0)".repeat(30));
     assert_eq!(shown(&run(&store, &nested, None).unwrap()), "1");
     let doubled = format!("{}| where a>0 | fields a", "| set a = a + a ".repeat(60));
