@@ -54,7 +54,20 @@ pub(crate) fn answer(
     };
     let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
     services.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(ServicesAnswer { services, seconds, notes: Vec::new(), completeness })
+    let notes = note_on_unmatched_requests(&services).into_iter().collect();
+    Ok(ServicesAnswer { services, seconds, notes, completeness })
+}
+
+/// A query may match records of a service, but none of those that stand for its requests.
+fn note_on_unmatched_requests(services: &[ServiceSummary]) -> Option<String> {
+    let has_none = |it: &&ServiceSummary| it.requests.source.is_some() && it.requests.count == 0;
+    services.iter().find(has_none).map(|service| {
+        format!(
+            "the query matches records of {}, but none that stands for a request: to count the \
+             requests that have such a record, write is:request | where journey(...)",
+            service.name
+        )
+    })
 }
 
 /// The scan for all records between two times that match a predicate.

@@ -114,13 +114,11 @@ impl RequestStats {
         sources: BTreeMap<String, RequestSource>,
     ) -> BTreeMap<String, RequestSummary> {
         let mut tallies: BTreeMap<String, Tally> = self.tallies.into_iter().collect();
-        let times = tallies.values().filter_map(|tally| tally.times);
-        let found = times.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
-        let covered = covered_time((reader.start, reader.end), found, reader.snapshot);
-        let seconds = covered.end.since(covered.start).max(1) as f64 / 1e9;
         let summary = |(name, source): (String, RequestSource)| {
-            let Tally { requests, failed, durations, .. } =
+            let Tally { requests, failed, durations, times, .. } =
                 tallies.remove(&name).unwrap_or_default();
+            let covered = covered_time((reader.start, reader.end), times, reader.snapshot);
+            let seconds = covered.end.since(covered.start).max(1) as f64 / 1e9;
             let summary = RequestSummary {
                 source: Some(source),
                 count: requests,

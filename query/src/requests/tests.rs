@@ -227,12 +227,25 @@ fn the_rate_of_requests_is_that_of_a_pipe() {
     for second in 100..=110 {
         records.of("cart", second).span(SpanKind::SERVER, [second as u8, 1, 0], 1, false);
     }
-    records.of("cron", 0).log("", 0, false, "");
+    records.of("cron", 0).log("req-7f3a9c1e", 0, false, "");
     let store = records.stored();
     for range in [(None, None), (Some(at(90)), None), (Some(at(105)), Some(at(125)))] {
         let rate = services(&store, "", range).services[0].requests.rate;
-        assert_eq!(row(&store, "is:request | rate()", range).unwrap(), [rate], "{range:?}");
+        let of_pipe = row(&store, "service:cart is:request | rate()", range).unwrap();
+        assert_eq!(of_pipe, [rate], "{range:?}");
     }
+}
+
+#[test]
+fn a_query_that_matches_no_request_of_a_service_gets_a_note() {
+    let mut records = Records::new();
+    records.of("mail", 1).log("req-7f3a9c1e", 0, false, "tier='free'");
+    records.of("mail", 2).log("req-7f3a9c1e", 0, false, "duration_ms=5");
+    let store = records.stored();
+    assert!(services(&store, "", (None, None)).notes.is_empty());
+    assert!(services(&store, "tier:free", (None, None)).notes[0].contains("records of mail"));
+    let suggested = services(&store, "is:request | where journey(tier:free)", (None, None));
+    assert_eq!(suggested.services[0].requests.count, 1);
 }
 
 #[test]

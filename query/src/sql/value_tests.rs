@@ -171,6 +171,15 @@ fn the_names_of_the_query_language_are_columns() {
 }
 
 #[test]
+fn an_attribute_that_hides_the_durations_of_logs_gets_a_note() {
+    let store = TestStore::of(&[log("duration", "12"), log("duration_ms", "2000")]);
+    let notes = |text| answer(&store.source(), &Executor::new(64 << 20), text).unwrap().notes;
+    assert!(notes("SELECT max(duration) FROM logs")[0].contains("use duration_ns"));
+    assert!(notes("SELECT max(duration_ns) FROM logs").is_empty());
+    check(&store, &[("SELECT max(duration), max(duration_ns) FROM logs", "12,2000000000")]);
+}
+
+#[test]
 fn functions_read_json() {
     let json = r#"{"a":{"$ref":[7,1.5,"x\"y",true,null]},"n":10}"#;
     let store = TestStore::of(&[Row { text: json, ..log("k", "1") }, log("k", "2")]);

@@ -32,6 +32,15 @@ it("makes a series of each group, the largest first, with gaps where there is no
   ]);
 });
 
+it("draws no line across buckets without a row", () => {
+  const rows = ["00", "01", "05"].map((minute) => [`2026-01-01T00:${minute}:00Z`, 1]);
+  const columns: [string, string][] = [
+    ["time", "timestamp"],
+    ["count", "int"],
+  ];
+  expect(timeSeriesOf(answer(columns, rows))?.series[0]?.values).toEqual([1, 1, null, 1]);
+});
+
 it("tells numbers from groups by the roles that the query gives them", () => {
   const table = answer(
     [

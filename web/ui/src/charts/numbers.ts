@@ -46,9 +46,8 @@ export function columnsOf({ columns, rows }: TableAnswer, roles?: Roles): Column
 export function timeSeriesOf(answer: TableAnswer, columns = columnsOf(answer)): TimeSeries | null {
   const { time, groups, numbers } = columns;
   if (time < 0 || numbers.length === 0) return null;
-  const xs = [...new Set(answer.rows.map((row) => Date.parse(String(row[time])) / 1000))].sort(
-    (a, b) => a - b,
-  );
+  const times = new Set(answer.rows.map((row) => Date.parse(String(row[time])) / 1000));
+  const xs = withBreaks([...times].sort((a, b) => a - b));
   const places = new Map(xs.map((x, i) => [x, i]));
   const series = new Map<string, Series>();
   for (const row of answer.rows) {
@@ -65,6 +64,14 @@ export function timeSeriesOf(answer: TableAnswer, columns = columnsOf(answer)): 
   const sum = ({ values }: Series) => values.reduce<number>((all, value) => all + (value ?? 0), 0);
   const all = [...series.values()].sort((a, b) => sum(b) - sum(a));
   return { xs, series: all.slice(0, SERIES_MAX), left: Math.max(0, all.length - SERIES_MAX) };
+}
+
+/** Adds a time without values behind each bucket that has no next one, so that lines end there. */
+function withBreaks(times: number[]): number[] {
+  const gaps = times.slice(1).map((time, i) => time - (times[i] ?? time));
+  const width = gaps.reduce((least, gap) => Math.min(least, gap), Infinity);
+  // A day may have 23 or 25 hours.
+  return times.flatMap((time, i) => ((gaps[i] ?? 0) > 1.5 * width ? [time, time + width] : [time]));
 }
 
 /**
