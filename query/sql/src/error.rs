@@ -4,6 +4,11 @@ use datafusion::common::{DataFusionError, SchemaError};
 use datafusion::sql::sqlparser::parser::ParserError;
 use needle_storage::ReadError;
 
+use crate::limits::COMPUTED_BYTES_MAX;
+
+/// The resource of a function that exceeds [`COMPUTED_BYTES_MAX`]. No setting raises that limit.
+pub(crate) const COMPUTED_VALUES: &str = "the values of a step";
+
 /// Why a statement or an aggregation failed. A position is a byte offset in the statement.
 #[derive(Debug)]
 pub enum SqlError {
@@ -54,6 +59,13 @@ pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
     let span = error.diagnostic().and_then(|known| known.span);
     let place = span.map(|span| (span.start.line, span.start.column));
     match error.find_root() {
+        DataFusionError::ResourcesExhausted(what) if what == COMPUTED_VALUES => {
+            SqlError::TooLarge(format!(
+                "a step makes more than {} MiB of values of one batch of rows: make shorter texts \
+                 or lists, or select fewer records",
+                COMPUTED_BYTES_MAX >> 20
+            ))
+        }
         DataFusionError::ResourcesExhausted(_) => SqlError::TooLarge(
             "the result needs more memory than allowed (query.sql_memory_bytes_max): use a \
              shorter time range, fewer groups or columns, or add a LIMIT to a sorted result"

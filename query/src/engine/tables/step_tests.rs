@@ -330,7 +330,7 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
         (format!("| set a = 1 | where {}", "a:1 ".repeat(2_000)), "more than 1024 values"),
         (
             format!("{}| max(length(a))", "| set a = concat(a, a, a, a) ".repeat(30)),
-            "sql_memory_bytes_max",
+            "more than 128 MiB",
         ),
     ] {
         let error = run(&store, &query, None).expect_err(limit).to_string();

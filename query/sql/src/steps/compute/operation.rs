@@ -9,7 +9,7 @@ use arrow::array::{
 };
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Field, TimeUnit};
-use datafusion::common::{DataFusionError, Result, ScalarValue, resources_err};
+use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{Expr, lit};
 use needle_storage::model::{Number, Scalar, ScalarBuilder};
@@ -22,6 +22,7 @@ use super::calendar::{Calendar, Windows};
 use super::column::Values;
 use super::text_format::{FieldWriter, member, members};
 use super::text_functions;
+use crate::error::COMPUTED_VALUES;
 use crate::limits::COMPUTED_BYTES_MAX;
 use crate::steps::tree::{Function, TextFormat};
 
@@ -138,7 +139,11 @@ struct Made(usize);
 impl Made {
     fn add(&mut self, bytes: usize) -> Result<()> {
         self.0 = self.0.saturating_add(bytes);
-        if self.0 > COMPUTED_BYTES_MAX { resources_err!("the values of a step") } else { Ok(()) }
+        if self.0 > COMPUTED_BYTES_MAX {
+            Err(DataFusionError::ResourcesExhausted(COMPUTED_VALUES.to_owned()))
+        } else {
+            Ok(())
+        }
     }
 }
 
