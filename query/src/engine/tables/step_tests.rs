@@ -7,7 +7,7 @@ use needle_storage::model::{
 
 use crate::table::Cell;
 use crate::test_store::{SECOND, TestStore};
-use crate::{AggregateRequest, Query, QueryError, Table};
+use crate::{AggregateRequest, HistogramRequest, Query, QueryError, SearchRequest, Table};
 
 /// 2026-10-24T00:00:00Z, the day before the clocks of Berlin go back.
 const DAY: u64 = 1_792_800_000;
@@ -221,7 +221,6 @@ fn buckets_can_be_filled_widened_moved_and_local() {
         "#,
     );
     check(&records, None, "| count(ago 1h) => error: has no start");
-    check(&records, Some((2, 1)), "| count() => error: swap them");
     let hours = [21, 22, 46, 47].map(|hour| of(hour * 3_600, "a"));
     check(
         &hours,
@@ -248,6 +247,22 @@ fn a_rate_is_that_of_the_time_that_is_covered() {
         Some((50, 125)),
         "| rate() every 1m => @0 1.0; @60 1.0; @120 1.0\n| rate() => 1.0",
     );
+}
+
+#[test]
+fn a_time_range_that_ends_before_its_start_is_refused() {
+    let store = TestStore::of_records(&[log(1, "x", "{}")]);
+    let (engine, tenant) = (store.engine(), Tenant::default());
+    let (start, end) = (Some(at(2)), Some(at(1)));
+    let search = SearchRequest { start, end, limit: 1, ..SearchRequest::default() };
+    let histogram = HistogramRequest { start, end, ..HistogramRequest::default() };
+    for error in [
+        run(&store, "| count()", Some((2, 1))).unwrap_err(),
+        store.runtime.block_on(engine.search(&tenant, search)).unwrap_err(),
+        store.runtime.block_on(engine.histogram(&tenant, histogram)).unwrap_err(),
+    ] {
+        assert!(error.to_string().contains("swap them"), "{error}");
+    }
 }
 
 #[test]
