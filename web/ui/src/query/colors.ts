@@ -1,5 +1,5 @@
-// Divides the text in the query box into coloured pieces. While the description of the latest text
-// is under way, that of an earlier text keeps its colours around what was changed.
+// Divides the text in the query box into coloured pieces. Until the server has described the latest
+// text, its unchanged beginning and end keep the colours of the previous one.
 
 import type { QueryToken } from "../api";
 import type { Query } from "./described";

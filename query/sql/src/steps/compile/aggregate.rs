@@ -145,7 +145,7 @@ impl Planner<'_> {
         windows: &Windows,
         ago_ns: i64,
     ) -> Planned<Measured> {
-        // A call of another period has no rows here, but all periods have the same inputs.
+        // A union needs equal columns, so each period computes the inputs of all calls.
         self.relate(plan, &|visit| aggregation.visit(visit))?;
         let mut measured =
             Measured { inputs: vec![lit(ago_ns).alias(PERIOD)], ..Measured::default() };
