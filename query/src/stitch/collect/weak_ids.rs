@@ -135,9 +135,8 @@ impl<'a> Use<'a> {
     fn is_continued_by(&self, record: RecordRef<'_>, writer: &Writer<'a>, repeats: bool) -> bool {
         let is_known = self.writers.contains(writer);
         let gap_max_ns = if is_known { WEAK_ID_GAP_IN_PROCESS_NS } else { WEAK_ID_GAP_NS };
-        let is_during = |end: UnixNanos| record.time().since(end) <= UNNAMED_CLOCK_ERROR_MAX_NS;
         let has_lost_context =
-            || writer.service != self.first.service && self.spans_end.is_some_and(is_during);
+            || writer.service != self.first.service && self.is_running_at(record);
         let is_other = if repeats {
             self.has_long_id && long_ids(record).next().is_some()
         } else {
@@ -146,6 +145,17 @@ impl<'a> Use<'a> {
         !writer.is_replica_of(&self.first)
             && record.time().since(self.end) <= gap_max_ns
             && !is_other
+    }
+
+    /// Whether a record is written before the last span has ended.
+    fn is_running_at(&self, record: RecordRef<'_>) -> bool {
+        self.spans_end.is_some_and(|end| record.time().since(end) <= UNNAMED_CLOCK_ERROR_MAX_NS)
+    }
+
+    /// Ranks the uses that a record may continue. A callee writes in many requests, so a running
+    /// span counts more than its earlier lines.
+    fn evidence(&self, record: RecordRef<'_>, writer: &Writer<'a>) -> impl Ord + use<> {
+        (self.first == *writer, self.is_running_at(record), self.writers.contains(writer), self.end)
     }
 }
 
@@ -185,7 +195,7 @@ fn divide<'a>(records: &[RecordRef<'a>], repeats: bool) -> (Vec<usize>, Vec<Use<
         let found = known.or_else(|| {
             let open = uses.len().saturating_sub(WEAK_ID_USES_OPEN_MAX)..uses.len();
             let continued = open.filter(|&at| uses[at].is_continued_by(record, &writer, repeats));
-            continued.max_by_key(|&at| (uses[at].writers.contains(&writer), uses[at].end))
+            continued.max_by_key(|&at| uses[at].evidence(record, &writer))
         });
         let number = found.unwrap_or_else(|| {
             uses.push(Use {

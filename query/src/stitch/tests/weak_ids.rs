@@ -48,6 +48,19 @@ fn a_counter_gathers_its_own_request_and_no_other() {
 }
 
 #[test]
+fn the_line_of_a_callee_belongs_to_the_request_that_runs() {
+    let mut shop = Shop::default();
+    for n in 1..=4 {
+        let start = i64::from(n) * 30_000;
+        shop.span("web", SpanKind::SERVER, 1, 0, start, start + 100).of_trace(n).request("req-1a");
+        shop.log("db", start + 50, &format!("of {n}")).request("req-1a");
+    }
+    for n in 1..=4 {
+        assert_eq!(bodies(&shop.journey(&trace(n).to_string())), [format!("of {n}")]);
+    }
+}
+
+#[test]
 fn a_counter_of_very_many_requests_still_gathers_each() {
     let mut shop = own("req-1a");
     for n in 2..100 {
