@@ -1,6 +1,7 @@
 //! Counts what the parsers of one query have read, and refuses a query that exceeds a limit.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::error::LanguageError;
@@ -12,10 +13,14 @@ use crate::limits::{PIPE_PARTS_MAX, QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_T
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     depth: Cell<usize>,
+    /// The depth of the deepest operand of the present chain of operators.
+    deepest: Cell<usize>,
     terms: Cell<usize>,
     patterns: Cell<usize>,
     parts: Cell<usize>,
     marks: RefCell<Vec<Mark>>,
+    /// Fields of steps that a relation names, and does not see.
+    unseen: RefCell<BTreeSet<String>>,
     /// The position at which an editor asks what can stand there, and the answers so far.
     asked_at: Option<usize>,
     expected: RefCell<Vec<Expected>>,
@@ -24,11 +29,22 @@ pub(super) struct Progress {
 impl Progress {
     /// Enters parentheses, or the operand of an operator.
     pub(super) fn descend(&self, position: usize) -> Result<(), LanguageError> {
-        count(&self.depth, QUERY_DEPTH_MAX, position, || {
-            format!(
-                "parentheses and operators are nested deeper than {QUERY_DEPTH_MAX}: remove some"
-            )
-        })
+        self.deepest.set(self.deepest.get().max(self.depth.get() + 1));
+        count(&self.depth, QUERY_DEPTH_MAX, position, too_deep)
+    }
+
+    /// Reads a chain such as `a + b + c`.
+    pub(super) fn chain<T>(&self, read: impl FnOnce() -> T) -> T {
+        let outer = self.deepest.replace(self.depth.get());
+        let chain = read();
+        self.deepest.set(self.deepest.get().max(outer));
+        chain
+    }
+
+    /// Enters the next operand of a chain. Its operator moves the earlier ones a level down.
+    pub(super) fn next_in_chain(&self, position: usize) -> Result<(), LanguageError> {
+        count(&self.deepest, QUERY_DEPTH_MAX, position, too_deep)?;
+        self.descend(position)
     }
 
     /// Leaves some levels.
@@ -66,6 +82,26 @@ impl Progress {
         marks.extend((!range.is_empty()).then_some(Mark { range, kind }));
     }
 
+    /// Notes which of the fields that steps have made stand in the query from a position on.
+    pub(super) fn note_unseen(&self, query: &str, start: usize, made: &[String]) {
+        let marks = self.marks.borrow();
+        let later = marks.iter().rev().take_while(|mark| mark.range.start >= start);
+        let names = later.filter(|mark| mark.kind == MarkKind::Field);
+        let names = names.map(|mark| query[mark.range.clone()].to_owned());
+        self.unseen.borrow_mut().extend(names.filter(|name| made.contains(name)));
+    }
+
+    /// The notes for the answer.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let note = |name| {
+            format!(
+                "within a relation, `{name}` is the stored field, not the one that a step has set: \
+                 test what the step has read instead"
+            )
+        };
+        self.unseen.borrow().iter().map(note).collect()
+    }
+
     /// The end of the last mark.
     pub(super) fn marked_end(&self) -> usize {
         self.marks.borrow().last().map_or(0, |mark| mark.range.end)
@@ -95,6 +131,10 @@ impl Progress {
     pub(super) fn into_expected(self) -> Vec<Expected> {
         self.expected.into_inner()
     }
+}
+
+fn too_deep() -> String {
+    format!("parentheses and operators are nested deeper than {QUERY_DEPTH_MAX}: remove some")
 }
 
 fn count(

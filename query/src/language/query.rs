@@ -74,6 +74,7 @@ impl Query {
             };
             steps.remove(0);
         }
+        let notes = translation.note().into_iter().chain(translation.hints.clone());
         let query = Query {
             translation: translation.clone(),
             filter,
@@ -82,7 +83,7 @@ impl Query {
             first_dependent,
             filter_end,
             patterns_at,
-            notes: translation.note().into_iter().chain(translation.hints.clone()).collect(),
+            notes: notes.chain(progress.notes()).collect(),
         };
         match patterns_at {
             Some(position) if query.makes_table() => Err(LanguageError::new(

@@ -339,6 +339,7 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
     for (query, limit) in [
         (format!("| sum({}a{})", "(".repeat(100), ")".repeat(100)), "deeper than 64"),
         (format!("| sum(a{})", " + a".repeat(5_000)), "deeper than 64"),
+        (format!("| sum((a{0}){0})", " + a".repeat(40)), "deeper than 64"),
         (format!("| where {}x{}", "child(".repeat(1_000), ")".repeat(1_000)), "deeper than 64"),
         (format!("{}| count()", "| set a = a ".repeat(100)), "more than 64 steps"),
         (format!("| where {}", "child(x) ".repeat(40)), "more than 32 relations"),
@@ -357,4 +358,12 @@ fn a_query_that_is_too_large_is_refused_with_its_limit() {
     assert_eq!(shown(&run(&store, &nested, None).unwrap()), "1");
     let doubled = format!("{}| where a>0 | fields a", "| set a = a + a ".repeat(60));
     assert_eq!(shown(&run(&store, &doubled, None).unwrap()), (1_i64 << 60).to_string());
+}
+
+#[test]
+fn a_note_says_that_a_relation_does_not_see_the_field_of_a_step() {
+    let notes = |text| Query::parse(text).unwrap().notes().to_vec();
+    let unseen = notes("| parse '<v> order <o>' | where v:placed -same(o, v:paid)");
+    assert!(unseen.len() == 1 && unseen[0].contains("`v` is the stored field"), "{unseen:?}");
+    assert!(notes("| parse '<v> order <o>' | where v:placed -same(o, paid)").is_empty());
 }

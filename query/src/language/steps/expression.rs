@@ -98,15 +98,16 @@ impl<'a> StepParser<'a> {
         operators: &[(char, Function)],
         operand: fn(&mut Self) -> Parsed<Expression>,
     ) -> Parsed<Expression> {
-        let (mut value, mut levels) = (operand(self)?, 0);
-        while let Some((_, function)) = operators.iter().find(|(sign, _)| self.scanner.sign(*sign))
-        {
-            self.scanner.progress.descend(self.scanner.at - 1)?;
-            levels += 1;
-            value = Expression::Call(function.clone(), vec![value, operand(self)?]);
-        }
-        self.scanner.progress.ascend(levels);
-        Ok(value)
+        let progress = self.scanner.progress;
+        progress.chain(|| {
+            let mut value = operand(self)?;
+            while let Some((_, function)) = operators.iter().find(|it| self.scanner.sign(it.0)) {
+                progress.next_in_chain(self.scanner.at - 1)?;
+                value = Expression::Call(function.clone(), vec![value, operand(self)?]);
+                progress.ascend(1);
+            }
+            Ok(value)
+        })
     }
 
     fn operand(&mut self) -> Parsed<Expression> {
@@ -305,13 +306,14 @@ impl<'a> StepParser<'a> {
                 Relation::Same(self.scope.value(name, position)?)
             }
         };
-        let before = self.relations;
+        let (before, start) = (self.relations, self.scanner.at);
         let (condition, _) = self.within(Scope::default(), CallTarget::Column, |parser| {
             match parser.scanner.rest().starts_with('|') {
                 true => Ok(Condition::Stored(Predicate::All)),
                 false => parser.condition(ConditionEnd::Pipe, form),
             }
         })?;
+        self.scanner.progress.note_unseen(self.scanner.query, start, &self.scope.made_names());
         if !self.scanner.sign('|') {
             self.count_relations(1, position)?;
             return Ok(Expression::Related(Arc::new(Related { relation, condition, call: None })));
