@@ -1,6 +1,8 @@
 //! Makes one query of the arguments and flags of `needle grep`, and asks whether it names an id.
 
+use anyhow::bail;
 use needle_query::{Query, certain_ids, regex_text};
+use needle_storage::predicate::Predicate;
 
 use super::super::arguments::{parse_query, parse_typed};
 use super::super::client::Client;
@@ -19,11 +21,15 @@ pub(super) fn whole(command: &GrepCommand) -> anyhow::Result<String> {
     let expressions = expressions.collect::<Vec<_>>().join(" OR ");
     let searched = parse_query(&typed.text_with(&[expressions]))?;
     let selection = command.selection.conditions();
+    let text = searched.translated_text();
+    let has_only_steps =
+        Query::pipe_position(text).is_some_and(|pipe| matches!(text[..pipe].trim(), "" | "*"));
     Ok(match searched.filter() {
         _ if !command.invert_match => searched.text_with(&selection),
-        needle_storage::predicate::Predicate::All => {
-            parse_query(&searched.text_with(&selection))?.inverted_text()
+        _ if has_only_steps => {
+            bail!("-v inverts the query before its pipe, and there is none: write `| where -(...)`")
         }
+        Predicate::All => parse_query(&searched.text_with(&selection))?.inverted_text(),
         _ => parse_query(&searched.inverted_text())?.text_with(&selection),
     })
 }
@@ -66,5 +72,7 @@ mod tests {
             let command = Arguments::parse_from([&["needle"], arguments].concat()).grep;
             assert_eq!(whole(&command).unwrap(), query);
         }
+        let nothing_to_invert = Arguments::parse_from(["needle", "-v", "| where a"]).grep;
+        assert!(whole(&nothing_to_invert).unwrap_err().to_string().contains("| where -("));
     }
 }
