@@ -91,8 +91,17 @@ pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
             diagnostic.span.map(|span| (span.start.line, span.start.column)),
             text,
         ),
-        other => placed(sentence(&other.message()), place, text),
+        other => placed(with_hint(sentence(&other.message())), place, text),
     }
+}
+
+/// The `status` of a span stays a text where a statement passes it on.
+fn with_hint(message: String) -> String {
+    let is_status = |status| message.contains(&format!("Cannot cast string '{status}'"));
+    if ["unset", "ok", "error"].into_iter().any(is_status) {
+        return format!("{message}; for the status code of a span, select status_code");
+    }
+    message
 }
 
 /// Removes the backtrace and line breaks.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use datafusion::common::Result;
-use datafusion::common::tree_node::TreeNode as _;
+use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::execution::SessionState;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionContext;
@@ -21,7 +21,7 @@ use tokio::runtime::Runtime;
 use crate::cancellation::{with_cancellation, with_turns};
 use crate::distributed::{Nodes, QueryPeers};
 use crate::error::{self, SqlError, refused};
-use crate::limits::{CANCEL_POLL_MS, SQL_SCANS_MAX};
+use crate::limits::{CANCEL_POLL_MS, DISTRIBUTED_DEPTH_MAX, SQL_SCANS_MAX};
 use crate::rows::{Rows, plain};
 use crate::session::{self, QueryMemoryPool};
 use crate::table_provider::{QuerySource, RecordsExec};
@@ -197,7 +197,9 @@ async fn distributed_rows(
     // Only plans with one scan: a join on another node could not be cancelled.
     let stays_here = |step: &LogicalPlan| match step {
         Aggregate(_) | Distinct(_) | Filter(_) | Limit(_) | Projection(_) | Sort(_)
-        | SubqueryAlias(_) | TableScan(_) | Window(_) => Ok(false),
+        | SubqueryAlias(_) | TableScan(_) | Window(_) => {
+            Ok(step.expressions().iter().any(|it| is_deeper(it, DISTRIBUTED_DEPTH_MAX)))
+        }
         _ => Ok(true),
     };
     if plan.exists(stays_here)? {
@@ -209,6 +211,18 @@ async fn distributed_rows(
     } else {
         Ok(None)
     }
+}
+
+fn is_deeper(expression: &Expr, levels: usize) -> bool {
+    let Some(below) = levels.checked_sub(1) else { return true };
+    let walked = expression.apply_children(|operand| {
+        Ok(if is_deeper(operand, below) {
+            TreeNodeRecursion::Stop
+        } else {
+            TreeNodeRecursion::Continue
+        })
+    });
+    matches!(walked, Ok(TreeNodeRecursion::Stop))
 }
 
 async fn collect(

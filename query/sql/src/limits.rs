@@ -4,6 +4,15 @@
 pub(crate) const SQL_BYTES_MAX: usize = 32 << 10;
 /// Depth of nested expressions and queries in an SQL statement.
 pub(crate) const SQL_DEPTH_MAX: usize = 50;
+/// Depth of the operators of an expression. As many conditions such as `id = 'r-123' OR` fill a
+/// statement.
+pub(crate) const SQL_OPERATORS_DEPTH_MAX: usize = 2_000;
+/// Tables and SELECTs of an SQL statement.
+pub(crate) const SQL_RELATIONS_MAX: usize = 500;
+/// The stack on which a statement is parsed, planned and run. Unused pages cost nothing.
+pub(crate) const SQL_STACK_BYTES: usize = 128 << 20;
+/// Depth of the expressions that other nodes compute. Their threads have the usual stack.
+pub(crate) const DISTRIBUTED_DEPTH_MAX: usize = 64;
 /// Table scans of an SQL statement. Each scan has its own threads.
 pub(crate) const SQL_SCANS_MAX: usize = 32;
 /// Threads that read one table for one query.

@@ -57,6 +57,20 @@ pub(crate) fn of_key(place: KeyPlace, key: &str, known: &FieldCounts) -> NamedCo
     NamedColumn { name: columns::key_name(place, key), column, values }
 }
 
+/// The column with the numbers in the places of `status`.
+pub(crate) fn of_status_code(name: &str, places: &[Field], known: &FieldCounts) -> NamedColumn {
+    let codes: Vec<Field> = places.iter().filter(|it| **it != Field::Status).cloned().collect();
+    let present: Vec<_> =
+        codes.iter().filter_map(|it| narrowed(it, Signal::Spans, known)).collect();
+    let places = if present.is_empty() { codes } else { present };
+    let (column, mut values) = typed(places, known);
+    // Some clients send the code as a text.
+    if let (TableColumn::Text(_), ColumnKind::Attribute { is_mixed, .. }) = (&column, &mut values) {
+        *is_mixed = true;
+    }
+    NamedColumn { name: name.to_owned(), column, values }
+}
+
 /// A place without the parts in which no record has a value, so that they are not read.
 fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field> {
     let is_within = |within, keys| known.may_hold_within(within, keys, false);
@@ -136,6 +150,6 @@ fn kinds(field: &Field, known: &FieldCounts) -> Vec<ValueKind> {
     parts.into_iter().flat_map(|counts| columns::kinds(keys, counts)).collect()
 }
 
-fn is_number(kind: ValueKind) -> bool {
+pub(crate) fn is_number(kind: ValueKind) -> bool {
     matches!(kind, ValueKind::Int | ValueKind::Double)
 }

@@ -49,6 +49,19 @@ pub(crate) fn push_filter(condition: &Expr, columns: &[NamedColumn]) -> Option<P
     })
 }
 
+/// A chain stays one list, because the threads of a scan walk predicates recursively.
+fn both(one: Predicate, other: Predicate) -> Predicate {
+    let mut all = if let Predicate::And(all) = one { all } else { vec![one] };
+    all.push(other);
+    Predicate::And(all)
+}
+
+pub(crate) fn either(one: Predicate, other: Predicate) -> Predicate {
+    let mut any = if let Predicate::Or(any) = one { any } else { vec![one] };
+    any.push(other);
+    Predicate::Or(any)
+}
+
 struct Columns<'a>(&'a [NamedColumn]);
 
 type TranslatedFilter = Option<(Predicate, bool)>;
@@ -80,7 +93,7 @@ impl Columns<'_> {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::And, right }) => {
                 match (self.predicate(left), self.predicate(right)) {
                     (Some((one, one_exact)), Some((other, other_exact))) => {
-                        Some((Predicate::And(vec![one, other]), one_exact && other_exact))
+                        Some((both(one, other), one_exact && other_exact))
                     }
                     (one, other) => one.or(other).map(|(predicate, _)| (predicate, false)),
                 }
@@ -88,7 +101,7 @@ impl Columns<'_> {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
                 let ((one, one_exact), (other, other_exact)) =
                     (self.predicate(left)?, self.predicate(right)?);
-                Some((Predicate::Or(vec![one, other]), one_exact && other_exact))
+                Some((either(one, other), one_exact && other_exact))
             }
             Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
                 let (column, operator, literal) = self.compared(left, *op, right)?;

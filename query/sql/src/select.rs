@@ -13,33 +13,47 @@ use crate::columns::{self, ColumnKind, KeyPlace, NamedColumn};
 use crate::error::{self, SqlError};
 use crate::execute::{self, Executor};
 use crate::journey_tables::{self, NODES};
+use crate::limits::SQL_STACK_BYTES;
 use crate::names::{self, NameResolver};
 use crate::numbers::Widening;
 use crate::rows::{Rows, kind_of};
 use crate::statement::{self, AttributeKeys, StatementKind, TableUse};
+use crate::status_codes::{self, STATUS, STATUS_CODE};
 use crate::table_provider::{QuerySource, RecordsTable};
-use crate::{planning, session, syntax, window_functions};
+use crate::{hidden_names, planning, session, syntax, window_functions};
 
-/// Runs a statement.
+/// Runs a statement. Returns its rows, and notes on what its names mean.
 pub fn run_statement(
     source: &QuerySource,
     executor: &Executor,
     text: &str,
     resolver: NameResolver,
-) -> Result<Rows, SqlError> {
-    match statement::read(text)? {
-        StatementKind::Tables => Ok(Rows::of_texts(
+) -> Result<(Rows, Vec<String>), SqlError> {
+    stacker::grow(SQL_STACK_BYTES, || answer(source, executor, text, resolver))
+}
+
+fn answer(
+    source: &QuerySource,
+    executor: &Executor,
+    text: &str,
+    resolver: NameResolver,
+) -> Result<(Rows, Vec<String>), SqlError> {
+    let described = match statement::read(text)? {
+        StatementKind::Rows(statement) => {
+            return rows(source, executor, text, *statement, resolver);
+        }
+        StatementKind::Tables => Rows::of_texts(
             ["table"],
             Signal::ALL
                 .map(Signal::as_str)
                 .into_iter()
                 .chain([NODES])
                 .map(|name| [name.to_owned()]),
-        )),
-        StatementKind::Columns(signal) => columns_of(source, signal, resolver),
-        StatementKind::Rows(statement) => rows(source, executor, text, *statement, resolver),
-        StatementKind::NodeColumns => Ok(journey_tables::describe_nodes()),
-    }
+        ),
+        StatementKind::Columns(signal) => columns_of(source, signal, resolver)?,
+        StatementKind::NodeColumns => journey_tables::describe_nodes(),
+    };
+    Ok((described, Vec::new()))
 }
 
 /// The names and types of a table's columns: those of all records, then the attribute keys in use.
@@ -66,14 +80,20 @@ fn rows(
     text: &str,
     mut statement: Statement,
     resolver: NameResolver,
-) -> Result<Rows, SqlError> {
+) -> Result<(Rows, Vec<String>), SqlError> {
     syntax::replace_arrows(&mut statement);
+    status_codes::replace(&mut statement);
     let (mut keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
-    let names_journey_id = statement::take_journey_id(&mut statement, &mut keys);
+    hidden_names::add_joined_names(&mut statement, &mut keys);
     let known = known_fields(source, &keys, &tables)?;
-    if !keys.is_empty() || names_journey_id {
+    if !keys.is_empty() {
         statement::expand_wildcards(&mut statement);
     }
+    let journey_column = hidden_names::take_journey_column(&mut keys, &tables, &known);
+    let notes = [
+        hidden_names::note_on_journey_id(&keys).filter(|_| journey_column.is_none()),
+        hidden_names::note_on_duration(&keys, &tables, &known),
+    ];
     let columns_of = |signal| table_columns(signal, &keys, &tables, &known, resolver);
     let mut widening = Widening::default();
     loop {
@@ -81,8 +101,7 @@ fn rows(
             let failed = |error| error::of(&error, text);
             let context = session::context(&executor.memory).map_err(failed)?;
             register(&context, source, &columns_of).map_err(failed)?;
-            journey_tables::register(&context, source, executor, names_journey_id)
-                .map_err(failed)?;
+            journey_tables::register(&context, source, executor, journey_column).map_err(failed)?;
             let plan = planning::plan(&context, &statement, widening).await.map_err(failed)?;
             let reads = SQLOptions::new()
                 .with_allow_ddl(false)
@@ -94,7 +113,7 @@ fn rows(
         });
         match rows.as_ref().err().and_then(|error| widening.after(error)) {
             Some(wider) => widening = wider,
-            None => return rows,
+            None => return Ok((rows?, notes.into_iter().flatten().collect())),
         }
     }
 }
@@ -137,6 +156,9 @@ fn table_columns(
 ) -> Vec<NamedColumn> {
     let named = keys.iter().filter_map(|(place, key)| match place {
         KeyPlace::Either if is_taken(signal, key, tables) => None,
+        KeyPlace::Either if key == STATUS_CODE => {
+            (signal == Signal::Spans).then(|| names::of_status_code(key, &resolver(STATUS), known))
+        }
         KeyPlace::Either => names::of_name(signal, key, &resolver(key), known),
         _ => Some(names::of_key(*place, key, known)),
     });

@@ -13,8 +13,9 @@ use needle_storage::model::Signal;
 
 use crate::columns::{self, KeyPlace};
 use crate::error::{self, SqlError};
-use crate::journey_tables::{JOURNEY_ID, NODES};
+use crate::journey_tables::NODES;
 use crate::limits::{SQL_BYTES_MAX, SQL_DEPTH_MAX};
+use crate::size;
 use crate::walk::{Part, walk};
 
 /// The supported kinds of statements.
@@ -60,6 +61,7 @@ pub(crate) fn read(text: &str) -> Result<StatementKind, SqlError> {
 
 fn statement_kind(mut statement: Statement) -> Result<StatementKind, SqlError> {
     if let Some(query) = query_of(&mut statement) {
+        size::check(query)?;
         reads_only(query)?;
         return Ok(StatementKind::Rows(Box::new(statement)));
     }
@@ -80,9 +82,7 @@ fn described(name: &ObjectName) -> Result<StatementKind, SqlError> {
     let text = name.to_string();
     match signal(&text) {
         Some(signal) => Ok(StatementKind::Columns(signal)),
-        None if text.trim_matches('"').eq_ignore_ascii_case(NODES) => {
-            Ok(StatementKind::NodeColumns)
-        }
+        None if is_nodes(&text) => Ok(StatementKind::NodeColumns),
         None => Err(error::refused(format!("there is no table {text}: use logs, spans or nodes"))),
     }
 }
@@ -108,10 +108,14 @@ fn shown_table(options: &ShowStatementOptions) -> Result<StatementKind, SqlError
 }
 
 /// The signal whose table has this name.
-fn signal(name: &str) -> Option<Signal> {
+pub(crate) fn signal(name: &str) -> Option<Signal> {
     Signal::ALL
         .into_iter()
         .find(|signal| name.trim_matches('"').eq_ignore_ascii_case(signal.as_str()))
+}
+
+fn is_nodes(name: &str) -> bool {
+    name.trim_matches('"').eq_ignore_ascii_case(NODES)
 }
 
 /// Checks that a query only reads. Otherwise, a common table expression could insert rows, and
@@ -123,7 +127,7 @@ fn reads_only(query: &mut Query) -> Result<(), SqlError> {
             Part::Statement => true,
             Part::Query(query) => !is_read_only(&query.body) || !query.locks.is_empty(),
             Part::Select(select) => select.into.is_some(),
-            Part::Expression(_) => false,
+            _ => false,
         };
     });
     if writes { Err(not_supported()) } else { Ok(()) }
@@ -162,6 +166,8 @@ pub(crate) fn keys(statement: &mut Statement) -> AttributeKeys {
 pub(crate) struct TableUse {
     /// The tables that it names.
     pub(crate) signals: Vec<Signal>,
+    /// Whether it names the table `nodes`.
+    pub(crate) has_nodes: bool,
     /// The names without a table, if a SELECT reads several tables.
     pub(crate) unqualified: BTreeSet<String>,
 }
@@ -175,10 +181,11 @@ pub(crate) fn tables(statement: &mut Statement) -> TableUse {
             let joined = select.from.iter().flat_map(|from| &from.joins).map(|join| &join.relation);
             let all: Vec<_> = select.from.iter().map(|from| &from.relation).chain(joined).collect();
             is_joined |= all.len() > 1;
-            tables.signals.extend(all.into_iter().filter_map(|relation| match relation {
-                TableFactor::Table { name, .. } => signal(&name.to_string()),
-                _ => None,
-            }));
+            for relation in all {
+                let TableFactor::Table { name, .. } = relation else { continue };
+                tables.signals.extend(signal(&name.to_string()));
+                tables.has_nodes |= is_nodes(&name.to_string());
+            }
         }
         Part::Expression(Expr::Identifier(name)) => _ = tables.unqualified.insert(plain_name(name)),
         _ => {}
@@ -208,21 +215,20 @@ fn key_of(expression: &Expr) -> Option<(KeyPlace, String)> {
 }
 
 /// The planner converts names without quotes to lower case.
-fn plain_name(name: &Ident) -> String {
+pub(crate) fn plain_name(name: &Ident) -> String {
     if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
 }
 
-/// Removes `journey_id` from the keys of a statement, and says whether the statement names it.
-pub(crate) fn take_journey_id(statement: &mut Statement, keys: &mut AttributeKeys) -> bool {
-    let mut is_named = keys.remove(&(KeyPlace::Either, JOURNEY_ID.to_owned()));
-    let Some(query) = query_of(statement) else { return is_named };
+/// Whether a join of a statement has a name after USING.
+pub(crate) fn is_joined_using(statement: &mut Statement, name: &str) -> bool {
+    let mut is_named = false;
+    let Some(query) = query_of(statement) else { return false };
     walk(query, &mut |part| {
         let Part::Select(select) = part else { return };
         for join in select.from.iter().flat_map(|from| &from.joins) {
             // The names after USING are no expressions. They end the text of a join.
             let text = join.to_string().to_lowercase();
-            is_named |=
-                text.rsplit_once("using").is_some_and(|(_, names)| names.contains(JOURNEY_ID));
+            is_named |= text.rsplit_once("using").is_some_and(|(_, names)| names.contains(name));
         }
     });
     is_named
@@ -280,7 +286,7 @@ pub(crate) fn expand_wildcards(statement: &mut Statement) {
             shadowed.extend(tables.map(|table| table.alias.name.value.to_lowercase()));
         }
         Part::Select(select) => expand_wildcard(select, &shadowed),
-        Part::Statement | Part::Expression(_) => {}
+        _ => {}
     });
 }
 

@@ -4,7 +4,9 @@
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{Expr, Query, Select, Statement, VisitMut, VisitorMut};
+use datafusion::sql::sqlparser::ast::{
+    Expr, Query, Select, Statement, TableFactor, VisitMut, VisitorMut,
+};
 
 /// A part of a statement. An expression is visited after its operands, the others before their
 /// parts.
@@ -12,6 +14,11 @@ pub(crate) enum Part<'a> {
     Statement,
     Query(&'a mut Query),
     Select(&'a mut Select),
+    /// The end of a query or a SELECT.
+    End,
+    Table,
+    /// An expression before its operands.
+    ExpressionStart(&'a Expr),
     Expression(&'a mut Expr),
 }
 
@@ -42,6 +49,22 @@ impl VisitorMut for Walker<'_> {
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Infallible> {
         self.call(Part::Select(select))
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Infallible> {
+        self.call(Part::End)
+    }
+
+    fn post_visit_select(&mut self, _: &mut Select) -> ControlFlow<Infallible> {
+        self.call(Part::End)
+    }
+
+    fn pre_visit_table_factor(&mut self, _: &mut TableFactor) -> ControlFlow<Infallible> {
+        self.call(Part::Table)
+    }
+
+    fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Infallible> {
+        self.call(Part::ExpressionStart(expression))
     }
 
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Infallible> {

@@ -6,8 +6,6 @@ mod tests;
 mod value_tests;
 
 use needle_sql::{Executor, QuerySource, SqlError, run_statement};
-use needle_storage::model::ValueKind;
-use needle_storage::predicate::duration_keys;
 
 use crate::error::QueryError;
 use crate::language::{LanguageError, in_query, nearest, places};
@@ -20,30 +18,12 @@ pub(crate) fn answer(
     executor: &Executor,
     text: &str,
 ) -> Result<Table, QueryError> {
-    let rows = run_statement(source, executor, text, |name| places(name).unwrap_or_default())
-        .map_err(|error| query_error(error, text))?;
+    let (rows, notes) =
+        run_statement(source, executor, text, |name| places(name).unwrap_or_default())
+            .map_err(|error| query_error(error, text))?;
     let mut table = Table::new(rows, completeness(&source.coverage()));
-    table.notes.extend(note_on_duration(source, text));
+    table.notes.extend(notes);
     Ok(table)
-}
-
-/// In `logs`, an attribute `duration` with numbers keeps its name, and so hides the durations that
-/// other logs state.
-fn note_on_duration(source: &QuerySource, statement: &str) -> Option<String> {
-    let words = || statement.split(|c: char| !c.is_alphanumeric() && c != '_');
-    let has_word = |wanted: &str| words().any(|word| word.eq_ignore_ascii_case(wanted));
-    (has_word("duration") && has_word("logs")).then_some(())?;
-    let (known, _) = source.snapshot.known_fields(&|| source.is_cancelled()).ok()?;
-    let numbers = [ValueKind::Int, ValueKind::Double].map(|kind| char::from(kind.letter()));
-    let has_numbers = known.attributes.get("duration")?.keys().any(|kind| numbers.contains(kind));
-    let other =
-        duration_keys().find(|key| *key != "duration" && known.attributes.contains_key(*key))?;
-    has_numbers.then(|| {
-        format!(
-            "in logs, `duration` is the attribute of that name, whose numbers have no unit: use \
-             duration_ns for the durations that logs state, as in `{other}`"
-        )
-    })
 }
 
 /// Converts an error in the statement `text`.

@@ -476,6 +476,30 @@ fn a_statement_stops_when_it_is_cancelled() {
 }
 
 #[test]
+fn a_long_chain_is_answered_or_refused_with_its_limit() {
+    let store = shop();
+    let alternatives = |count| (0..count).map(|n| format!(" OR body='{n}'")).collect::<String>();
+    for statement in [
+        format!("SELECT 1{}", "+1".repeat(500)),
+        format!("SELECT count(*) FROM logs WHERE true{}", alternatives(1_000)),
+        format!("SELECT count(*) FROM (SELECT 1{})", " UNION ALL SELECT 1".repeat(300)),
+    ] {
+        assert!(run(&store, &statement).is_ok(), "{}", &statement[..40]);
+    }
+    for (start, part, limit) in [
+        ("SELECT 1", "+1", "2000 operators"),
+        ("SELECT 1", "::int", "2000 operators"),
+        ("SELECT body", "[1]", "2000 operators"),
+        ("VALUES(1)", "UNION VALUES(1)", "500 tables"),
+        ("SELECT 1 FROM logs", ",a", "500 tables"),
+    ] {
+        let statement = format!("{start}{}", part.repeat(32_000 / part.len()));
+        let error = run(&store, &statement).expect_err(part).to_string();
+        assert!(error.contains(limit), "{part}: {error}");
+    }
+}
+
+#[test]
 fn the_number_of_table_scans_is_limited() {
     let store = shop();
     let often = vec!["SELECT count(*) FROM logs"; 40].join(" UNION ALL ");

@@ -171,6 +171,31 @@ fn the_names_of_the_query_language_are_columns() {
 }
 
 #[test]
+fn the_status_of_a_span_is_its_code_beside_a_number() {
+    let with = |key, json| Row { attributes: log(key, json).attributes, ..span(7) };
+    let store = TestStore::of(&[
+        with("http.response.status_code", "503"),
+        with("http.status_code", "\"404\""),
+        span(7),
+        log("status", "500"),
+    ]);
+    let of_spans = |condition| format!("SELECT count(*) FROM spans s WHERE {condition}");
+    check(
+        &store,
+        &[
+            (&of_spans("status >= 500"), "1"),
+            (&of_spans("400 < s.status AND status = 'unset'"), "2"),
+            (&of_spans("status IN (404, 1) OR status BETWEEN 500 AND 599"), "2"),
+            (&of_spans("EXISTS (SELECT 1 FROM logs WHERE status = 500) AND status = 404"), "1"),
+            ("SELECT status FROM logs CROSS JOIN spans WHERE status = 503", "unset"),
+            ("SELECT * FROM (SELECT count(*) AS status FROM spans) WHERE status > 2", "3"),
+            ("WITH spans AS (SELECT 7 AS status) SELECT * FROM spans WHERE status = 7", "7"),
+        ],
+    );
+    check(&TestStore::of(&[span(7)]), &[(&of_spans("status >= 500"), "0")]);
+}
+
+#[test]
 fn an_attribute_that_hides_the_durations_of_logs_gets_a_note() {
     let store = TestStore::of(&[log("duration", "12"), log("duration_ms", "2000")]);
     let notes = |text| answer(&store.source(), &Executor::new(64 << 20), text).unwrap().notes;

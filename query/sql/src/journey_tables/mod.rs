@@ -22,20 +22,22 @@ use records::WithJourneyId;
 pub(crate) use scan::JOURNEY_ID;
 use scan::Journeys;
 
-/// Registers `nodes` beside the tables of records. These get `journey_id` only if the statement
-/// names it, so that `*` does not stitch journeys.
+/// Registers `nodes` beside the tables of records. These get the id of their journey only if the
+/// statement names this column, so that `*` does not stitch journeys.
 pub(crate) fn register(
     context: &SessionContext,
     source: &QuerySource,
     executor: &Executor,
-    names_journey_id: bool,
+    journey_column: Option<&'static str>,
 ) -> Result<()> {
     let Some(tables) = source.journeys.clone() else { return Ok(()) };
     let journeys = Journeys { source: source.clone(), executor: executor.clone(), tables };
-    for name in Signal::ALL.map(Signal::as_str).into_iter().filter(|_| names_journey_id) {
-        if let Some(records) = context.deregister_table(name)? {
-            context
-                .register_table(name, Arc::new(WithJourneyId::new(records, journeys.clone())))?;
+    for name in Signal::ALL.map(Signal::as_str) {
+        if let Some(column) = journey_column
+            && let Some(records) = context.deregister_table(name)?
+        {
+            let table = WithJourneyId::new(records, column, journeys.clone());
+            context.register_table(name, Arc::new(table))?;
         }
     }
     context.register_table(NODES, Arc::new(NodesTable(journeys))).map(drop)

@@ -89,7 +89,7 @@ fn bound(condition: &Expr) -> Option<RowCondition> {
 
 /// Records of which each journey with a matching node has one.
 fn seeds_of(filters: &[Expr]) -> Seeds {
-    if let Some(predicate) = filters.iter().find_map(carriers) {
+    if let Some(predicate) = filters.iter().find_map(|filter| carriers(JOURNEY_ID, filter)) {
         return Seeds { predicate, start: None, end: None };
     }
     let mut seeds = Seeds { predicate: Predicate::All, start: None, end: None };

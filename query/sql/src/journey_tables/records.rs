@@ -13,7 +13,7 @@ use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::{Predicate, RecordSet};
 use needle_storage::{RecordColumn, ScanPartition, TableColumn, TableScan};
 
-use super::scan::{self, JOURNEY_ID, Journeys, Sender, carriers};
+use super::scan::{self, Journeys, Sender, carriers};
 use crate::error::SqlError;
 use crate::memory_charge::MemoryCharge;
 use crate::named_journeys::Seeds;
@@ -23,15 +23,21 @@ use crate::table_provider::RecordsTable;
 pub(crate) struct WithJourneyId {
     /// A [`RecordsTable`].
     records: Arc<dyn TableProvider>,
+    /// The name of the added column.
+    column: &'static str,
     journeys: Journeys,
     schema: SchemaRef,
 }
 
 impl WithJourneyId {
-    pub(crate) fn new(records: Arc<dyn TableProvider>, journeys: Journeys) -> WithJourneyId {
+    pub(crate) fn new(
+        records: Arc<dyn TableProvider>,
+        column: &'static str,
+        journeys: Journeys,
+    ) -> WithJourneyId {
         let mut fields = records.schema().fields().to_vec();
-        fields.push(Arc::new(Field::new(JOURNEY_ID, DataType::Utf8, true)));
-        WithJourneyId { records, journeys, schema: Arc::new(Schema::new(fields)) }
+        fields.push(Arc::new(Field::new(column, DataType::Utf8, true)));
+        WithJourneyId { records, column, journeys, schema: Arc::new(Schema::new(fields)) }
     }
 }
 
@@ -62,8 +68,8 @@ impl TableProvider for WithJourneyId {
         let records = self.records.downcast_ref::<RecordsTable>().expect("a table of records");
         let mut wanted = records.table_scan(Some(&places), filters);
         wanted.columns.push(TableColumn::Record(RecordColumn::RecordId));
-        let (journeys, carriers) = (self.journeys.clone(), filters.iter().find_map(carriers));
-        let reader = Reader { journeys, wanted, position, carriers };
+        let carriers = filters.iter().find_map(|filter| carriers(self.column, filter));
+        let reader = Reader { journeys: self.journeys.clone(), wanted, position, carriers };
         scan::plan(schema, limit, move |send| reader.read(send))
     }
 
@@ -73,7 +79,8 @@ impl TableProvider for WithJourneyId {
     ) -> Result<Vec<TableProviderFilterPushDown>> {
         let of_records = self.records.supports_filters_pushdown(filters)?;
         let pushed = filters.iter().zip(of_records).map(|(filter, of_records)| {
-            carriers(filter).map_or(of_records, |_| TableProviderFilterPushDown::Inexact)
+            carriers(self.column, filter)
+                .map_or(of_records, |_| TableProviderFilterPushDown::Inexact)
         });
         Ok(pushed.collect())
     }

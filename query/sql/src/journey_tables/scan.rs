@@ -19,6 +19,7 @@ use crate::error::SqlError;
 use crate::execute::Executor;
 use crate::limits::SCAN_BATCHES_WAITING;
 use crate::named_journeys::JourneyTables;
+use crate::pushdown::either;
 use crate::table_provider::QuerySource;
 
 /// The name of the column with the id of a journey.
@@ -93,9 +94,9 @@ impl PartitionStream for JourneyScan {
     }
 }
 
-/// For a condition that lists values of `journey_id`, the records that carry one of these ids.
-pub(super) fn carriers(condition: &Expr) -> Option<Predicate> {
-    let is_id = |side: &Expr| matches!(side, Expr::Column(column) if column.name == JOURNEY_ID);
+/// For a condition that lists ids of journeys in a column, the records that carry one of them.
+pub(super) fn carriers(name: &str, condition: &Expr) -> Option<Predicate> {
+    let is_id = |side: &Expr| matches!(side, Expr::Column(column) if column.name == name);
     let carries = |value: &Expr| {
         let test = IdTest::of(IdKind::Any, value.as_literal()?.try_as_str()??);
         Some(Predicate::Id(test.unwrap_or_else(IdTest::nothing)))
@@ -105,7 +106,7 @@ pub(super) fn carriers(condition: &Expr) -> Option<Predicate> {
             carries(right)
         }
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
-            Some(Predicate::Or(vec![carriers(left)?, carriers(right)?]))
+            Some(either(carriers(name, left)?, carriers(name, right)?))
         }
         Expr::InList(InList { expr, list, negated: false }) if is_id(expr) => {
             list.iter().map(carries).collect::<Option<_>>().map(Predicate::Or)

@@ -1,0 +1,50 @@
+//! Refuses a statement that is too deep for DataFusion, which walks expressions and plans
+//! recursively. The parser limits only parentheses: it reads `a + b + c`, unions and joins in a
+//! loop, and each of their parts is one level deeper.
+
+use datafusion::sql::sqlparser::ast::{Expr, Query, SetExpr};
+
+use crate::error::{SqlError, refused};
+use crate::limits::{SQL_OPERATORS_DEPTH_MAX, SQL_RELATIONS_MAX};
+use crate::walk::{Part, walk};
+
+pub(crate) fn check(query: &mut Query) -> Result<(), SqlError> {
+    let (mut depth, mut deepest, mut relations) = (0, 0, 0);
+    walk(query, &mut |part| match part {
+        Part::ExpressionStart(expression) => {
+            depth += levels_of(expression);
+            deepest = deepest.max(depth);
+        }
+        Part::Expression(expression) => depth -= levels_of(expression),
+        Part::Query(query) => relations += operands(&query.body) + query.pipe_operators.len(),
+        Part::Table => relations += 1,
+        Part::Statement | Part::Select(_) | Part::End => {}
+    });
+    if deepest > SQL_OPERATORS_DEPTH_MAX {
+        return Err(refused(format!(
+            "an expression has more than {SQL_OPERATORS_DEPTH_MAX} operators in a row: use IN, or \
+             split it up"
+        )));
+    }
+    if relations > SQL_RELATIONS_MAX {
+        return Err(refused(format!(
+            "the statement has more than {SQL_RELATIONS_MAX} tables and SELECTs: split it up"
+        )));
+    }
+    Ok(())
+}
+
+fn levels_of(expression: &Expr) -> usize {
+    match expression {
+        Expr::CompoundFieldAccess { access_chain, .. } => access_chain.len(),
+        _ => 1,
+    }
+}
+
+/// The number of SELECTs and lists of values that UNION and similar operators join.
+fn operands(body: &SetExpr) -> usize {
+    match body {
+        SetExpr::SetOperation { left, right, .. } => operands(left) + operands(right),
+        _ => 1,
+    }
+}
