@@ -3,12 +3,12 @@
 //! A large journey is stitched from the outlines of its records: what tells where they belong,
 //! without what they say. Only the records of the requested page are read completely.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hasher as _;
 use std::ops::Range;
 use std::sync::Arc;
 
-use needle_storage::model::{IdTerm, Log, Record, RecordId, SpanId, TraceId};
+use needle_storage::model::{CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
 use needle_storage::{
     Coverage, ExcludedRecords, FoundRecords, HeaderProjection, ReadError, RecordPlace, Search,
     Snapshot,
@@ -73,6 +73,8 @@ pub(crate) struct JourneyOutline {
     terms: Vec<IdTerm>,
     records_found: u64,
     pub(crate) failures: Vec<String>,
+    /// Limits that were reached, in words.
+    pub(crate) cut: Vec<String>,
 }
 
 /// The journey of an id, stitched from the outlines of its records. `None` when nothing carries the
@@ -86,6 +88,22 @@ pub(crate) fn outline(
     let mut collected = read_collected(read, id, whole_max)?;
     let stitched = stitch(id, &mut collected, options, Arc::default());
     Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
+}
+
+/// The ids that identify a journey. Hubs do not, because they belong to many journeys.
+pub(crate) fn ids_of(journey: &Journey) -> Vec<CanonicalId> {
+    let hubs: HashSet<CanonicalId> =
+        journey.hubs.iter().filter_map(|hub| CanonicalId::of(&hub.id)).collect();
+    let traces = journey.trace_ids.iter().map(|trace_id| CanonicalId::of_trace(*trace_id));
+    let requests = journey
+        .request_ids
+        .iter()
+        .filter_map(|id| CanonicalId::of(id))
+        .filter(|id| !hubs.contains(id));
+    let mut ids: Vec<CanonicalId> = traces.chain(requests).collect();
+    // A journey that was opened by the id of a hub is identified by it.
+    ids.extend(CanonicalId::of(&journey.id).filter(|id| !ids.contains(id)));
+    ids
 }
 
 /// The outlines of all records that an id leads to.
@@ -104,9 +122,9 @@ impl JourneyOutline {
     /// Of lines that were stitched, and what is known of their records as a whole.
     pub(crate) fn of(
         StitchedJourney { journey, records, .. }: StitchedJourney,
-        CollectedRecords { log_bodies, terms, records_found, failures, .. }: CollectedRecords,
+        CollectedRecords { log_bodies, terms, records_found, failures, cut, .. }: CollectedRecords,
     ) -> JourneyOutline {
-        JourneyOutline { journey, records, log_bodies, terms, records_found, failures }
+        JourneyOutline { journey, records, log_bodies, terms, records_found, failures, cut }
     }
 
     /// Whether a later snapshot has the same records of this journey before `until`. No record is

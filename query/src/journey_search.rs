@@ -1,174 +1,205 @@
 //! Finds journeys that contain a matching record. Each journey is listed once, on the page of its
 //! newest match.
+//!
+//! Matches are read in *windows*, newest first. Matches with the same opening id have the same
+//! journey, so a window has only the newest of them. [`bulk`] tells which of its matches share a
+//! journey, and whether that journey has a newer one.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
 
-use needle_storage::model::{CanonicalId, Record, RecordId, UnixNanos};
-use needle_storage::predicate::{IdTest, Predicate};
+use needle_sql::steps::Seeds;
+use needle_storage::model::{Record, RecordId, UnixNanos};
+use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError, Search};
 
-pub(crate) use crate::journey::SearchReader;
-use crate::journey::{self, JourneyOutline};
+use crate::bulk::{self, BulkReader, Detail, opening_id};
+use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
 use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS};
 use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
-use crate::stitch::{StitchOptions, ids_of_record};
+use crate::stitch::StitchOptions;
 use crate::{cursor, first_error, search};
+
+/// A position in the order of records.
+type Place = (UnixNanos, RecordId);
 
 /// The journeys of the records that `wanted` finds, newest first: at most `wanted.limit`, starting
 /// after `wanted.after`.
 pub(crate) fn find(
-    read: &impl SearchReader,
+    read: &(impl SearchReader + BulkReader),
     wanted: &Search,
     now: UnixNanos,
 ) -> Result<JourneysAnswer, ReadError> {
     let limit = wanted.limit.min(JOURNEYS_LIMIT_MAX);
-    let mut page = SearchPage {
-        read,
-        wanted,
-        now,
-        seen: HashSet::new(),
-        journeys: Vec::new(),
-        coverage: Coverage::default(),
-        without_id: 0,
-    };
-    let mut after = wanted.after;
-    let mut next_cursor = None;
-    'pages: loop {
-        let found = read.search(&Search {
-            after,
-            limit: JOURNEYS_SCAN_RECORDS,
-            ascending: false,
-            ..wanted.clone()
-        })?;
-        page.cover(&found.coverage);
-        for record in &found.records {
-            if page.journeys.len() == limit {
-                next_cursor = after.map(|place| cursor::of_record(Order::Descending, place));
-                break 'pages;
-            }
-            page.take(record)?;
-            after = Some(place_of(record));
-        }
-        if !found.more || found.records.is_empty() {
-            break;
-        }
+    let (mut matches, mut listed) = (Matches::new(wanted), Vec::new());
+    let mut window_size = limit;
+    while listed.len() < limit && !matches.is_at_end() {
+        window_size = (2 * window_size).min(JOURNEYS_SCAN_RECORDS);
+        let window = matches.next_window(read, window_size)?;
+        let newest = newest_of_journeys(read, wanted, &window)?;
+        listed.extend(window.into_iter().filter(|found| newest.contains(&found.place)));
     }
-    let mut completeness = search::completeness(&page.coverage);
-    if page.without_id > 0 {
-        completeness.reasons.push(format!(
-            "{} matching records have no id, so they belong to no journey",
-            page.without_id
+    let has_more = listed.len() > limit || !matches.is_at_end();
+    listed.truncate(limit);
+    let last = listed.last().filter(|_| has_more);
+    let ids = listed.iter().map(|found| found.opening_id.as_str());
+    let mut page = page_of(read, ids, now, matches.coverage)?;
+    let without_id = last.map_or(matches.without_id, |last| last.newer_without_id);
+    if without_id > 0 {
+        page.completeness.reasons.push(format!(
+            "{without_id} matching records have no id, so they belong to no journey"
         ));
     }
-    Ok(JourneysAnswer { journeys: page.journeys, next_cursor, notes: Vec::new(), completeness })
+    page.next_cursor = last.map(|last| cursor::of_record(Order::Descending, last.place));
+    Ok(page)
 }
 
-struct SearchPage<'a, R> {
-    read: &'a R,
-    wanted: &'a Search,
-    now: UnixNanos,
-    /// Ids of the journeys that were already found.
-    seen: HashSet<CanonicalId>,
-    journeys: Vec<JourneySummary>,
-    coverage: Coverage,
+/// The newest match with an opening id, from the cursor on.
+struct Match {
+    place: Place,
+    opening_id: String,
+    /// The matches between the cursor and this one that have no id.
+    newer_without_id: usize,
+}
+
+/// Reads the matches of a search, newest first.
+struct Matches {
+    rest: Search,
+    /// Matches that are read, but in no window yet.
+    unused: VecDeque<Record>,
+    has_unread: bool,
+    opening_ids: HashSet<String>,
     without_id: usize,
+    coverage: Coverage,
 }
 
-impl<R: SearchReader> SearchPage<'_, R> {
-    /// Adds the journey of a record, unless it is on this page or on an earlier one.
-    fn take(&mut self, record: &Record) -> Result<(), ReadError> {
-        let ids = ids_of_record(record);
-        let Some(id) = opening_id(record) else {
-            self.without_id += 1;
-            return Ok(());
-        };
-        if ids.iter().any(|id| self.seen.contains(id)) {
-            return Ok(());
+impl Matches {
+    fn new(wanted: &Search) -> Matches {
+        Matches {
+            rest: Search { limit: JOURNEYS_SCAN_RECORDS, ascending: false, ..wanted.clone() },
+            unused: VecDeque::new(),
+            has_unread: true,
+            opening_ids: HashSet::new(),
+            without_id: 0,
+            coverage: Coverage::default(),
         }
-        let options = StitchOptions { inferred: true, corrected: false, now: self.now };
-        let Some(JourneyOutline { journey, .. }) = journey::outline(self.read, &id, options, 0)?
-        else {
-            return Ok(());
-        };
-        let ids = ids_of(&journey);
-        let is_on_earlier_page =
-            self.wanted.after.is_some() && self.newest_match(&ids)? != Some(place_of(record));
-        if !is_on_earlier_page {
-            self.journeys.push(summary(self.read, &journey, &ids)?);
-        }
-        self.seen.extend(ids);
-        Ok(())
     }
 
-    /// The position of the newest match in a journey, which decides on which page the journey is
-    /// listed.
-    fn newest_match(
+    fn is_at_end(&self) -> bool {
+        self.unused.is_empty() && !self.has_unread
+    }
+
+    /// At most `size` matches with new opening ids. It reads only if none is left from the last
+    /// read, because a page may need no more.
+    fn next_window(
         &mut self,
-        ids: &[CanonicalId],
-    ) -> Result<Option<(UnixNanos, RecordId)>, ReadError> {
-        let carries = |id: &CanonicalId| Predicate::Id(IdTest::of_id(id.clone()));
-        let in_journey = Predicate::Or(ids.iter().map(carries).collect());
-        let predicate = Predicate::And(vec![self.wanted.predicate.clone(), in_journey]);
-        let found = self.read.search(&Search {
-            predicate,
-            after: None,
-            limit: 1,
-            ascending: false,
-            ..self.wanted.clone()
-        })?;
-        self.cover(&found.coverage);
-        Ok(found.records.first().map(place_of))
-    }
-
-    fn cover(&mut self, coverage: &Coverage) {
-        self.coverage.shards_searched = self.coverage.shards_searched.max(coverage.shards_searched);
-        for failure in &coverage.failures {
-            if !self.coverage.failures.contains(failure) {
-                self.coverage.failures.push(failure.clone());
+        read: &impl SearchReader,
+        size: usize,
+    ) -> Result<Vec<Match>, ReadError> {
+        if self.unused.is_empty() {
+            let found = read.search(&self.rest)?;
+            self.has_unread = found.more && !found.records.is_empty();
+            self.rest.after = found.records.last().map(place_of);
+            self.coverage.include(found.coverage);
+            self.unused = found.records.into();
+        }
+        let mut window = Vec::new();
+        while window.len() < size
+            && let Some(record) = self.unused.pop_front()
+        {
+            match opening_id(&record) {
+                None => self.without_id += 1,
+                Some(id) if self.opening_ids.insert(id.clone()) => window.push(Match {
+                    place: place_of(&record),
+                    opening_id: id,
+                    newer_without_id: self.without_id,
+                }),
+                Some(_) => {}
             }
         }
+        Ok(window)
     }
 }
 
-fn place_of(record: &Record) -> (UnixNanos, RecordId) {
+fn place_of(record: &Record) -> Place {
     (record.common().time, record.common().record_id)
 }
 
-/// The id that opens the journey of a record: its trace id, or else its first valid request id.
-pub(crate) fn opening_id(record: &Record) -> Option<String> {
-    let common = record.common();
-    let request = || common.request_ids.iter().find(|id| CanonicalId::of(id).is_some()).cloned();
-    common.trace_id.map(|trace_id| trace_id.to_string()).or_else(request)
+/// The place of the newest match in each journey of a window.
+///
+/// A shard that cannot be read may hide a newer match, and then the journey is listed. Stitching
+/// it reports the shard.
+fn newest_of_journeys(
+    read: &impl BulkReader,
+    wanted: &Search,
+    window: &[Match],
+) -> Result<HashSet<Place>, ReadError> {
+    let Some(first) = window.first() else { return Ok(HashSet::new()) };
+    let places = || window.iter().map(|found| found.place);
+    let (newest, newer) = seed_journeys(read, &among(places()), first.place)?;
+    if newer.is_empty() {
+        return Ok(newest);
+    }
+    let mut seeds = among(places().chain(newer));
+    seeds.predicate = Predicate::And(vec![wanted.predicate.clone(), seeds.predicate]);
+    (seeds.start, seeds.end) = (wanted.start, wanted.end);
+    Ok(seed_journeys(read, &seeds, first.place)?.0)
 }
 
-/// The ids that identify a journey. Hubs do not, because they belong to many journeys.
-pub(crate) fn ids_of(journey: &Journey) -> Vec<CanonicalId> {
-    let hubs: HashSet<CanonicalId> =
-        journey.hubs.iter().filter_map(|hub| CanonicalId::of(&hub.id)).collect();
-    let traces = journey.trace_ids.iter().map(|trace_id| CanonicalId::of_trace(*trace_id));
-    let requests = journey
-        .request_ids
-        .iter()
-        .filter_map(|id| CanonicalId::of(id))
-        .filter(|id| !hubs.contains(id));
-    let mut ids: Vec<CanonicalId> = traces.chain(requests).collect();
-    // A journey that was opened by the id of a hub is identified by it.
-    ids.extend(CanonicalId::of(&journey.id).filter(|id| !ids.contains(id)));
-    ids
+fn among(places: impl Iterator<Item = Place>) -> Seeds {
+    let records = places.map(|(time, record_id)| (record_id, time)).collect();
+    Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None }
 }
 
-/// One line of a list, of a journey that has these ids.
-pub(crate) fn summary(
+/// The newest seed of each journey of some seeds, and all their records after a place.
+fn seed_journeys(
+    read: &impl BulkReader,
+    seeds: &Seeds,
+    after: Place,
+) -> Result<(HashSet<Place>, Vec<Place>), ReadError> {
+    let (mut newest, mut newer) = (HashSet::new(), Vec::new());
+    bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
+        for journey in journeys {
+            let members = journey.members.iter().map(|it| (it.is_seed, (it.time, it.record_id)));
+            newest.extend(members.clone().filter(|it| it.0).map(|it| it.1).max());
+            newer.extend(members.map(|it| it.1).filter(|place| *place > after));
+        }
+        Ok(())
+    })?;
+    Ok((newest, newer))
+}
+
+/// A page with the journeys of some ids, without a cursor. `coverage` is that of finding the ids.
+pub(crate) fn page_of<'a>(
     read: &impl SearchReader,
-    journey: &Journey,
-    ids: &[CanonicalId],
-) -> Result<JourneySummary, ReadError> {
-    let summary = summary_without_error(journey);
-    let first_error = if summary.errors > 0 { first_error::of(read, journey, ids)? } else { None };
-    Ok(JourneySummary { first_error, ..summary })
+    ids: impl Iterator<Item = &'a str>,
+    now: UnixNanos,
+    mut coverage: Coverage,
+) -> Result<JourneysAnswer, ReadError> {
+    let options = StitchOptions { inferred: true, corrected: false, now };
+    let (mut journeys, mut limits) = (Vec::new(), Vec::new());
+    for id in ids {
+        let Some(JourneyOutline { journey, failures, cut, .. }) =
+            journey::outline(read, id, options, 0)?
+        else {
+            continue;
+        };
+        coverage.add_failures(failures);
+        limits.extend(cut.into_iter().next());
+        let mut summary = summary_without_error(&journey);
+        if summary.errors > 0 {
+            summary.first_error = first_error::of(read, &journey, &ids_of(&journey))?;
+        }
+        journeys.push(summary);
+    }
+    let note = limits.first().map(|first| {
+        format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
+    });
+    let (notes, completeness) = (note.into_iter().collect(), search::completeness(&coverage));
+    Ok(JourneysAnswer { journeys, next_cursor: None, notes, completeness })
 }
 
-/// The same without the first error, which needs another search.
+/// One line of a list without the first error, which needs another search.
 pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
     let root =
         journey.nodes.iter().find(|node| node.depth == 0 && node.is_span).or(journey.nodes.first());
@@ -187,96 +218,5 @@ pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
         logs: total(|service| service.logs),
         errors: total(|service| service.errors),
         first_error: None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use needle_storage::FoundRecords;
-    use needle_storage::model::SpanKind;
-
-    use super::*;
-    use crate::stitch::tests::builder::{Shop, at, trace};
-
-    impl SearchReader for Shop {
-        fn search(&self, search: &Search) -> Result<FoundRecords, ReadError> {
-            let mut records: Vec<Record> = self
-                .records
-                .iter()
-                .filter(|record| holds(&search.predicate, record))
-                .cloned()
-                .collect();
-            records.sort_by_key(|record| std::cmp::Reverse(place_of(record)));
-            records.retain(|record| search.after.is_none_or(|after| place_of(record) < after));
-            let more = records.len() > search.limit;
-            records.truncate(search.limit);
-            Ok(FoundRecords { records, more, coverage: Coverage::default() })
-        }
-    }
-
-    fn holds(predicate: &Predicate, record: &Record) -> bool {
-        match predicate {
-            Predicate::All => true,
-            Predicate::And(all) => all.iter().all(|predicate| holds(predicate, record)),
-            Predicate::Or(any) => any.iter().any(|predicate| holds(predicate, record)),
-            Predicate::Id(test) => test.ids.iter().any(|id| ids_of_record(record).contains(id)),
-            other => panic!("not needed here: {other:?}"),
-        }
-    }
-
-    fn all(limit: usize, after: Option<(UnixNanos, RecordId)>) -> Search {
-        Search { predicate: Predicate::All, start: None, end: None, ascending: false, after, limit }
-    }
-
-    /// Seven journeys with interleaved records, one journey with two traces, and a log without an
-    /// id.
-    fn shop() -> Shop {
-        let mut shop = Shop::default();
-        for round in 0..3 {
-            for n in 1..=7 {
-                shop.span(
-                    "web",
-                    SpanKind::SERVER,
-                    u64::from(n) + round * 10,
-                    0,
-                    round as i64 * 100 + i64::from(n),
-                    400,
-                )
-                .of_trace(n);
-            }
-        }
-        shop.span("web", SpanKind::SERVER, 99, 0, 50, 60).of_trace(9).request("r-7f3a9c1e");
-        shop.log("auth", 500, "")
-            .request("r-7f3a9c1e")
-            .log("cart", 501, "")
-            .request("r-7f3a9c1e")
-            .of_trace(3)
-            .log("cron", 502, "nothing");
-        shop
-    }
-
-    #[test]
-    fn pages_list_every_journey_once_newest_first() {
-        let shop = shop();
-        let mut listed = Vec::new();
-        let mut after = None;
-        loop {
-            let page = find(&shop, &all(2, after), at(0)).expect("memory does not fail");
-            assert!(page.journeys.len() <= 2);
-            listed.extend(page.journeys.into_iter().map(|journey| journey.id));
-            let Some(next) = page.next_cursor else { break };
-            after = Some(cursor::to_record(Order::Descending, &next).expect("our own"));
-        }
-        let expected: Vec<String> = [3, 7, 6, 5, 4, 2, 1].map(|n| trace(n).to_string()).into();
-        assert_eq!(listed, expected);
-    }
-
-    #[test]
-    fn a_journey_has_a_summary() {
-        let page = find(&shop(), &all(1, None), at(0)).expect("memory does not fail");
-        let journey = &page.journeys[0];
-        assert_eq!((journey.root.as_str(), journey.spans, journey.logs), ("web web 3", 4, 2));
-        assert_eq!(journey.services, ["web", "auth", "cart"]);
-        assert!(page.completeness.reasons[0].starts_with("1 matching records have no id"));
     }
 }

@@ -22,7 +22,7 @@ pub(crate) const ACROSS_TERMS_MAX: usize = 8;
 pub(crate) const ACROSS_RECORDS_MAX: usize = 200;
 pub(crate) const ACROSS_PROBE_CHECKS_MAX: usize = 4_096;
 /// Records that a search for journeys reads at a time.
-pub(crate) const JOURNEYS_SCAN_RECORDS: usize = 512;
+pub(crate) const JOURNEYS_SCAN_RECORDS: usize = if cfg!(test) { 16 } else { 512 };
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.
 pub(crate) const JOURNEYS_LIMIT_MAX: usize = 1_000;
 

@@ -15,8 +15,7 @@ use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, Snapshot,
 use parking_lot::Mutex;
 
 use crate::graph::Visit;
-use crate::journey::{self, JourneyOutline, read_collected};
-use crate::journey_search::ids_of;
+use crate::journey::{self, JourneyOutline, ids_of, read_collected};
 use crate::limits::{
     NEIGHBOR_DISTANCES_NS, NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX, NEIGHBORS_MAX,
     UNCERTAIN_CLOCKS_MAX,

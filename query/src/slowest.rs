@@ -12,12 +12,10 @@ use needle_storage::{ReadError, Search};
 
 use crate::bulk::{self, BulkJourney, BulkReader, Detail, spelling_of};
 use crate::error::QueryError;
-use crate::journey::{self, JourneyOutline, SearchReader};
-use crate::journey_search::{self, ids_of};
+use crate::journey::SearchReader;
+use crate::journey_search;
 use crate::limits::JOURNEYS_LIMIT_MAX;
 use crate::response::JourneysAnswer;
-use crate::search;
-use crate::stitch::StitchOptions;
 
 /// The place of a journey in the list: by duration, then id.
 type Rank = (Reverse<i64>, CanonicalId);
@@ -46,20 +44,10 @@ pub(crate) fn find(
         Ok(())
     })?;
     let next_cursor = page.keys().next_back().filter(|_| has_more).map(cursor_of_rank);
-    let options = StitchOptions { inferred: true, corrected: false, now };
-    let mut journeys = Vec::new();
-    for id in page.values() {
-        if let Some(JourneyOutline { journey, .. }) = journey::outline(read, id, options, 0)? {
-            journeys.push(journey_search::summary(read, &journey, &ids_of(&journey))?);
-        }
-    }
-    journeys.sort_by_key(|journey| Reverse(journey.duration_ns));
-    Ok(JourneysAnswer {
-        journeys,
-        next_cursor,
-        notes: Vec::new(),
-        completeness: search::completeness(&coverage),
-    })
+    let ids = page.values().map(String::as_str);
+    let mut answer = journey_search::page_of(read, ids, now, coverage)?;
+    answer.journeys.sort_by_key(|journey| Reverse(journey.duration_ns));
+    Ok(JourneysAnswer { next_cursor, ..answer })
 }
 
 fn cursor_of_rank((Reverse(duration_ns), id): &Rank) -> String {

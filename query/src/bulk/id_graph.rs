@@ -137,6 +137,13 @@ impl<'a> RawIds<'a> {
         of_trace.into_iter().chain(self.request_ids().filter_map(CanonicalId::of))
     }
 
+    /// All of them as texts, and the low half of the trace id.
+    pub(super) fn texts(self) -> impl Iterator<Item = String> {
+        let of_trace = self.trace_id().map(|trace_id| trace_id.to_string());
+        let half = of_trace.as_ref().map(|digits| digits[digits.len() / 2..].to_owned());
+        of_trace.into_iter().chain(half).chain(self.request_ids().map(str::to_owned))
+    }
+
     /// The id that opens the journey of the records.
     pub(super) fn opening(self) -> Option<String> {
         let request = || self.request_ids().find(|id| CanonicalId::of(id).is_some());

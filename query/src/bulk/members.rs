@@ -10,7 +10,6 @@ use super::groups::{Group, Verdicts};
 use super::id_graph::{GraphRecord, Key};
 use super::reader::{BulkReader, Reading};
 use crate::journey::read_copies;
-use crate::journey_search::opening_id;
 use crate::limits::BULK_CHUNK_RECORDS;
 use crate::response::Hub;
 use crate::stitch::{
@@ -119,6 +118,13 @@ pub(super) fn hubs_of(group: Group<'_>) -> Vec<Hub> {
         Key::Half(_) | Key::Span(_) => None,
     };
     keys.into_iter().filter_map(hub).collect()
+}
+
+/// The id that opens the journey of a record: its trace id, or else its first valid request id.
+pub(crate) fn opening_id(record: &Record) -> Option<String> {
+    let common = record.common();
+    let request = || common.request_ids.iter().find(|id| CanonicalId::of(id).is_some()).cloned();
+    common.trace_id.map(|trace_id| trace_id.to_string()).or_else(request)
 }
 
 /// A spelling of an id that finds it.

@@ -32,7 +32,7 @@ use needle_storage::{ColumnScan, Coverage, ReadError, RecordPlace};
 use crate::limits::BULK_CHUNK_RECORDS;
 use crate::stitch::{CollectedRecords, RecordBits, SourceInterner};
 use groups::{Group, Groups, Verdicts};
-pub(crate) use members::{BulkJourney, spelling_of};
+pub(crate) use members::{BulkJourney, opening_id, spelling_of};
 use members::{OddGroup, hubs_of};
 use periods::Periods;
 pub(crate) use reaching::reaching;

@@ -4,6 +4,8 @@
 //! may be read as one of theirs. A hub is not followed, but it opens a journey of all its records,
 //! so a seed that has a hub may be in the journey of any of these.
 
+use std::collections::{BTreeSet, HashSet};
+
 use needle_sql::steps::Seeds;
 use needle_storage::model::{CanonicalId, SpanId};
 use needle_storage::predicate::RecordSet;
@@ -60,25 +62,18 @@ fn follow_backwards(graph: &mut IdGraph) {
     let records = graph.records.iter().filter(|record| is_reached(record.set));
     let spans = records.filter_map(|record| SpanId::from_bytes(&record.span_id.0));
     let sets = (0..graph.sets.len() as u32).filter(|set| is_reached(*set));
-    let keys = sets.flat_map(|set| graph.keys_of(set)).map(|key| graph.key(*key).0);
-    let own = keys.filter_map(|key| if let Key::Id(id) = key { Some(id.clone()) } else { None });
-    let mut ids: Vec<CanonicalId> = spans.map(|id| CanonicalId::Short(id.0)).chain(own).collect();
-    ids.sort_unstable();
-    ids.dedup();
-    for id in ids {
-        let text = super::members::spelling_of(&id);
-        let unpadded = CanonicalId::of(text.trim_start_matches('0'));
-        for other in CanonicalId::readings(&text).into_iter().chain(unpadded) {
-            let key = graph.intern(Key::Id(other));
-            graph.want(key);
-        }
+    let own = sets.flat_map(|set| graph.raw(set).texts());
+    let texts: BTreeSet<String> = spans.map(|id| id.to_string()).chain(own).collect();
+    for other in texts.iter().flat_map(|text| CanonicalId::read_as(text)) {
+        let key = graph.intern(Key::Id(other));
+        graph.want(key);
     }
 }
 
 /// Whether an id of 64 bits may be the low half of a request id. No index finds such a one.
 fn may_be_cut(graph: &IdGraph) -> bool {
     let whole = graph.variants.iter().filter(|(id, _)| graph.key(*id).1.is_carried);
-    let halves: std::collections::HashSet<u32> = whole.map(|(_, half)| *half).collect();
+    let halves: HashSet<u32> = whole.map(|(_, half)| *half).collect();
     (0..).zip(&graph.keys).any(|(number, (key, state))| {
         let is_random = matches!(key, Key::Id(CanonicalId::Short(bytes)) if bytes[..2] != [0; 2]);
         is_random && state.is_carried && !halves.contains(&number)

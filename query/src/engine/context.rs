@@ -18,7 +18,7 @@ use crate::limits::BULK_GRAPH_BYTES_MAX;
 use crate::prefer_ids::prefer_ids;
 use crate::query_ids::add_carried_words;
 use crate::stitch::{OffsetObservation, RecordVisitor};
-use crate::{bulk, graph, journey, journey_search, neighbor_clocks, search, warnings};
+use crate::{bulk, graph, journey, neighbor_clocks, search, warnings};
 
 /// What one query reads from: a consistent view of the tenant's records.
 #[derive(Clone)]
@@ -114,7 +114,7 @@ impl QueryContext {
     }
 }
 
-impl journey_search::SearchReader for QueryContext {
+impl journey::SearchReader for QueryContext {
     fn search(&self, search: &Search) -> Result<FoundRecords, ReadError> {
         search::before(&self.snapshot, search, self.until, &self.cancelled())
     }

@@ -8,8 +8,7 @@ use needle_storage::model::{
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use crate::journey::{self, JourneyOutline};
-use crate::journey_search::ids_of;
+use crate::journey::{self, JourneyOutline, ids_of};
 use crate::limits::{GRAPH_IDS_MAX, GRAPH_JOURNEYS_MAX};
 use crate::response::{InferredFrom, Journey, Node};
 use crate::stitch::StitchOptions;

@@ -8,8 +8,7 @@ use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use super::inferred::{JourneySample, add_ids};
 use super::{GraphReader, GraphScope};
-use crate::journey::{self, JourneyOutline};
-use crate::journey_search::ids_of;
+use crate::journey::{self, JourneyOutline, ids_of};
 use crate::response::{InferredFrom, Journey, TimeSpentAnswer, TimeSpentStep};
 use crate::search::completeness;
 use crate::stitch::StitchOptions;

@@ -177,6 +177,26 @@ impl CanonicalId {
         readings
     }
 
+    /// The reverse of [`CanonicalId::readings`]: the ids of the texts that may mean this text's id.
+    /// These have the same digits in one case, or the same number in decimal digits.
+    pub fn read_as(text: &str) -> Vec<CanonicalId> {
+        let mut ids = CanonicalId::readings(text);
+        let number = match ids.first() {
+            Some(CanonicalId::Short(bytes)) => Some(u128::from(u64::from_be_bytes(*bytes))),
+            // The canonical form lacks the version nibble, which other spellings keep.
+            _ => wide_digits(strip_wrapping(text.trim())).map(u128::from_be_bytes),
+        };
+        if let Some(number) = number.filter(|number| *number > 0) {
+            let width = if number > u128::from(u64::MAX) { 32 } else { 16 };
+            let in_hex = (format!("{number:x}").len()..width)
+                .flat_map(|width| [format!("{number:0width$x}"), format!("{number:0width$X}")]);
+            ids.extend(in_hex.chain([number.to_string()]).filter_map(|it| CanonicalId::of(&it)));
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        ids
+    }
+
     /// The same id as other services may send it: without leading zeros, or with them restored.
     pub fn respelled(&self) -> Option<CanonicalId> {
         match self {
@@ -474,6 +494,8 @@ mod tests {
                 "{text}: {:?}",
                 CanonicalId::readings(text)
             );
+            let own = CanonicalId::of(text).unwrap();
+            assert!(CanonicalId::read_as(meant).contains(&own), "{meant} from {text}");
         }
         for text in
             ["audit-7", "order_4711", "125a4afb-6f55-44ba-ad80-413f09f48a28", "0000000000000016"]

@@ -6,15 +6,14 @@ use std::sync::atomic::AtomicBool;
 
 use needle_sql::steps::TreeNode;
 use needle_storage::Search;
-use needle_storage::model::{Record, RecordId, SpanKind, Tenant};
+use needle_storage::model::{CanonicalId, Record, RecordId, SpanKind, Tenant, TraceId};
 use needle_test_support::campaign;
 
 use super::*;
 use crate::Query;
-use crate::bulk::nodes_of;
+use crate::bulk::{nodes_of, opening_id};
 use crate::journey::SearchReader as _;
-use crate::journey_search::opening_id;
-use crate::response::{CompletenessState, SearchRequest};
+use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::stitch::StitchOptions;
 use crate::stitch::tests::builder::{Shop, at, checkout, trace};
 use crate::test_requests::requests;
@@ -135,6 +134,90 @@ fn check_reaching(
     true
 }
 
+/// The list of journeys has each single journey once, in the order of its newest match.
+fn check_list(store: &TestStore, singles: &HashMap<String, Journey>, query: &str, limit: usize) {
+    let matches = matching(&context(store, false), seeds(query, None));
+    let mut expected: Vec<String> = matches.iter().rev().filter_map(opening_id).collect();
+    let mut seen = BTreeSet::new();
+    expected.retain(|id| {
+        let hubs: BTreeSet<_> = singles[id].hubs.iter().map(|it| CanonicalId::of(&it.id)).collect();
+        let is_hub = hubs.contains(&CanonicalId::of(id));
+        seen.insert((members_of(&singles[id]).into_keys().collect::<Vec<_>>(), hubs, is_hub))
+    });
+    let pages = newest(store, query, limit);
+    assert!(pages.iter().all(|page| page.journeys.len() <= limit));
+    let listed = pages.iter().flat_map(|page| &page.journeys).map(|journey| &journey.id);
+    assert_eq!(listed.cloned().collect::<Vec<_>>(), expected, "{query:?}, {limit} a page");
+}
+
+fn newest(store: &TestStore, query: &str, limit: usize) -> Vec<JourneysAnswer> {
+    let (engine, mut cursor, mut pages) = (store.engine(), None, Vec::new());
+    loop {
+        let query = Query::parse(query).expect("a query");
+        let request = SearchRequest { query, limit, cursor, ..SearchRequest::default() };
+        let page = store.runtime.block_on(engine.journeys(&Tenant::default(), request));
+        let page = page.expect("a page");
+        cursor = page.next_cursor.clone();
+        pages.push(page);
+        if cursor.is_none() {
+            return pages;
+        }
+    }
+}
+
+#[test]
+fn a_list_has_each_journey_once_on_the_page_of_its_newest_match() {
+    let first = campaign::number("SEED").unwrap_or(1) + 1;
+    for seed in first..first + campaign::number("CASES").unwrap_or(2) {
+        let store = TestStore::of_records(&requests(seed, 60));
+        let singles = singles(&context(&store, false));
+        for (query, limit) in [("", 1_000), ("", 7), ("tag:a", 3), ("service:auth", 20)] {
+            check_list(&store, &singles, query, limit);
+        }
+    }
+}
+
+#[test]
+fn a_listed_journey_has_a_summary_and_records_without_an_id_are_counted() {
+    let mut shop = Shop::default();
+    shop.span("web", SpanKind::SERVER, 1, 0, 0, 400).of_trace(1).request("r-7f3a9c1e");
+    shop.span("web", SpanKind::SERVER, 2, 0, 10, 20).of_trace(2);
+    shop.log("auth", 30, "").request("r-7f3a9c1e").log("cron", 40, "").log("cron", 15, "");
+    let pages = newest(&TestStore::of_records(&shop.records), "", 1);
+    let journey = &pages[0].journeys[0];
+    assert_eq!((journey.root.as_str(), journey.spans, journey.logs), ("web web 1", 1, 1));
+    assert_eq!(journey.services, ["web", "auth"]);
+    assert_eq!(pages[1].journeys[0].id, trace(2).to_string());
+    for page in &pages[..2] {
+        assert!(page.completeness.reasons[0].starts_with("1 matching records have no id"));
+    }
+}
+
+#[test]
+fn a_note_names_a_listed_id_that_several_requests_have() {
+    let mut shop = Shop::default();
+    shop.log("web", 0, "").request("req-1a").log("web", 86_400_000, "").request("req-1a");
+    let pages = newest(&TestStore::of_records(&shop.records), "", 10);
+    assert!(pages[0].notes[0].contains("req-1a does not identify one request"));
+}
+
+#[test]
+fn a_record_with_another_spelling_of_an_id_reaches_its_journey() {
+    let whole = 0x0af5_b2c4_a3bd_47e6_0e3e_1bfd_4e4e_8d1c_u128;
+    let mut shop = Shop::default();
+    shop.span("web", SpanKind::SERVER, 1, 0, 0, 100);
+    shop.edit(|common| common.trace_id = Some(TraceId(whole.to_be_bytes())));
+    let half = format!("{:x}", whole as u64);
+    for spelling in [format!("{whole}"), format!("{whole:x}"), format!("{whole:X}"), half] {
+        shop.log("legacy", 50, "").request(&spelling);
+    }
+    let store = TestStore::of_records(&shop.records);
+    let context = context(&store, false);
+    let singles = singles(&context);
+    assert!(singles.values().all(|journey| journey.nodes.iter().any(|node| node.is_span)));
+    assert!(check_reaching(&context, &singles, &seeds("kind:span", None)));
+}
+
 #[test]
 fn journeys_in_bulk_are_the_single_journeys() {
     // The seed chooses the id that all requests share: here a hub and a placeholder.
@@ -239,4 +322,22 @@ fn sql_has_the_id_and_the_nodes_of_each_journey() {
     assert_eq!(rows("SELECT service FROM nodes WHERE start > '2023-11-14T23:00:00Z'"), ["mailer"]);
     assert_eq!(rows("SELECT count(*) FROM nodes WHERE start < '2023-11-14T23:00:00Z'"), ["4"]);
     assert!(rows("DESCRIBE nodes").contains(&"parent_node_id string".to_owned()));
+}
+
+#[test]
+fn an_attribute_journey_id_keeps_its_name_in_sql() {
+    let mut shop = Shop::default();
+    shop.log("tickets", 1, "booked").request("order-7f3a9c1e").attribute("journey_id", "ICE 7");
+    let store = TestStore::of_records(&shop.records);
+    for (statement, value, notes) in [
+        ("SELECT journey_id FROM logs", "ICE 7", 1),
+        ("SELECT concat(journey_id, stitched_journey_id) FROM logs", "ICE 7order-7f3a9c1e", 0),
+        ("SELECT body FROM logs WHERE stitched_journey_id = 'order-7f3a9c1e'", "booked", 0),
+        ("SELECT body FROM logs JOIN nodes USING (journey_id)", "booked", 0),
+    ] {
+        let (engine, tenant) = (store.engine(), Tenant::default());
+        let table = store.runtime.block_on(engine.sql(&tenant, statement.to_owned()));
+        let table = table.expect("an answer");
+        assert_eq!((texts(&table).concat().concat(), table.notes.len()), (value.to_owned(), notes));
+    }
 }
