@@ -7,6 +7,8 @@ pub(crate) const SQL_DEPTH_MAX: usize = 50;
 /// Depth of the operators of an expression. As many conditions such as `id = 'r-123' OR` fill a
 /// statement.
 pub(crate) const SQL_OPERATORS_DEPTH_MAX: usize = 2_000;
+/// Brackets that follow brackets in an SQL statement, as in `a[1][2]`.
+pub(crate) const SQL_BRACKETS_MAX: usize = 200;
 /// Tables and SELECTs of an SQL statement.
 pub(crate) const SQL_RELATIONS_MAX: usize = 500;
 /// The stack on which a statement is parsed, planned and run. Unused pages cost nothing.

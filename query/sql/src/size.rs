@@ -3,10 +3,26 @@
 //! loop, and each of their parts is one level deeper.
 
 use datafusion::sql::sqlparser::ast::{Expr, Query, SetExpr};
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use crate::error::{SqlError, refused};
-use crate::limits::{SQL_OPERATORS_DEPTH_MAX, SQL_RELATIONS_MAX};
+use crate::limits::{SQL_BRACKETS_MAX, SQL_OPERATORS_DEPTH_MAX, SQL_RELATIONS_MAX};
 use crate::walk::{Part, walk};
+
+/// Each pair of brackets in `int[][]` is a level of a type, which no walk of a statement visits.
+pub(crate) fn check_brackets(text: &str) -> Result<(), SqlError> {
+    // The parser reports a text that is no SQL.
+    let mut tokens = Tokenizer::new(&GenericDialect, text).tokenize().unwrap_or_default();
+    tokens.retain(|token| !matches!(token, Token::Whitespace(_)));
+    let repeated = tokens.windows(2).filter(|pair| *pair == [Token::RBracket, Token::LBracket]);
+    if repeated.count() > SQL_BRACKETS_MAX {
+        return Err(refused(format!(
+            "the statement has more than {SQL_BRACKETS_MAX} brackets after brackets: split it up"
+        )));
+    }
+    Ok(())
+}
 
 pub(crate) fn check(query: &mut Query) -> Result<(), SqlError> {
     let (mut depth, mut deepest, mut relations) = (0, 0, 0);

@@ -42,6 +42,7 @@ pub(crate) fn read(text: &str) -> Result<StatementKind, SqlError> {
             text.len()
         )));
     }
+    size::check_brackets(text)?;
     let parsed = DFParserBuilder::new(text)
         .with_recursion_limit(SQL_DEPTH_MAX)
         .build()

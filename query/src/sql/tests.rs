@@ -489,7 +489,8 @@ fn a_long_chain_is_answered_or_refused_with_its_limit() {
     for (start, part, limit) in [
         ("SELECT 1", "+1", "2000 operators"),
         ("SELECT 1", "::int", "2000 operators"),
-        ("SELECT body", "[1]", "2000 operators"),
+        ("SELECT body", "[1].a", "2000 operators"),
+        ("SELECT 1::int", "[]", "200 brackets"),
         ("VALUES(1)", "UNION VALUES(1)", "500 tables"),
         ("SELECT 1 FROM logs", ",a", "500 tables"),
     ] {
