@@ -64,7 +64,8 @@ pub(crate) fn journeys<E: From<ReadError>>(
     journeys_with(reader, seeds, (detail, &Predicate::All), visit)
 }
 
-/// The same, but a journey without a record that matches `trees_with` may lack its tree.
+/// The same, but a journey without a record that matches `trees_with` may lack its tree. A shape
+/// may have only the links between the seeds and such records.
 pub(crate) fn journeys_with<E: From<ReadError>>(
     reader: &impl BulkReader,
     seeds: &Seeds,
@@ -115,16 +116,15 @@ fn resolve<E: From<ReadError>>(
     for (at, group) in groups.iter().enumerate() {
         let needs_outlines = if group.is_plain {
             let (mut journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
-            let has_match =
-                |found: &RecordSet| group.records().any(|it| found.contains(it.record_id));
-            journey.needs_no_tree = !matching.as_ref().is_none_or(has_match);
+            let matches = |id| matching.as_ref().is_none_or(|found| found.contains(id));
+            journey.needs_no_tree = !group.records().any(|it| matches(it.record_id));
             let needs_headers = match detail {
                 _ if journey.needs_no_tree => may_have_copies,
                 Detail::Members => may_have_copies,
                 Detail::Extent => false,
                 Detail::Shape(_) => {
                     journey.nodes =
-                        named_tree::of(*group, &mut journey.members).unwrap_or_default();
+                        named_tree::of(*group, &mut journey.members, matches).unwrap_or_default();
                     journey.nodes.is_empty()
                 }
                 Detail::Tree(_) => true,

@@ -14,7 +14,8 @@ pub type JourneyVisitor<'a> = dyn FnMut(&[JourneyTree]) -> Result<(), SqlError> 
 pub trait JourneySource {
     /// Passes the journeys of the seeds to `visit`, in chunks of bounded size. Each seed that has
     /// an id is a seed of exactly one of them. A journey without a record that matches
-    /// `trees_with` may lack its nodes.
+    /// `trees_with` may lack its nodes. In a shape, a record that is no seed and does not match may
+    /// be at any node, and the nodes that hold only such records may be missing.
     fn journeys(
         &self,
         seeds: &Seeds,

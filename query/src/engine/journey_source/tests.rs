@@ -118,6 +118,59 @@ fn check(context: &QueryContext, singles: &HashMap<String, Journey>, seeds: &See
     }
 }
 
+/// For each pair of a seed and a match, the steps from each of them up to their common ancestor.
+fn kinships(
+    trees: &[JourneyTree],
+    matches: &BTreeSet<RecordId>,
+) -> BTreeMap<(RecordId, RecordId), Option<(usize, usize)>> {
+    let mut all = BTreeMap::new();
+    for tree in trees {
+        let path = |node: u32| -> Vec<u32> {
+            std::iter::successors(Some(node), |node| tree.nodes[*node as usize].parent).collect()
+        };
+        for other in tree.members.iter().filter(|it| matches.contains(&it.record_id)) {
+            for seed in tree.members.iter().filter(|member| member.is_seed) {
+                let (own, others) = (path(seed.node), path(other.node));
+                let steps = own.iter().enumerate().find_map(|(up, node)| {
+                    Some((up, others.iter().position(|other| other == node)?))
+                });
+                all.insert((seed.record_id, other.record_id), steps);
+            }
+        }
+    }
+    all
+}
+
+#[test]
+fn a_shape_for_some_matches_links_them_to_the_seeds_as_the_whole_tree_does() {
+    let first = campaign::number("SEED").unwrap_or(1) + 1;
+    let mut shortened = 0;
+    for seed in first..first + campaign::number("CASES").unwrap_or(2) {
+        let store = TestStore::of_records(&requests(seed, 60));
+        let context = context(&store, false);
+        let spans = seeds("kind:span", None);
+        let whole = in_bulk(&context, &spans, JourneyDetail::Tree);
+        for query in ["kind:span", "tag:a", "service:auth"] {
+            let (wanted, mut shapes) = (seeds(query, None), Vec::new());
+            let mut keep = |chunk: &[JourneyTree]| {
+                shapes.extend_from_slice(chunk);
+                Ok(())
+            };
+            let found =
+                context.journeys(&spans, JourneyDetail::Shape, &wanted.predicate, &mut keep);
+            found.expect("not cancelled");
+            let matches = matching(&context, wanted);
+            let matches = matches.iter().map(|record| record.common().record_id).collect();
+            assert_eq!(kinships(&shapes, &matches), kinships(&whole, &matches), "{seed} {query}");
+            let is_shorter = |(shape, tree): &(&JourneyTree, &JourneyTree)| {
+                (1..tree.nodes.len()).contains(&shape.nodes.len())
+            };
+            shortened += shapes.iter().zip(&whole).filter(is_shorter).count();
+        }
+    }
+    assert!(shortened > 0, "no shape leaves out a node");
+}
+
 /// Whether the records that reach the seeds are known.
 fn check_reaching(
     context: &QueryContext,
