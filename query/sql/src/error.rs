@@ -4,7 +4,7 @@ use datafusion::common::{DataFusionError, SchemaError};
 use datafusion::sql::sqlparser::parser::ParserError;
 use needle_storage::ReadError;
 
-use crate::limits::COMPUTED_BYTES_MAX;
+use crate::limits::{COMPUTED_BYTES_MAX, SQL_DEPTH_MAX};
 
 /// The resource of a function that exceeds [`COMPUTED_BYTES_MAX`]. No setting raises that limit.
 pub(crate) const COMPUTED_VALUES: &str = "the values of a step";
@@ -54,6 +54,12 @@ pub(crate) fn refused(message: impl Into<String>) -> SqlError {
     SqlError::Invalid { message: message.into(), position: None }
 }
 
+pub(crate) fn nested_too_deeply() -> SqlError {
+    refused(format!(
+        "the statement is nested too deeply (over {SQL_DEPTH_MAX} levels): split it up"
+    ))
+}
+
 /// Converts an error in the statement `text`.
 pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
     let span = error.diagnostic().and_then(|known| known.span);
@@ -81,6 +87,10 @@ pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
             },
             other => placed(sentence(&other.to_string()), place, text),
         },
+        // `analyzer/type_coercion.rs` of datafusion-optimizer calls this user's error internal.
+        DataFusionError::Internal(message) if message.contains(" in BETWEEN expression") => {
+            placed(sentence(message), place, text)
+        }
         DataFusionError::Internal(message) => {
             tracing::error!(%message, "a statement failed within the engine");
             SqlError::Storage("internal error: see the server log for the cause".to_owned())
@@ -115,9 +125,7 @@ fn syntax(error: &ParserError, text: &str) -> SqlError {
         ParserError::ParserError(message) | ParserError::TokenizerError(message) => {
             message.as_str()
         }
-        ParserError::RecursionLimitExceeded => {
-            return refused("the statement is nested too deeply: split it up");
-        }
+        ParserError::RecursionLimitExceeded => return nested_too_deeply(),
     };
     // The parser reports positions only as text.
     let (what, place) = message.rsplit_once(" at Line: ").unwrap_or((message, ""));

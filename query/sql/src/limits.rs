@@ -4,9 +4,11 @@
 pub(crate) const SQL_BYTES_MAX: usize = 32 << 10;
 /// Depth of nested expressions and queries in an SQL statement.
 pub(crate) const SQL_DEPTH_MAX: usize = 50;
-/// Depth of the operators of an expression. As many conditions such as `id = 'r-123' OR` fill a
-/// statement.
-pub(crate) const SQL_OPERATORS_DEPTH_MAX: usize = 2_000;
+/// Depth of the operators of an expression. The time of planning grows with its square.
+pub(crate) const SQL_OPERATORS_DEPTH_MAX: usize = 500;
+/// A longer chain of AND or OR is planned as a balanced tree. A shorter one keeps its shape,
+/// because GROUP BY may name the start of a chain.
+pub(crate) const SQL_CHAIN_MAX: usize = 64;
 /// Brackets that follow brackets in an SQL statement, as in `a[1][2]`.
 pub(crate) const SQL_BRACKETS_MAX: usize = 200;
 /// Tables and SELECTs of an SQL statement.

@@ -20,7 +20,7 @@ use crate::rows::{Rows, kind_of};
 use crate::statement::{self, AttributeKeys, StatementKind, TableUse};
 use crate::status_codes::{self, STATUS, STATUS_CODE};
 use crate::table_provider::{QuerySource, RecordsTable};
-use crate::{hidden_names, planning, session, syntax, window_functions};
+use crate::{hidden_names, planning, session, size, syntax, window_functions};
 
 /// Runs a statement. Returns its rows, and notes on what its names mean.
 pub fn run_statement(
@@ -82,6 +82,7 @@ fn rows(
     resolver: NameResolver,
 ) -> Result<(Rows, Vec<String>), SqlError> {
     syntax::replace_arrows(&mut statement);
+    statement::query_of(&mut statement).map(size::check_calls).transpose()?;
     status_codes::replace(&mut statement);
     let (mut keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
     hidden_names::add_joined_names(&mut statement, &mut keys);

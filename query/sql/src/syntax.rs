@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use crate::json;
 use crate::statement::query_of;
-use crate::walk::{Part, walk};
+use crate::walk::{Part, take, walk};
 
 /// Replaces `a -> 'k'` and `a ->> 'k'` by JSON functions.
 ///
@@ -31,11 +31,6 @@ pub(crate) fn replace_arrows(statement: &mut Statement) {
         *key = left;
         *whole = right;
     });
-}
-
-/// Leaves NULL in the place of an expression.
-pub(crate) fn take(expression: &mut Expr) -> Expr {
-    std::mem::replace(expression, Expr::value(Value::Null))
 }
 
 fn first_operand(mut expression: &mut Expr) -> &mut Expr {

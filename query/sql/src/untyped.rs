@@ -21,7 +21,7 @@ use datafusion::sql::sqlparser::ast::{self, FunctionArg, FunctionArgExpr, Functi
 use needle_storage::model::Signal;
 
 use crate::statement::query_of;
-use crate::walk::{Part, walk};
+use crate::walk::{Part, take, walk};
 use crate::{mixed_types, syntax};
 
 /// The tables that the planner does not see.
@@ -96,7 +96,7 @@ fn wrap_arguments(context: &SessionContext, statement: &mut Statement) {
             },
             _ => return,
         };
-        *value = syntax::call(AsNumber::NAME, [syntax::take(value)]);
+        *value = syntax::call(AsNumber::NAME, [take(value)]);
     });
 }
 

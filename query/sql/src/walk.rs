@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Query, Select, Statement, TableFactor, VisitMut, VisitorMut,
+    Expr, Query, Select, Statement, TableFactor, Value, VisitMut, VisitorMut,
 };
 
 /// A part of a statement. An expression is visited after its operands, the others before their
@@ -18,13 +18,18 @@ pub(crate) enum Part<'a> {
     End,
     Table,
     /// An expression before its operands.
-    ExpressionStart(&'a Expr),
+    ExpressionStart(&'a mut Expr),
     Expression(&'a mut Expr),
 }
 
 /// Calls `visit` for `root` and each of its parts.
 pub(crate) fn walk(root: &mut impl VisitMut, visit: &mut dyn FnMut(Part<'_>)) {
     let ControlFlow::Continue(()) = root.visit(&mut Walker(visit));
+}
+
+/// Leaves NULL in the place of an expression.
+pub(crate) fn take(expression: &mut Expr) -> Expr {
+    std::mem::replace(expression, Expr::value(Value::Null))
 }
 
 struct Walker<'a>(&'a mut dyn FnMut(Part<'_>));

@@ -480,16 +480,18 @@ fn a_long_chain_is_answered_or_refused_with_its_limit() {
     let store = shop();
     let alternatives = |count| (0..count).map(|n| format!(" OR body='{n}'")).collect::<String>();
     for statement in [
-        format!("SELECT 1{}", "+1".repeat(500)),
+        format!("SELECT 1{}", "+1".repeat(400)),
         format!("SELECT count(*) FROM logs WHERE true{}", alternatives(1_000)),
         format!("SELECT count(*) FROM (SELECT 1{})", " UNION ALL SELECT 1".repeat(300)),
     ] {
         assert!(run(&store, &statement).is_ok(), "{}", &statement[..40]);
     }
+    let arrows = format!("SELECT body{} FROM logs", "->'a'".repeat(100));
+    assert!(run(&store, &arrows).expect_err("too deep").to_string().contains("50 levels"));
     for (start, part, limit) in [
-        ("SELECT 1", "+1", "2000 operators"),
-        ("SELECT 1", "::int", "2000 operators"),
-        ("SELECT body", "[1].a", "2000 operators"),
+        ("SELECT 1", "+1", "500 operators"),
+        ("SELECT 1", "::int", "500 operators"),
+        ("SELECT body", "[1].a", "50 levels"),
         ("SELECT 1::int", "[]", "200 brackets"),
         ("VALUES(1)", "UNION VALUES(1)", "500 tables"),
         ("SELECT 1 FROM logs", ",a", "500 tables"),
@@ -498,6 +500,30 @@ fn a_long_chain_is_answered_or_refused_with_its_limit() {
         let error = run(&store, &statement).expect_err(part).to_string();
         assert!(error.contains(limit), "{part}: {error}");
     }
+}
+
+#[test]
+fn a_balanced_chain_has_the_meaning_of_the_written_one() {
+    let store = shop();
+    let chain = |link: &str, test: &str| {
+        (0..300).map(|n| format!("n {test} {}", 2 * n)).collect::<Vec<_>>().join(link)
+    };
+    let numbers = "(VALUES (0), (1), (300), (598), (599), (600)) t(n)";
+    for (condition, expected) in [
+        (chain(" OR ", "="), "0 300 598"),
+        (chain(" AND ", "<>"), "1 599 600"),
+        (format!("n = 300 OR {} AND n > 1 OR n = 0", chain(" AND ", "<>")), "0 300 599 600"),
+    ] {
+        let found = rows(&store, &format!("SELECT n FROM {numbers} WHERE {condition} ORDER BY n"));
+        assert_eq!(found.concat().join(" "), expected);
+    }
+}
+
+#[test]
+fn between_with_types_that_do_not_fit_is_an_error_of_the_statement() {
+    let error =
+        run(&shop(), "SELECT (trace_id = 'a') BETWEEN 1 AND 2 FROM logs").expect_err("no type");
+    assert!(error.to_string().contains("Boolean and Int64 in BETWEEN"), "{error}");
 }
 
 #[test]
