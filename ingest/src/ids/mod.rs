@@ -410,11 +410,11 @@ impl FoundIds {
     }
 
     fn request(&mut self, place: IdSource, order: usize, value: &str) {
+        let is_id = |value| CanonicalId::of(value).is_some() && !is_placeholder(value);
         let alike = || self.requests.iter().filter(|(p, o, _)| (*p, *o) == (place, order));
         if alike().count() < IDS_MAX
             && !alike().any(|(.., known)| known == value)
-            && CanonicalId::of(value).is_some()
-            && !is_placeholder(value)
+            && (self.requests.iter().any(|(.., known)| known == value) || is_id(value))
         {
             self.requests.push((place, order, value.to_owned()));
         }
@@ -455,6 +455,13 @@ impl FoundIds {
         self.spans.sort_by_key(|(place, _)| *place);
         self.requests.sort_by_key(|(place, order, _)| (*place, *order));
         let trace_id = own_trace.or_else(|| self.traces.first().map(|(_, id)| *id));
+        let span_id = own_span.or_else(|| self.spans.first().map(|(_, id)| *id));
+        self.requests.dedup_by(|(.., later), (.., first)| later == first);
+        // Most records have nothing to compare.
+        if self.requests.len() <= 1 && self.traces.is_empty() {
+            let request_id = self.requests.pop().map(|(.., id)| id);
+            return RecordIds { trace_id, span_id, request_id, more_ids: Vec::new() };
+        }
         let mut seen: Vec<CanonicalId> = Vec::new();
         let mut spelled = Vec::new();
         for (_, _, id) in self.requests {
@@ -474,7 +481,6 @@ impl FoundIds {
                 spelled.push(id.to_string());
             }
         }
-        let span_id = own_span.or_else(|| self.spans.first().map(|(_, id)| *id));
         RecordIds { trace_id, span_id, request_id, more_ids: spelled }
     }
 }

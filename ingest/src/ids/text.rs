@@ -15,6 +15,9 @@ const LABEL_BYTES_MAX: usize = 100;
 /// One expression for all patterns, so that a text is read once.
 pub(super) struct TextPatterns {
     any: Regex,
+    /// What stands before the value in the most frequent match. It needs no groups, which take
+    /// several times as long as the search.
+    listed_key: Regex,
 }
 
 impl TextPatterns {
@@ -48,12 +51,24 @@ impl TextPatterns {
             |\[(?P<pair_trace>[0-9a-f]{{32}})-(?P<pair_span>[0-9a-f]{{16}})\]
             |\[[\w.-]*,\s?(?P<sleuth_trace>[0-9a-f]{{32}}|[0-9a-f]{{16}}),\s?(?P<sleuth_span>[0-9a-f]{{16}})(?:,\s?(?:true|false))?\]"#
         );
-        let any = RegexBuilder::new(&pattern)
-            .case_insensitive(true)
-            .ignore_whitespace(true)
-            .unicode(false)
-            .build();
-        TextPatterns { any: any.expect("keys are escaped, the rest is constant") }
+        let compile = |pattern: &str| {
+            let mut builder = RegexBuilder::new(pattern);
+            let built =
+                builder.case_insensitive(true).ignore_whitespace(true).unicode(false).build();
+            built.expect("keys are escaped, the rest is constant")
+        };
+        TextPatterns {
+            any: compile(&pattern),
+            listed_key: compile(&format!("^(?:{listed}){between}")),
+        }
+    }
+
+    /// If a match is a listed key with its value: what stands between them, and the value.
+    fn listed_pair<'t>(&self, matched: &'t str) -> Option<(&'t str, &'t str)> {
+        let (before, value) = matched.split_at(self.listed_key.find(matched)?.end());
+        let is_of_key = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+        let is_value = value.starts_with(|c: char| c.is_ascii_alphanumeric());
+        is_value.then(|| (before.trim_start_matches(is_of_key), value))
     }
 
     /// Takes every id that `text` names.
@@ -61,17 +76,15 @@ impl TextPatterns {
         let (mut unnamed, mut is_only) = (None, true);
         let mut at = 0;
         // Most texts have no id, and finding that out needs no groups.
-        while let Some(start) = self.any.find_at(text, at).map(|found| found.start())
-            && let Some(captures) = self.any.captures_at(text, start)
-        {
-            at = captures.get_match().end();
-            if let Some(value) = captures.name("request")
-                && !is_value(&captures["between"], value.as_str())
-            {
-                // The word behind an empty key may name an id itself.
-                if captures["between"].ends_with(char::is_whitespace) {
-                    at = value.start();
-                }
+        while let Some(matched) = self.any.find_at(text, at) {
+            at = matched.end();
+            if let Some((between, value)) = self.listed_pair(matched.as_str()) {
+                at -= take_request(between, value, found);
+                continue;
+            }
+            let Some(captures) = self.any.captures_at(text, matched.start()) else { break };
+            if let Some(value) = captures.name("request") {
+                at -= take_request(&captures["between"], value.as_str(), found);
                 continue;
             }
             if let Some(id) = captures.name("bracket").or_else(|| captures.name("bare")) {
@@ -92,6 +105,21 @@ impl TextPatterns {
             found.unnamed.get_or_insert_with(|| id.to_owned());
         }
     }
+}
+
+/// Takes the word behind the key of a request id. Returns how many of its bytes to search again.
+fn take_request(between: &str, word: &str, found: &mut FoundIds) -> usize {
+    if is_value(between, word) {
+        found.request(
+            IdSource::Text,
+            0,
+            word.trim_end_matches(['.', ':', '/', '=', '+', '-', ',']),
+        );
+    } else if between.ends_with(char::is_whitespace) {
+        // The word behind an empty key may name an id itself.
+        return word.len();
+    }
+    0
 }
 
 /// Whether the word behind a key and its sign is the value, and not what follows an empty one.
@@ -132,10 +160,7 @@ fn is_name(word: &str) -> bool {
 
 fn take(captures: &Captures<'_>, found: &mut FoundIds) {
     let group = |name: &str| captures.name(name).map(|found| found.as_str());
-    if let Some(value) = group("request") {
-        let value = value.trim_end_matches(['.', ':', '/', '=', '+', '-', ',']);
-        found.request(IdSource::Text, 0, value);
-    } else if let Some(value) = group("req") {
+    if let Some(value) = group("req") {
         found.request(IdSource::Text, UNLISTED, value);
     } else if let Some(id) = trace_in(captures) {
         found.trace(IdSource::Text, id);

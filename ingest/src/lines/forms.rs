@@ -251,15 +251,11 @@ fn end_of_list(rest: &str) -> usize {
 
 /// Where a column ends before `text`; a quote that is escaped is part of it.
 fn end_of_column(rest: &str, text: &str) -> Option<usize> {
-    let mut from = 0;
-    loop {
-        let at = from + memchr::memmem::find(&rest.as_bytes()[from..], text.as_bytes())?;
-        if text.starts_with('"') && rest[..at].ends_with('\\') {
-            from = at + 1;
-            continue;
-        }
-        return Some(at);
-    }
+    // The text is a few bytes, for which a search for substrings costs more than it saves.
+    let (rest, text) = (rest.as_bytes(), text.as_bytes());
+    let is_escaped = |at: usize| text[0] == b'"' && rest[..at].ends_with(b"\\");
+    memchr::memchr_iter(*text.first()?, rest)
+        .find(|at| rest[*at..].starts_with(text) && !is_escaped(*at))
 }
 
 /// `0.012` with the unit `s`, `129 msecs`: a length with its unit, as questions ask for it.

@@ -42,7 +42,7 @@ pub(super) fn trailing(text: &str) -> Option<(usize, Vec<Field<'_>>)> {
     let mut fields: Vec<Field<'_>> = Vec::new();
     let (mut begin, mut at, mut unclosed) = (text.len(), 0, 0);
     while at < text.len() {
-        at += text[at..].len() - text[at..].trim_start_matches([' ', '\t', ',', ';']).len();
+        at += text[at..].bytes().take_while(is_separator).count();
         if at == text.len() {
             break;
         }
@@ -56,9 +56,9 @@ pub(super) fn trailing(text: &str) -> Option<(usize, Vec<Field<'_>>)> {
             }
             None => {
                 fields.clear();
-                let word = text[at..].split([' ', '\t', ',', ';']).next().unwrap_or_default();
-                unclosed +=
-                    usize::from(["={", "=[", "=\"", "='"].iter().any(|it| word.contains(it)));
+                let word = text.as_bytes()[at..].split(is_separator).next().unwrap_or_default();
+                let opens = |pair: &[u8]| matches!(pair, [b'=', b'{' | b'[' | b'"' | b'\'']);
+                unclosed += usize::from(word.windows(2).any(opens));
                 if unclosed > UNCLOSED_MAX {
                     return None;
                 }
@@ -67,6 +67,10 @@ pub(super) fn trailing(text: &str) -> Option<(usize, Vec<Field<'_>>)> {
         }
     }
     (!fields.is_empty()).then_some((begin, fields))
+}
+
+fn is_separator(byte: &u8) -> bool {
+    matches!(byte, b' ' | b'\t' | b',' | b';')
 }
 
 /// The pair that a text begins with, and its length.
@@ -90,7 +94,7 @@ fn value_of(text: &str) -> Option<(Cow<'_, str>, usize)> {
         Some(b'{') => return bracketed(text, '{', '}'),
         Some(b'[') => return bracketed(text, '[', ']'),
         _ => {
-            let length = text.find([' ', '\t', ';']).unwrap_or(text.len());
+            let length = memchr::memchr3(b' ', b'\t', b';', text.as_bytes()).unwrap_or(text.len());
             return Some((Cow::Borrowed(text[..length].trim_end_matches(',')), length));
         }
     };
