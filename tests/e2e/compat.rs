@@ -22,9 +22,10 @@ fn the_second_version_can_be_read_and_merged() {
 
 /// `v3` was written by commit bb51278.
 #[test]
-fn the_third_and_fourth_version_can_be_read_and_merged() {
+fn the_third_to_fifth_version_can_be_read_and_merged() {
     is_read_merged_and_read_again("v3");
     is_read_merged_and_read_again("v4");
+    is_read_merged_and_read_again("v5");
 }
 
 #[test]

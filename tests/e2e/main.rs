@@ -43,6 +43,7 @@ mod metrics;
 mod nezha;
 mod openstack;
 mod ordinary_clients;
+mod original_lines;
 mod patterns;
 mod profile;
 mod proxy;

@@ -28,6 +28,7 @@ def send(url: str, part: int) -> Iterator[Row]:
         code = {"stringValue": "none"} if part else {"intValue": 200}
         values = {"wide": {"intValue": str(wide)}, "code": code, "ok": {"boolValue": True}}
         values |= {"OK": {"doubleValue": 0.5}, f"rare{number}": {"stringValue": "ä"}}
+        values["log.record.original"] = {"stringValue": f"[{wide}] line {number}"}
         record: dict[str, object] = {"traceId": f"{number + 1:032x}", "spanId": f"{time:016x}"}
         record |= dict.fromkeys(["timeUnixNano", "startTimeUnixNano"], str(time))
         later = str(time + chance.randrange(10**12))

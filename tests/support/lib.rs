@@ -13,6 +13,7 @@ pub mod random;
 pub mod recipes;
 pub mod relations;
 pub mod senders;
+pub mod text_lines;
 pub mod tools;
 pub mod unsynced;
 pub mod workload;

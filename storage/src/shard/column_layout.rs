@@ -19,8 +19,8 @@ use twox_hash::XxHash3_64;
 
 use super::ShardError;
 use crate::model::{
-    AttributesBuilder, ColumnValue, RecordsView, Signal, ValueKind, attribute_column, column,
-    dictionary_type,
+    AttributesBuilder, ColumnValue, ORIGINAL_KEY, RecordsView, Signal, ValueKind, attribute_column,
+    column, dictionary_type,
 };
 
 /// The number of rows that are sampled to choose the columns.
@@ -150,6 +150,8 @@ impl ColumnLayout {
             .keys
             .into_iter()
             .filter(|((key, _), seen)| seen.rows >= enough && key.len() <= OWN_COLUMN_KEY_BYTES_MAX)
+            // The first type of a column stays, and line templates need a column of texts.
+            .filter(|((key, kind), _)| *key != ORIGINAL_KEY || *kind == ValueKind::String)
             .collect();
         // The more frequent kind of a key first, then by name, so that equal input gives equal
         // shards.
@@ -247,7 +249,7 @@ fn data_type(kind: ValueKind) -> DataType {
 /// The separate columns in the schema of a shard.
 pub(super) fn types_in(schema: &SchemaRef, signal: Signal) -> Vec<ColumnType> {
     let empty = RecordBatch::new_empty(schema.clone());
-    let Ok(empty) = super::time_columns::join(signal, empty) else { return Vec::new() };
+    let Ok(empty) = super::stored_form::join(signal, empty) else { return Vec::new() };
     let view = RecordsView::new(signal, &empty);
     view.attribute_columns()
         .iter()

@@ -14,6 +14,7 @@ mod footer;
 mod index;
 mod index_coverage;
 mod inspect;
+mod line_templates;
 pub(crate) mod meta;
 mod outliers;
 mod page_header;
@@ -27,6 +28,7 @@ mod read_cache;
 mod row_ranges;
 mod sort_order;
 mod store_failure;
+mod stored_form;
 mod summary;
 mod time_columns;
 mod verify;
@@ -49,7 +51,7 @@ pub(crate) use verify::{VerifiedShard, verify_checksums, verify_shard};
 pub(crate) use write::{build, build_with};
 
 /// The version of the shard format.
-pub(crate) const FORMAT: u32 = 4;
+pub(crate) const FORMAT: u32 = 5;
 /// The first version in which a key has the same column type in all shards.
 pub(crate) const FIRST_TYPED_FORMAT: u32 = 4;
 /// The first version whose index can be read; the columns of every version can.

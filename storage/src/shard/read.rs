@@ -16,6 +16,7 @@ use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
 use super::index::{Candidates, ShardIndex, Words};
+use super::line_templates::{LineDescription, TEMPLATE_COLUMN};
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
 use super::page_reader::{self, GroupRows, SelectedPages};
@@ -27,7 +28,7 @@ use super::summary::ShardSummary;
 use super::write::{IndexDescription, ShardDescription, is_empty_column};
 use super::{
     BLOCKS_KEY, FIELDS_KEY, FIRST_INDEXED_FORMAT, FORMAT, INDEX_KEY, SHARD_KEY, ShardError,
-    column_layout, dictionary_filter, time_columns,
+    column_layout, dictionary_filter, stored_form, time_columns,
 };
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
 use crate::model::id_terms::IdMatcher;
@@ -76,6 +77,7 @@ pub(crate) struct ShardReader {
     request_keys: BTreeSet<String>,
     /// Attributes that are stored in the general column, if they are known.
     general_keys: Option<BTreeSet<String>>,
+    lines: LineDescription,
     /// The field counts in the footer, loaded at the first use.
     noted_fields: OnceLock<Option<FieldCounts>>,
     /// The same with the fields of scopes, events and links, which older footers do not count.
@@ -136,9 +138,9 @@ impl ShardReader {
             return Err(ShardError::Newer(description.format));
         }
         let parquet = with_dictionaries(parquet)?;
-        let has_originals =
-            parquet.schema().column_with_name(&attribute_column(ORIGINAL_KEY)).is_some()
-                || description.general_keys.as_ref().is_none_or(|keys| keys.contains(ORIGINAL_KEY));
+        let has_originals = description.lines.is_some()
+            || parquet.schema().column_with_name(&attribute_column(ORIGINAL_KEY)).is_some()
+            || description.general_keys.as_ref().is_none_or(|keys| keys.contains(ORIGINAL_KEY));
         let index = if description.format < FIRST_INDEXED_FORMAT {
             Index::Older
         } else {
@@ -147,7 +149,8 @@ impl ShardReader {
         let step = time_columns::step_nanos(meta.signal, parquet.schema());
         let pages = pages(meta.signal, step, parquet.metadata());
         let cuts = page_reader::cuts(parquet.metadata());
-        let ShardDescription { empty_columns: empty, request_keys, general_keys, .. } = description;
+        let ShardDescription { empty_columns: empty, request_keys, general_keys, lines, .. } =
+            description;
         let picked = picked_columns(&parquet);
         Ok(ShardReader {
             meta,
@@ -160,6 +163,7 @@ impl ShardReader {
             empty,
             request_keys,
             general_keys,
+            lines: lines.unwrap_or_default(),
             noted_fields: OnceLock::new(),
             fields: OnceLock::new(),
             is_plain: OnceLock::new(),
@@ -343,21 +347,18 @@ impl ShardReader {
         u32::try_from(self.meta.rows).unwrap_or(u32::MAX)
     }
 
-    /// The approximate memory of all columns: their length before compression.
+    /// The approximate memory of all columns: their length before compression, and the lines.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.parquet
-            .metadata()
-            .row_groups()
-            .iter()
-            .map(|group| u64::try_from(group.total_byte_size()).unwrap_or(0))
-            .sum()
+        let groups = self.parquet.metadata().row_groups().iter();
+        let encoded = groups.map(|group| u64::try_from(group.total_byte_size()).unwrap_or(0));
+        encoded.fold(self.lines.bytes, u64::saturating_add)
     }
 
     /// All rows with all columns, in row order.
     pub(crate) fn batches(&self) -> Result<Vec<RecordBatch>, ShardError> {
         let fields: Vec<usize> = (0..self.parquet.schema().fields().len()).collect();
         let batches = self.decoded(&self.all(), &fields, false)?;
-        batches.map(|batch| Ok(time_columns::join(self.meta.signal, batch?)?)).collect()
+        batches.map(|batch| Ok(stored_form::join(self.meta.signal, batch?)?)).collect()
     }
 
     /// Its separate columns.
@@ -485,9 +486,17 @@ impl ShardReader {
 
     /// The requested fields of the schema that are not empty.
     fn wanted_fields(&self, wanted: Projection<'_>) -> Vec<usize> {
+        let has_lines = matches!(wanted, Projection::Columns(columns)
+            if !self.lines.columns.is_empty() && self.is_wanted(columns, TEMPLATE_COLUMN));
+        let is_in_lines = |name: &str| match name {
+            column::TIME_NANOS => self.lines.columns.contains(self.meta.signal.time_column()),
+            _ => self.lines.columns.contains(name),
+        };
         let is_wanted = |name: &str| match wanted {
             Projection::Records => true,
-            Projection::Columns(columns) => self.is_wanted(columns, name),
+            Projection::Columns(columns) => {
+                self.is_wanted(columns, name) || has_lines && is_in_lines(name)
+            }
         };
         let fields = self.parquet.schema().fields().iter().enumerate();
         fields
@@ -526,7 +535,7 @@ impl ShardReader {
     ) -> Result<(), ShardError> {
         let mut numbers = rows.in_parts();
         for batch in self.decoded(rows, fields, keep)? {
-            let batch = time_columns::join(self.meta.signal, batch?)?;
+            let batch = stored_form::join(self.meta.signal, batch?)?;
             if !visit(&RecordsView::new(self.meta.signal, &batch), &numbers.next(batch.num_rows()))?
             {
                 break;
@@ -607,7 +616,7 @@ impl ShardReader {
             let options = RecordBatchOptions::new().with_row_count(Some(numbers.len()));
             let batch =
                 RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), arrays, &options)?;
-            let batch = time_columns::join(self.meta.signal, batch)?;
+            let batch = stored_form::join(self.meta.signal, batch)?;
             if !visit(&RecordsView::new(self.meta.signal, &batch), &numbers)? {
                 break;
             }
@@ -619,6 +628,7 @@ impl ShardReader {
         match name {
             column::RESOURCE => columns.contain_resource_of(|| self.noted_fields()),
             column::TIME_NANOS => columns.contain(self.meta.signal.time_column()),
+            TEMPLATE_COLUMN => columns.contain(&attribute_column(ORIGINAL_KEY)),
             column::REQUEST_ID | column::REQUEST_ID_KEY => {
                 columns.contain(name) || columns.contain_attribute_of(&self.request_keys)
             }

@@ -20,10 +20,11 @@ use super::fingerprint_index::FingerprintIndexLayout;
 use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
+use super::line_templates::{LineDescription, TemplateWriter};
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
     BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer, sort_order,
-    time_columns,
+    stored_form,
 };
 use crate::model::field_stats::FieldCounts;
 use crate::model::{IdHash, RecordId, RecordsView, Signal, Tenant, UnixNanos, ValueKind, column};
@@ -85,6 +86,9 @@ pub(super) struct ShardDescription {
     /// or if an older version did not list them.
     #[serde(default)]
     pub(super) general_keys: Option<BTreeSet<String>>,
+    /// None if the shard has no line templates.
+    #[serde(default)]
+    pub(super) lines: Option<LineDescription>,
     /// Whether the footer region has its own checksum.
     #[serde(default)]
     pub(super) tail_sum: bool,
@@ -124,17 +128,22 @@ pub(crate) fn build_with(
         batches.iter().map(|batch| RecordsView::new(signal, batch)).collect();
     let order = sort_order::by_journey(&views);
     let layout = ColumnLayout::choose(signal, &views, agree)?;
-    let schema = time_columns::split(signal, &RecordBatch::new_empty(layout.schema()))?.schema();
+    let mut lines = TemplateWriter::default();
+    let empty = RecordBatch::new_empty(layout.schema());
+    let schema = stored_form::split(signal, &empty, &mut lines)?.schema();
     let (mut index, mut outliers) = (IndexBuilder::new(order.len()), OutliersBuilder::default());
-    let mut writer =
-        ArrowWriter::try_new(Vec::new(), schema.clone(), Some(properties(signal, &layout)))?;
+    let mut writer = ArrowWriter::try_new(
+        Vec::new(),
+        schema.clone(),
+        Some(properties(signal, &layout, has_coarse_times(&views))),
+    )?;
     let mut empty_columns: BTreeSet<String> =
         schema.fields().iter().map(|field| field.name().clone()).collect();
     let mut request_keys = BTreeSet::new();
     let (mut fields, mut general_keys) = (FieldCounts::default(), BTreeSet::new());
     for rows in order.chunks(CHUNK_ROWS) {
         let chunk = layout.gather(batches, &views, rows)?;
-        let stored = time_columns::split(signal, &chunk)?;
+        let stored = stored_form::split(signal, &chunk, &mut lines)?;
         empty_columns.retain(|name| {
             stored.column_by_name(name).is_some_and(|column| is_empty_column(column.as_ref()))
         });
@@ -152,6 +161,7 @@ pub(crate) fn build_with(
         empty_columns,
         request_keys,
         general_keys,
+        lines: lines.finish(),
         ..describe(id, tenant, signal, flush_ids, &views)
     };
     let (index, keys) = write_index(&mut writer, index.finish()?, outliers, &description)?;
@@ -269,6 +279,7 @@ fn describe(
         empty_columns: BTreeSet::new(),
         request_keys: BTreeSet::new(),
         general_keys: None,
+        lines: None,
         tail_sum: true,
     }
 }
@@ -280,7 +291,16 @@ fn entry(key: &str, value: &impl Serialize) -> KeyValue {
     )
 }
 
-fn properties(signal: Signal, layout: &ColumnLayout) -> WriterProperties {
+/// Whether most times are whole milliseconds, as those of text lines are. Their differences are
+/// then few numbers, which compress.
+fn has_coarse_times(views: &[RecordsView<'_>]) -> bool {
+    const MILLISECOND_NS: u64 = 1_000_000;
+    let times = views.iter().flat_map(|view| (0..view.len()).map(|row| view.time(row)));
+    let coarse = times.filter(|time| time.0.is_multiple_of(MILLISECOND_NS)).count();
+    2 * coarse > views.iter().map(RecordsView::len).sum()
+}
+
+fn properties(signal: Signal, layout: &ColumnLayout, has_coarse_times: bool) -> WriterProperties {
     let time = signal.time_column();
     let mut properties = WriterProperties::builder()
         .set_compression(zstd(COMPRESSION_LEVEL))
@@ -312,7 +332,8 @@ fn properties(signal: Signal, layout: &ColumnLayout) -> WriterProperties {
         );
     }
     // Bit-packed data hardly compresses, and most counts read these columns.
-    for name in [time, column::TIME_NANOS, column::SERVICE_NAME] {
+    let fine_times = [time, column::TIME_NANOS].into_iter().filter(|_| !has_coarse_times);
+    for name in fine_times.chain([column::SERVICE_NAME]) {
         properties =
             properties.set_column_compression(ColumnPath::from(name), Compression::UNCOMPRESSED);
     }

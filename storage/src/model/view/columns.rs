@@ -19,7 +19,7 @@ pub struct DictionaryView<'a> {
 }
 
 impl<'a> DictionaryView<'a> {
-    pub(super) fn new(array: &'a dyn Array) -> DictionaryView<'a> {
+    pub(crate) fn new(array: &'a dyn Array) -> DictionaryView<'a> {
         let dictionary = array.as_dictionary::<Int32Type>();
         DictionaryView { keys: dictionary.keys(), values: dictionary.values().as_string() }
     }

@@ -46,6 +46,8 @@ pub(in crate::shard) struct IndexBuilder {
     summary: SummaryBuilder,
     /// The scopes of earlier rows in the same page.
     scopes: HashSet<String, ahash::RandomState>,
+    /// The hashes of the names of columns.
+    column_keys: Vec<(&'static str, FieldKey)>,
     /// The request id of the previous row, and its hash.
     last_request: Option<(String, Option<IdHash>)>,
 }
@@ -70,6 +72,7 @@ impl IndexBuilder {
             cover: IndexCoverageBuilder::default(),
             summary: SummaryBuilder::default(),
             scopes: HashSet::default(),
+            column_keys: Vec::new(),
             last_request: None,
         }
     }
@@ -150,7 +153,12 @@ impl IndexBuilder {
 
     fn add_fields(&mut self, view: &RecordsView<'_>, local: usize, row: u32) {
         for_each_column_value(view, local, |column, value| {
-            self.pages.add(Fingerprint::of_value(FieldKey::of_column(column), value), row);
+            let known = self.column_keys.iter().position(|(name, _)| *name == column);
+            let at = known.unwrap_or_else(|| {
+                self.column_keys.push((column, FieldKey::of_column(column)));
+                self.column_keys.len() - 1
+            });
+            self.pages.add(Fingerprint::of_value(self.column_keys[at].1, value), row);
         });
         for (key, value) in view.other_attributes(local) {
             self.add_value(key, value, row);

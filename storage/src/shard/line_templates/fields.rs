@@ -1,0 +1,178 @@
+//! Writes the fields of a row as a line may have them.
+
+use arrow::array::{
+    Array as _, ArrayRef, AsArray as _, BooleanArray, FixedSizeBinaryArray, Float64Array,
+    Int64Array, RecordBatch, StringArray,
+};
+use arrow::datatypes::{DataType, TimestampNanosecondType};
+
+use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_key, column};
+
+/// The columns besides those of attributes whose values lines have.
+const COLUMNS: [&str; 6] = [
+    column::BODY,
+    column::REQUEST_ID,
+    column::SEVERITY_TEXT,
+    column::SERVICE_NAME,
+    column::TRACE_ID,
+    column::SPAN_ID,
+];
+const SECOND_NS: i64 = 1_000_000_000;
+pub(super) const DAY_MINUTES: u16 = 24 * 60;
+/// The digits of nanoseconds, and the most decimal places of a number.
+pub(super) const DIGITS_MAX: u16 = 9;
+
+/// A text that is computed from the fields of a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reference {
+    /// The value in a column of [`Fields`]; a double with so many decimal places.
+    Column { number: usize, places: u16 },
+    /// The time as `HH:MM:SS`, so many minutes ahead of UTC.
+    Clock(u16),
+    /// The whole seconds of the time since 1970.
+    Seconds,
+    /// So many digits of the time after its whole seconds.
+    Fraction(u16),
+}
+
+#[derive(Clone, Copy)]
+enum Values<'a> {
+    Text(&'a StringArray),
+    Dictionary(DictionaryView<'a>),
+    Int(&'a Int64Array),
+    Double(&'a Float64Array),
+    Bool(&'a BooleanArray),
+    Hex(&'a FixedSizeBinaryArray),
+}
+
+impl<'a> Values<'a> {
+    fn of(array: &'a ArrayRef) -> Option<Values<'a>> {
+        Some(match array.data_type() {
+            DataType::Utf8 => Values::Text(array.as_string()),
+            DataType::Dictionary(..) => Values::Dictionary(DictionaryView::new(array)),
+            DataType::Int64 => Values::Int(array.as_primitive()),
+            DataType::Float64 => Values::Double(array.as_primitive()),
+            DataType::Boolean => Values::Bool(array.as_boolean()),
+            DataType::FixedSizeBinary(_) => Values::Hex(array.as_fixed_size_binary()),
+            _ => return None,
+        })
+    }
+}
+
+/// The columns of a batch that a template can refer to.
+pub(super) struct Fields<'a> {
+    columns: Vec<(&'a str, Values<'a>)>,
+    pub(super) time_column: &'static str,
+    /// Empty if they were not read.
+    times: &'a [i64],
+    /// The last text that was not stored as one.
+    written: Vec<u8>,
+}
+
+impl<'a> Fields<'a> {
+    pub(super) fn of(signal: Signal, batch: &'a RecordBatch) -> Fields<'a> {
+        let can_be_named = |name: &str| match attribute_key(name) {
+            Some(key) => key != ORIGINAL_KEY && !key.contains('}'),
+            None => COLUMNS.contains(&name),
+        };
+        let named = batch.schema_ref().fields().iter().map(|it| it.name()).zip(batch.columns());
+        let columns = named.filter(|(name, _)| can_be_named(name));
+        let columns = columns.filter_map(|(name, array)| Some((name.as_str(), Values::of(array)?)));
+        let times = batch.column_by_name(signal.time_column());
+        let times = times.and_then(|times| times.as_primitive_opt::<TimestampNanosecondType>());
+        Fields {
+            columns: columns.collect(),
+            time_column: signal.time_column(),
+            times: times.map_or(&[], |times| times.values()),
+            written: Vec::new(),
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.columns.len()
+    }
+
+    pub(super) fn name(&self, number: usize) -> &'a str {
+        self.columns[number].0
+    }
+
+    pub(super) fn number_of(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|(own, _)| *own == name)
+    }
+
+    pub(super) fn has_doubles(&self, number: usize) -> bool {
+        matches!(self.columns[number].1, Values::Double(_))
+    }
+
+    pub(super) fn has_times(&self) -> bool {
+        !self.times.is_empty()
+    }
+
+    /// The text of a reference; empty if the row has no such value.
+    pub(super) fn text(&mut self, reference: Reference, row: usize) -> &[u8] {
+        let (written, times) = (&mut self.written, self.times);
+        written.clear();
+        match reference {
+            Reference::Column { number, places } => {
+                return text_of(self.columns[number].1, row, places, written);
+            }
+            Reference::Clock(ahead) => {
+                let seconds = times[row].div_euclid(SECOND_NS) + i64::from(ahead) * 60;
+                let of_day = seconds.rem_euclid(i64::from(DAY_MINUTES) * 60) as u32;
+                let [h, m, s] = [of_day / 3_600, of_day / 60 % 60, of_day % 60].map(|it| it as u8);
+                let digits = |number: u8| [b'0' + number / 10, b'0' + number % 10];
+                let ([h1, h2], [m1, m2], [s1, s2]) = (digits(h), digits(m), digits(s));
+                written.extend_from_slice(&[h1, h2, b':', m1, m2, b':', s1, s2]);
+            }
+            Reference::Seconds => write_padded(written, times[row].div_euclid(SECOND_NS), 1),
+            Reference::Fraction(digits) => {
+                write_padded(written, times[row].rem_euclid(SECOND_NS), DIGITS_MAX);
+                written.truncate(usize::from(digits));
+            }
+        }
+        written
+    }
+}
+
+fn text_of<'t>(values: Values<'t>, row: usize, places: u16, written: &'t mut Vec<u8>) -> &'t [u8] {
+    match values {
+        Values::Text(texts) if texts.is_valid(row) => return texts.value(row).as_bytes(),
+        Values::Dictionary(texts) => return texts.get(row).unwrap_or_default().as_bytes(),
+        Values::Bool(truths) if truths.is_valid(row) => {
+            return if truths.value(row) { b"true" } else { b"false" };
+        }
+        Values::Int(numbers) if numbers.is_valid(row) => {
+            written.extend_from_slice(itoa::Buffer::new().format(numbers.value(row)).as_bytes());
+        }
+        Values::Double(numbers) if numbers.is_valid(row) => {
+            write_decimal(written, numbers.value(row), places);
+        }
+        Values::Hex(ids) if ids.is_valid(row) => {
+            let digit = |nibble: u8| b"0123456789abcdef"[usize::from(nibble)];
+            let bytes = ids.value(row).iter();
+            written.extend(bytes.flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+        }
+        _ => {}
+    }
+    written
+}
+
+/// It computes with one multiplication, which IEEE 754 defines exactly. So no change in a library
+/// changes a stored line.
+fn write_decimal(written: &mut Vec<u8>, number: f64, places: u16) {
+    let unit = 10_i64.pow(u32::from(places));
+    let scaled = (number.abs() * unit as f64).round() as i64;
+    written.extend((number < 0.0).then_some(b'-'));
+    write_padded(written, scaled / unit, 1);
+    if places > 0 {
+        written.push(b'.');
+        write_padded(written, scaled % unit, places);
+    }
+}
+
+fn write_padded(written: &mut Vec<u8>, number: i64, digits_min: u16) {
+    let mut buffer = itoa::Buffer::new();
+    let digits = buffer.format(number).as_bytes();
+    written.resize(written.len() + usize::from(digits_min).saturating_sub(digits.len()), b'0');
+    written.extend_from_slice(digits);
+}

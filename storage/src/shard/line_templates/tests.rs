@@ -1,0 +1,141 @@
+use arrow::array::{
+    BooleanArray, FixedSizeBinaryArray, Float64Array, Int64Array, TimestampNanosecondArray,
+};
+use proptest::prelude::*;
+
+use super::*;
+use crate::model::column;
+
+/// 2026-11-01T10:00:07.250000123Z
+const TIME: i64 = 1_793_527_207_250_000_123;
+
+#[derive(Clone, Debug)]
+struct Row {
+    time: i64,
+    body: Option<String>,
+    text: Option<String>,
+    integer: Option<i64>,
+    double: Option<f64>,
+    line: Option<String>,
+}
+
+fn batch_of(rows: &[Row]) -> RecordBatch {
+    let texts = |of: fn(&Row) -> &Option<String>| -> ArrayRef {
+        Arc::new(rows.iter().map(|row| of(row).as_deref()).collect::<StringArray>())
+    };
+    let times = TimestampNanosecondArray::from_iter_values(rows.iter().map(|row| row.time));
+    let span_ids = FixedSizeBinaryArray::try_from_iter(rows.iter().map(|_| [0xa7_u8; 8])).unwrap();
+    let columns: [(&str, ArrayRef); 9] = [
+        (column::TIMESTAMP, Arc::new(times)),
+        (column::SPAN_ID, Arc::new(span_ids)),
+        (column::BODY, texts(|row| &row.body)),
+        ("attributes.log.record.original", texts(|row| &row.line)),
+        ("attributes.a}", texts(|row| &row.text)),
+        ("attributes.{1:a", texts(|row| &row.text)),
+        ("attributes.n", Arc::new(rows.iter().map(|row| row.integer).collect::<Int64Array>())),
+        ("attributes.x", Arc::new(rows.iter().map(|row| row.double).collect::<Float64Array>())),
+        ("attributes.ok", Arc::new(BooleanArray::from(vec![true; rows.len()]))),
+    ];
+    RecordBatch::try_from_iter_with_nullable(columns.map(|(name, array)| (name, array, true)))
+        .unwrap()
+}
+
+/// The templates of some rows, after it has checked that they give the lines again from the columns
+/// that the description names.
+fn templates_of(rows: &[Row]) -> Vec<String> {
+    let (batch, mut writer) = (batch_of(rows), TemplateWriter::default());
+    let stored = writer.split(Signal::Logs, &batch).unwrap();
+    let named = writer.finish().unwrap_or_default().columns;
+    let fields = stored.schema_ref().fields().iter().enumerate();
+    let read = fields.filter(|(_, it)| named.contains(it.name()) || it.name() == TEMPLATE_COLUMN);
+    let read = stored.project(&read.map(|(at, _)| at).collect::<Vec<_>>()).unwrap();
+    let (joined, lines) = (join(Signal::Logs, read).unwrap(), attribute_column(ORIGINAL_KEY));
+    assert_eq!(joined.column_by_name(&lines), batch.column_by_name(&lines));
+    let templates = DictionaryView::new(stored.column_by_name(TEMPLATE_COLUMN).unwrap());
+    (0..rows.len()).filter_map(|row| templates.get(row)).map(str::to_owned).collect()
+}
+
+fn row(line: &str) -> Row {
+    Row {
+        time: TIME,
+        body: Some("cart 7 is empty".to_owned()),
+        text: Some("Zoë".to_owned()),
+        integer: Some(7),
+        double: Some(0.12),
+        line: Some(line.to_owned()),
+    }
+}
+
+#[test]
+fn references_replace_what_the_fields_have() {
+    for (line, template) in [
+        (
+            "2026-11-01T10:00:07.250Z cart 7 is empty n=7 m=77",
+            "2026-11-01T{0:clock}.{3:fraction}Z {body} n={attributes.n} m=77",
+        ),
+        ("[01/Nov/2026:15:30:07 +0530] 0.120", "[01/Nov/2026:{330:clock} +0530] {3:attributes.x}"),
+        (
+            "02:00:07,250000123 7ms true",
+            "{960:clock},{9:fraction} {attributes.n}ms {attributes.ok}",
+        ),
+        ("1793527207250 a7a7a7a7a7a7a7a7", "{seconds}{3:fraction} {span_id}"),
+        ("{\"user\":\"Zoë\"} {Zoë", "{{\"user\":\"{attributes.{1:a}\"} {{{attributes.{1:a}"),
+        ("10:01:07 cart", "10:01:07 cart"),
+        ("", ""),
+    ] {
+        assert_eq!(templates_of(&[row(line)]), [template]);
+    }
+}
+
+#[test]
+fn lines_of_one_form_share_a_template() {
+    let rows = (0..200).map(|n| {
+        let (second, body) = (7 + n % 50, format!("item {n}"));
+        let line = format!("10:00:{second:02}.250 {body} n={}", n * 31);
+        let time = TIME + (second - 7) * 1_000_000_000;
+        Row { time, body: Some(body), integer: Some(n * 31), ..row(&line) }
+    });
+    let templates: BTreeSet<String> = templates_of(&rows.collect::<Vec<_>>()).into_iter().collect();
+    assert_eq!(templates, ["{0:clock}.{3:fraction} {body} n={attributes.n}".to_owned()].into());
+}
+
+#[test]
+fn a_damaged_template_is_an_error() {
+    let batch = batch_of(&[row("")]);
+    let fields = Fields::of(Signal::Logs, &batch);
+    for text in
+        ["{", "{body", "{}", "{level}", "{1440:clock}", "{10:fraction}", "{40:attributes.x}"]
+    {
+        assert!(Template::parse(text, &fields).is_err(), "{text}");
+    }
+}
+
+/// Rows whose lines consist of their own fields, in several spellings, and of other text.
+fn any_row() -> impl Strategy<Value = Row> {
+    let text = || prop::option::of("[a1{}:é ]{0,6}");
+    let time = prop_oneof![Just(TIME), any::<i64>()];
+    let double = prop_oneof![any::<f64>(), (-2_000..2_000).prop_map(|n| f64::from(n) / 8.0)];
+    let numbers = (time, prop::option::of(-3..30_i64), prop::option::of(double));
+    let pieces = prop::option::weighted(0.9, prop::collection::vec((0..8, text()), 0..8));
+    (text(), text(), numbers, pieces).prop_map(|(body, text, (time, integer, double), pieces)| {
+        let piece = |(kind, other): (i32, Option<String>)| match kind {
+            0 => body.clone(),
+            1 => text.clone(),
+            2 => integer.map(|number| number.to_string()),
+            3 => double.map(|number| format!("{number:.3}")),
+            4 => Some(time.to_string()),
+            5 => Some("10:00:07.25".to_owned()),
+            _ => other,
+        };
+        let line = pieces.map(|pieces| pieces.into_iter().filter_map(piece).collect());
+        Row { time, body, text, integer, double, line }
+    })
+}
+
+proptest! {
+    #[test]
+    fn every_line_comes_back_byte_for_byte(rows in prop::collection::vec(any_row(), 1..40)) {
+        let lines = rows.iter().filter(|row| row.line.is_some()).count();
+        prop_assert_eq!(templates_of(&rows).len(), lines);
+    }
+}
