@@ -4,6 +4,8 @@
 mod across_records;
 mod context;
 mod counts;
+#[cfg(test)]
+mod deadline_tests;
 mod explore;
 mod journey_source;
 mod journeys;
@@ -17,7 +19,7 @@ mod unstored;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use needle_sql::Executor;
 use needle_storage::model::{Tenant, UnixNanos};
@@ -29,6 +31,7 @@ use crate::error::QueryError;
 use crate::graph::GraphScope;
 use crate::journey_cache::JourneyCache;
 use crate::language::Query;
+use crate::limits::TIMEOUT_RESERVE_SHARE;
 use crate::metrics::Metrics;
 use crate::requests::Reader;
 use crate::response::{
@@ -88,6 +91,7 @@ pub struct QueryEngine {
     tail_dispatchers: TailDispatchers,
     executor: Executor,
     offset_cache: neighbor_clocks::OffsetCache,
+    deadline: Option<Instant>,
 }
 
 impl QueryEngine {
@@ -115,7 +119,15 @@ impl QueryEngine {
             tail_dispatchers: TailDispatchers::default(),
             executor,
             offset_cache: neighbor_clocks::OffsetCache::default(),
+            deadline: None,
         }
+    }
+
+    /// The same engine for a client that waits so long from now on. Shortly before that time is
+    /// over, a query that needs only one scan answers with what it has read.
+    pub fn with_timeout(&self, timeout: Duration) -> QueryEngine {
+        let deadline = Instant::now().checked_add(timeout - timeout / TIMEOUT_RESERVE_SHARE);
+        QueryEngine { deadline, ..self.clone() }
     }
 
     /// Shares large aggregations with the other query nodes of a cluster. Returns the service that
@@ -150,14 +162,15 @@ impl QueryEngine {
             let selection = context.select(&request.query, request.start, request.end)?;
             let mut answer = if selection.query.steps.is_empty() {
                 let wanted = search::plan(&request, selection.filter.clone())?;
-                let found = context.snapshot.search(&wanted, &context.cancelled())?;
+                let found = context.until_deadline().search(&wanted, &context.cancelled())?;
                 search::answer(found, request.order)
             } else {
                 selection.page(&request)?
             };
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
-            if answer.next_cursor.is_none() && request.cursor.is_none() {
+            let has_time = answer.completeness.covered.is_none();
+            if answer.next_cursor.is_none() && request.cursor.is_none() && has_time {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
@@ -178,7 +191,7 @@ impl QueryEngine {
         self.answer("count", tenant, move |context| {
             let selection = context.select(&request.query, request.start, request.end)?;
             let (count, coverage) = selection.count()?;
-            let notes = selection.warnings(count == 0);
+            let notes = selection.warnings(count == 0 && coverage.covered.is_none());
             Ok(CountAnswer { count, notes, completeness: search::completeness(&coverage) })
         })
         .await
@@ -357,7 +370,7 @@ impl QueryEngine {
         let began = Instant::now();
         let (store, tenant, offset_cache) =
             (self.store.clone(), tenant.clone(), self.offset_cache.clone());
-        let executor = self.executor.clone();
+        let (executor, deadline) = (self.executor.clone(), self.deadline);
         let cancel_on_drop = CancelOnDrop::default();
         let cancelled = cancel_on_drop.0.clone();
         let permit =
@@ -366,8 +379,9 @@ impl QueryEngine {
         let task = tokio::task::spawn_blocking(move || {
             store.catch_up();
             let snapshot = Arc::new(store.snapshot(&tenant));
-            let context =
+            let mut context =
                 QueryContext::new(snapshot, cancelled.clone(), tenant, offset_cache, executor);
+            context.deadline = deadline;
             let answer = query(context);
             if cancelled.load(Ordering::Relaxed) && answer.is_err() {
                 metrics.answered(kind, "withdrawn", began.elapsed().as_secs_f64());

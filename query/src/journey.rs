@@ -511,7 +511,11 @@ mod tests {
         ) -> Result<(Vec<Record>, Coverage), ReadError> {
             Ok((
                 Vec::new(),
-                Coverage { shards_searched: 0, failures: vec!["shard a: checksum".to_owned()] },
+                Coverage {
+                    shards_searched: 0,
+                    failures: vec!["shard a: checksum".to_owned()],
+                    covered: None,
+                },
             ))
         }
     }

@@ -12,6 +12,8 @@ pub(crate) const QUERY_TERMS_MAX: usize = 2_048;
 /// Regular expressions, and wildcards within words, in one query. Each is compiled and may use
 /// twice [`REGEX_BYTES_MAX`].
 pub(crate) const QUERY_PATTERNS_MAX: usize = 32;
+/// This fraction (one tenth) of a timeout is left for answering with what a scan has read.
+pub(crate) const TIMEOUT_RESERVE_SHARE: u32 = 10;
 /// Records on one page of a search. A larger limit is reduced to this, and the cursor leads to the
 /// rest.
 pub(crate) const SEARCH_LIMIT_MAX: usize = 100_000;

@@ -2,7 +2,7 @@
 
 use needle_storage::model::RecordId;
 use needle_storage::predicate::Predicate;
-use needle_storage::{Coverage, FoundRecords, ReadError, Search, Snapshot};
+use needle_storage::{Coverage, CoveredTime, FoundRecords, ReadError, Search, Snapshot};
 
 use crate::cursor;
 use crate::error::QueryError;
@@ -79,17 +79,29 @@ pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
 
 /// Which data was searched and which could not be read.
 pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
-    let state = if coverage.failures.is_empty() {
-        CompletenessState::Complete
-    } else {
-        CompletenessState::Partial
-    };
+    let mut reasons = coverage.failures.clone();
+    reasons.extend(coverage.covered.map(timed_out));
+    let state =
+        if reasons.is_empty() { CompletenessState::Complete } else { CompletenessState::Partial };
     Completeness {
         state,
-        reasons: coverage.failures.clone(),
+        reasons,
         shards_searched: coverage.shards_searched,
         shards_failed: coverage.shards_failed(),
+        covered: coverage.covered,
     }
+}
+
+fn timed_out(covered: CoveredTime) -> String {
+    let (side, time) = match covered {
+        CoveredTime::From(time) => ("from", time),
+        CoveredTime::Until(time) => ("before", time),
+    };
+    let time = jiff::Timestamp::from_nanosecond(time.0.into()).expect("jiff has the year 2554");
+    format!(
+        "timed out, so only the time {side} {time} is searched completely: use a shorter time \
+         range or a longer timeout"
+    )
 }
 
 #[cfg(test)]
@@ -145,8 +157,11 @@ mod tests {
 
     #[test]
     fn an_unreadable_shard_makes_the_response_partial() {
-        let coverage =
-            Coverage { shards_searched: 3, failures: vec!["shard x: checksum".to_owned()] };
+        let coverage = Coverage {
+            shards_searched: 3,
+            failures: vec!["shard x: checksum".to_owned()],
+            covered: None,
+        };
         let completeness = completeness(&coverage);
         assert_eq!(
             (completeness.state, completeness.shards_failed),

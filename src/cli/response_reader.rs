@@ -63,6 +63,8 @@ pub(crate) struct Completeness {
     pub(crate) state: State,
     pub(crate) missing_parents: u64,
     pub(crate) reasons: Vec<String>,
+    /// Present if the query has timed out. The reasons name the time.
+    pub(crate) covered: Option<serde_json::Value>,
 }
 
 /// Whether an answer is complete.
@@ -93,6 +95,7 @@ impl Completeness {
             self.state = page.state;
         }
         self.missing_parents = self.missing_parents.max(page.missing_parents);
+        self.covered = self.covered.take().or(page.covered);
         for reason in page.reasons {
             if !self.reasons.contains(&reason) {
                 self.reasons.push(reason);

@@ -22,6 +22,7 @@ pub mod predicate;
 mod read;
 mod repair;
 mod retention;
+mod scan_threads;
 mod settings;
 mod shard;
 mod side_by_side;
@@ -41,11 +42,11 @@ pub use metadata::{
 pub use model::field_stats::FieldCounts;
 pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
-    ColumnScan, ComparedField, ComparedPlace, Coverage, Derivation, DerivedRow, DerivedRowVisitor,
-    ExcludedRecords, FieldComparison, FoundRecords, FoundTemplates, Group, HeaderProjection,
-    Histogram, HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, PlacedRowVisitor,
-    ReadError, ReadFields, RecordSets, RecordsSince, Search, SelectedAndBaseline, SkipReason,
-    Snapshot, SnapshotPart, SnapshotVersion, TemplateScan, TimeBuckets,
+    ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
+    DerivedRowVisitor, ExcludedRecords, FieldComparison, FoundRecords, FoundTemplates, Group,
+    HeaderProjection, Histogram, HistogramCounts, IdScan, IntegerStats, MatchesByPredicate,
+    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, Search, SelectedAndBaseline,
+    SkipReason, Snapshot, SnapshotPart, SnapshotVersion, TemplateScan, TimeBuckets,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

@@ -136,6 +136,11 @@ impl Web {
         Ok(self.engine().parse(kind, text.to_owned()).await?)
     }
 
+    /// The engine for a query that gives a partial answer if its time does not suffice.
+    pub(crate) fn engine_within(&self, timeout: Option<Duration>) -> QueryEngine {
+        self.engine().with_timeout(self.shared.settings.query_timeout(timeout))
+    }
+
     /// Runs a query with the timeout in its request, or by default with `query_timeout_ms`.
     pub(crate) async fn within<T>(
         &self,

@@ -85,7 +85,11 @@ impl BulkJourney {
         read_copies(read.reader, &mut collected)?;
         collected.cut.first().into_iter().for_each(|limit| read.note_limit(limit));
         let failures = collected.failures.clone();
-        read.cover(Coverage { shards_searched: collected.shards_searched, failures });
+        read.cover(Coverage {
+            shards_searched: collected.shards_searched,
+            failures,
+            covered: None,
+        });
         self.copies = copies_of(&collected);
         if !self.copies.is_empty() {
             for member in &mut self.members {

@@ -71,7 +71,7 @@ impl Selection {
         let (checks, cancelled) = (Cell::new(0), context.cancelled());
         let stops = || checks.replace(checks.get() + 1) > ACROSS_PROBE_CHECKS_MAX || cancelled();
         let search = Search { predicate: filter, start, end, ascending: false, after: None, limit };
-        let found = context.snapshot.search(&search, &stops).ok()?.records;
+        let found = context.snapshot.on_one_thread().search(&search, &stops).ok()?.records;
         Some(found.iter().map(|record| (record.common().record_id, record.common().time)).collect())
     }
 

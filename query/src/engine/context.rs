@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use needle_sql::{Executor, QuerySource};
 use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
@@ -31,6 +32,7 @@ pub(super) struct QueryContext {
     offset_cache: neighbor_clocks::OffsetCache,
     pub(super) executor: Executor,
     pub(super) report: Report,
+    pub(super) deadline: Option<Instant>,
 }
 
 impl QueryContext {
@@ -42,7 +44,16 @@ impl QueryContext {
         executor: Executor,
     ) -> QueryContext {
         let (until, report) = (snapshot.next_record_id(), Report::default());
-        QueryContext { snapshot, until, cancelled_flag, tenant, offset_cache, executor, report }
+        QueryContext {
+            snapshot,
+            until,
+            cancelled_flag,
+            tenant,
+            offset_cache,
+            executor,
+            report,
+            deadline: None,
+        }
     }
 
     /// The same view for the readers of journeys, without the records from `until` on.
@@ -53,6 +64,12 @@ impl QueryContext {
     /// The same query on an earlier snapshot.
     pub(super) fn on(&self, snapshot: Arc<Snapshot>) -> QueryContext {
         QueryContext { until: snapshot.next_record_id(), snapshot, ..self.clone() }
+    }
+
+    /// The snapshot for the only scan of a query. With more scans, a partial one would make the
+    /// answer wrong also for the time that it has covered.
+    pub(super) fn until_deadline(&self) -> Snapshot {
+        self.snapshot.until(self.deadline)
     }
 
     fn hides_records(&self) -> bool {

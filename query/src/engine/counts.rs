@@ -25,7 +25,9 @@ pub(super) fn patterns(
     let (bounds, cancelled) = (context.snapshot.time_bounds(), context.cancelled());
     if !selection.query.sets_fields() {
         let plan = PatternsPlan::of(request, selection.stored()?, bounds)?;
-        let found = plan.answer(context.snapshot.count_templates(&plan.wanted, &cancelled)?);
+        // Only the oldest records can show that a pattern is not new.
+        let snapshot = context.snapshot.until(context.deadline.filter(|_| request.since.is_none()));
+        let found = plan.answer(snapshot.count_templates(&plan.wanted, &cancelled)?);
         return found.with_samples(|samples| {
             let places: Vec<RecordPlace> = samples.iter().map(|sample| sample.place).collect();
             Ok(context.snapshot.records_at(&places)?)
@@ -85,6 +87,8 @@ pub(super) fn compare(
     let baseline = request.baseline.as_ref().map(|query| context.select(query, start, end));
     let alone = |selection: Selection| {
         let (snapshot, selected) = selection.derived();
+        // Both sides must cover the same time.
+        let snapshot = snapshot.until(None);
         let baseline = Some(Predicate::Not(Box::new(Predicate::All)));
         snapshot.compare(&RecordSets { selected, baseline, start, end }, &cancelled)
     };
@@ -98,7 +102,7 @@ pub(super) fn compare(
             if sets.baseline.is_none() && Query::pipe_position(request.query.text()).is_some() {
                 sets.baseline = others_of_kind(context, &sets)?;
             }
-            context.snapshot.compare(&sets, &cancelled)?
+            context.until_deadline().compare(&sets, &cancelled)?
         }
     };
     Ok(plan.answer(compared))

@@ -69,10 +69,10 @@ impl Selection {
 
     /// The snapshot and the predicate with which a scan reads the derived records.
     pub(super) fn derived(self) -> (Arc<Snapshot>, Predicate) {
-        let snapshot = self.context.snapshot.clone();
         if self.query.steps.is_empty() {
-            return (snapshot, self.filter);
+            return (Arc::new(self.context.until_deadline()), self.filter);
         }
+        let snapshot = self.context.snapshot.clone();
         (Arc::new(snapshot.derived(Arc::new(self))), Predicate::All)
     }
 
@@ -86,7 +86,12 @@ impl Selection {
     pub(super) fn count(&self) -> Result<(u64, Coverage), QueryError> {
         let (snapshot, cancelled) = (&self.context.snapshot, self.context.cancelled());
         if self.query.steps.is_empty() {
-            return Ok(snapshot.count(&self.filter, self.start, self.end, &cancelled)?);
+            return Ok(self.context.until_deadline().count(
+                &self.filter,
+                self.start,
+                self.end,
+                &cancelled,
+            )?);
         }
         let mut count = 0;
         self.run(RecordPage::Ids, &mut |rows| {

@@ -221,7 +221,10 @@ fn unreadable_samples_make_the_response_partial() {
     .expect("a plan")
     .answer(FoundTemplates { templates, ..FoundTemplates::default() });
     let failing = |_: &[_]| {
-        Ok((Vec::new(), Coverage { shards_searched: 0, failures: vec!["shard x".to_owned()] }))
+        Ok((
+            Vec::new(),
+            Coverage { shards_searched: 0, failures: vec!["shard x".to_owned()], covered: None },
+        ))
     };
     let answer = found.with_samples(failing).expect("nothing cancels it");
     assert_eq!(

@@ -10,6 +10,8 @@ use needle_storage::model::{Record, UnixNanos};
 
 use crate::language::Query;
 
+pub use needle_storage::CoveredTime;
+
 pub use self::explore::*;
 pub use self::fields::*;
 pub use self::journey::*;
@@ -27,6 +29,8 @@ pub struct Completeness {
     pub shards_searched: usize,
     /// Number of shards that could not be read.
     pub shards_failed: usize,
+    /// If the query has timed out, the time for which the response is complete.
+    pub covered: Option<CoveredTime>,
 }
 
 /// Whether a response is complete.

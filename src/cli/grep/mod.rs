@@ -225,7 +225,8 @@ fn finish(
 ) -> anyhow::Result<ExitStatus> {
     if printed.cut_off {
         // If the count fails, the printed records are still valid.
-        let total = client.count(search).map_or("more".to_owned(), |count| commas(count.count));
+        let total = client.count(search).ok().filter(|it| it.completeness.covered.is_none());
+        let total = total.map_or("more".to_owned(), |count| commas(count.count));
         let shown = commas(printed.matches as u64);
         let (hour, further) = if command.searches_last_hour() {
             (" in the last hour", "--since 1d goes further back")
@@ -239,7 +240,7 @@ fn finish(
     printed.notes.iter().for_each(|note| command.output.note(&shown(note)));
     if printed.cut_off {
         hints::print_unread_input(command);
-    } else {
+    } else if printed.completeness.covered.is_none() {
         hints::print(command, client, search, printed.matches == 0);
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))

@@ -220,10 +220,14 @@ pub(crate) fn verdict(
     allow_partial: bool,
 ) -> ExitStatus {
     if completeness.is_partial() {
-        let hint = if allow_partial { "" } else { " (exit code 2; --allow-partial accepts it)" };
+        let (status, hint) = match completeness.covered {
+            Some(_) => (ExitStatus::TimedOut, " (exit code 3; --allow-partial accepts it)"),
+            None => (ExitStatus::Partial, " (exit code 2; --allow-partial accepts it)"),
+        };
+        let hint = if allow_partial { "" } else { hint };
         terminal::note(&format!("{}{hint}", completeness.words()));
         if !allow_partial {
-            return ExitStatus::Partial;
+            return status;
         }
     }
     if found { ExitStatus::Found } else { ExitStatus::Nothing }

@@ -197,15 +197,6 @@ impl CanonicalId {
         ids
     }
 
-    /// The same id as other services may send it: without leading zeros, or with them restored.
-    pub fn respelled(&self) -> Option<CanonicalId> {
-        match self {
-            CanonicalId::Wide(_) => None,
-            CanonicalId::Short(bytes) => without_zeros(&SpanId(*bytes).to_string()),
-            CanonicalId::Opaque(text) => with_zeros(text),
-        }
-    }
-
     /// The canonical form of a trace id.
     pub fn of_trace(id: TraceId) -> CanonicalId {
         CanonicalId::of_wide(id.0).expect("a trace id is not zero")
@@ -354,6 +345,10 @@ impl IdTerm {
 /// Drops what loggers write around an id: quotes, brackets, braces, `req-` and `urn:uuid:` before a
 /// UUID.
 fn strip_wrapping(text: &str) -> &str {
+    // Most ids begin with a hexadecimal digit, and no wrapping does.
+    if text.starts_with(|first: char| first.is_ascii_hexdigit()) {
+        return text;
+    }
     let mut inner = text;
     for (open, close) in [('"', '"'), ('\'', '\''), ('[', ']'), ('{', '}'), ('(', ')'), ('<', '>')]
     {
@@ -379,12 +374,9 @@ fn wide_digits(text: &str) -> Option<[u8; 16]> {
         32 => hex(bytes),
         36 if [8, 13, 18, 23].iter().all(|&at| bytes[at] == b'-') => {
             let mut digits = [0; 32];
-            let mut at = 0;
-            for (n, &byte) in bytes.iter().enumerate() {
-                if ![8, 13, 18, 23].contains(&n) {
-                    digits[at] = byte;
-                    at += 1;
-                }
+            for (dashes, group) in [0..8, 8..12, 12..16, 16..20, 20..32].into_iter().enumerate() {
+                let written = &bytes[group.start + dashes..group.end + dashes];
+                digits[group].copy_from_slice(written);
             }
             hex(&digits)
         }
@@ -437,14 +429,27 @@ fn hex<const N: usize>(digits: &[u8]) -> Option<[u8; N]> {
     if digits.len() != 2 * N {
         return None;
     }
-    let mut bytes = [0; N];
+    // Without a branch for each digit, which is a letter by chance.
+    let (mut bytes, mut all) = ([0; N], 0);
     for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        let high = char::from(pair[0]).to_digit(16)?;
-        let low = char::from(pair[1]).to_digit(16)?;
-        *byte = (high * 16 + low) as u8;
+        let (high, low) = (NIBBLES[usize::from(pair[0])], NIBBLES[usize::from(pair[1])]);
+        all |= high | low;
+        *byte = high << 4 | low;
     }
-    Some(bytes)
+    (all < 16).then_some(bytes)
 }
+
+/// The value of each hexadecimal digit; 255 for other bytes.
+const NIBBLES: [u8; 256] = {
+    let (mut nibbles, mut byte) = ([u8::MAX; 256], 0_u8);
+    while byte.is_ascii() {
+        if let Some(value) = (byte as char).to_digit(16) {
+            nibbles[byte as usize] = value as u8;
+        }
+        byte += 1;
+    }
+    nibbles
+};
 
 #[cfg(test)]
 mod tests {
@@ -503,19 +508,6 @@ mod tests {
             assert_eq!(CanonicalId::readings(text), [CanonicalId::of(text).unwrap()], "{text}");
         }
         assert!(CanonicalId::readings("null").is_empty() && CanonicalId::readings("0").is_empty());
-    }
-
-    #[test]
-    fn an_id_without_zeros_and_the_one_with_them_are_respelled_to_each_other() {
-        let (with, without) = (
-            CanonicalId::of("0af7651916cd43dd").unwrap(),
-            CanonicalId::of("af7651916cd43dd").unwrap(),
-        );
-        assert_eq!(
-            (with.respelled(), without.respelled()),
-            (Some(without.clone()), Some(with.clone()))
-        );
-        assert_eq!(CanonicalId::of("5af7183fb1d4cf5f").unwrap().respelled(), None);
     }
 
     #[test]

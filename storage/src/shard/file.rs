@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use arrow::array::StringArray;
 use bytes::{Buf, Bytes};
-use futures::executor::block_on;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use parquet::column::page::Page;
@@ -26,6 +25,7 @@ use super::footer::FooterRegion;
 use super::read_cache::ReadCache;
 use super::store_failure;
 use crate::model::Record;
+use crate::scan_threads::wait_for;
 
 /// A shard's object. All returned bytes are verified.
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ impl ShardFile {
         let offset = tail.offset.min(bytes);
         let start = (offset.div_ceil(STEP_BEFORE_TAIL_BYTES).saturating_sub(STEPS_BEFORE_TAIL))
             * STEP_BEFORE_TAIL_BYTES;
-        let mut before = block_on(objects.get_range(&path, start..bytes))
+        let mut before = wait_for(objects.get_range(&path, start..bytes))
             .map_err(|error| store_failure::note(error, objects.as_ref(), &path, bytes))?;
         let read = before.split_off(before.len().min((offset - start) as usize));
         if crc32fast::hash(&read) != tail.crc32 {
@@ -186,7 +186,7 @@ impl ShardFile {
         {
             return Ok(within(found));
         }
-        let read = block_on(self.objects.get_ranges(&self.path, std::slice::from_ref(&whole)))
+        let read = wait_for(self.objects.get_ranges(&self.path, std::slice::from_ref(&whole)))
             .map_err(|error| {
                 store_failure::note(error, self.objects.as_ref(), &self.path, self.bytes)
             })?;

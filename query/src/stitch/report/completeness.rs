@@ -49,7 +49,13 @@ pub(crate) fn completeness_of(
     } else {
         CompletenessState::Complete
     };
-    Completeness { state, reasons, shards_searched: collected.shards_searched, shards_failed }
+    Completeness {
+        state,
+        reasons,
+        shards_searched: collected.shards_searched,
+        shards_failed,
+        covered: None,
+    }
 }
 
 /// Whether more records of a journey may be on their way.

@@ -325,7 +325,7 @@ impl journey::JourneyReader for Shop {
                 take(outline_of(record), Some(place));
             }
         }
-        Ok(Coverage { shards_searched: 1, failures: Vec::new() })
+        Ok(Coverage { shards_searched: 1, failures: Vec::new(), covered: None })
     }
 
     fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {

@@ -137,6 +137,11 @@ impl<'a> RecordsView<'a> {
         self.batch.num_rows() == 0
     }
 
+    /// All its columns.
+    pub(crate) fn batch(&self) -> &'a RecordBatch {
+        self.batch
+    }
+
     /// A column of the batch.
     pub(crate) fn array(&self, name: &str) -> Option<&'a ArrayRef> {
         self.batch.column_by_name(name)

@@ -151,7 +151,7 @@ impl Snapshot {
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole, &|| false);
+        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         for (number, shard) in
             self.shards.iter().enumerate().filter(|(_, shard)| shard.record_max >= from)
         {
@@ -161,6 +161,7 @@ impl Snapshot {
                     &self.cache,
                     shard,
                     &mut SinceCollector { from, source: RecordSource::Shard(number), hits },
+                    &|| false,
                 ),
             )?;
         }

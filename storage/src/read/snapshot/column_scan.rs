@@ -4,7 +4,9 @@ use crate::model::{RecordsView, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 
 use super::overlaps;
+use super::recording::Recording;
 use super::scan::{RowNumbers, RowSink};
+use super::sweep::Total;
 
 /// The rows and columns to scan.
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +58,26 @@ impl TimeBounded<'_> {
     fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.start.is_none_or(|start| time_min >= start)
             && self.end.is_none_or(|end| time_max < end)
+    }
+}
+
+impl Total for TimeBounded<'_> {
+    type Part = Recording;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        Recording::new((self.start, self.end), self.needs_time)
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        Some(part.bytes)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        part.replay(self);
     }
 }
 

@@ -17,6 +17,7 @@ use crate::predicate::{
 };
 
 use super::scan::{RowNumbers, RowSink};
+use super::sweep::Total;
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 
 /// Two sets of records to compare.
@@ -152,16 +153,7 @@ impl Snapshot {
         let unread: Vec<&'static str> =
             unread_columns().filter(|name| !columns.contain(name)).collect();
         let columns = columns.with(&field_columns()).without(&unread);
-        let mut sink = ComparisonCollector {
-            comparison,
-            cancelled,
-            needs_time,
-            facets: compared_fields(),
-            all_values: 0,
-            compared: FieldComparison::default(),
-            id_lengths: 0,
-            resources: IndexMap::default(),
-        };
+        let mut sink = ComparisonCollector::new(comparison, needs_time);
         let coverage = self.sweep(&either, columns, cancelled, &mut sink)?;
         sink.add_resources();
         Ok(FieldComparison { coverage, ..sink.compared })
@@ -169,9 +161,9 @@ impl Snapshot {
 }
 
 /// Counts the rows of a scan.
+#[derive(Clone)]
 struct ComparisonCollector<'c> {
     comparison: &'c RecordSets,
-    cancelled: &'c dyn Fn() -> bool,
     /// Whether the set of a record depends on its time. Then the time of each row is read.
     needs_time: bool,
     facets: Vec<(&'static str, Facet)>,
@@ -183,7 +175,45 @@ struct ComparisonCollector<'c> {
     resources: IndexMap<String, SelectedAndBaseline, ahash::RandomState>,
 }
 
-impl ComparisonCollector<'_> {
+impl<'c> ComparisonCollector<'c> {
+    fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
+        ComparisonCollector {
+            comparison,
+            needs_time,
+            facets: compared_fields(),
+            all_values: 0,
+            compared: FieldComparison::default(),
+            id_lengths: 0,
+            resources: IndexMap::default(),
+        }
+    }
+
+    /// Adds the counts of other records.
+    fn add_part(&mut self, part: ComparisonCollector<'_>) {
+        for side in 0..2 {
+            self.compared.records[side] += part.compared.records[side];
+        }
+        for (place, field) in part.compared.fields {
+            field.skip_reason.into_iter().for_each(|why| self.leave_out(&place, why));
+            for side in 0..2 {
+                match field.skip_reason {
+                    Some(_) => self.add(place.clone(), "", side, field.present[side]),
+                    None => {
+                        let values = field.values.iter().map(|(value, it)| (value, it[side]));
+                        self.add_all(place.clone(), values, side);
+                    }
+                }
+            }
+        }
+        for (json, counts) in part.resources {
+            let known = self.resources.entry(json).or_default();
+            (0..2).for_each(|side| known[side] += counts[side]);
+        }
+        if self.resources.len() > PENDING_RESOURCES_MAX {
+            self.add_resources();
+        }
+    }
+
     fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.comparison.start.is_none_or(|start| time_min >= start)
             && self.comparison.end.is_none_or(|end| time_max < end)
@@ -194,17 +224,12 @@ impl ComparisonCollector<'_> {
         self.id_lengths = view
             .array(column::REQUEST_ID)
             .map_or(0, |ids| lengths_in(ids.as_string()) & !length_bit(0));
-        // A cancelled query has no result, so nothing is counted.
-        let Some(selected) =
-            matching_among(&self.comparison.selected, view, rows.clone(), self.cancelled)
-        else {
-            return;
-        };
+        // The scan asks between views whether the query is cancelled.
+        let matching = |set, rows| matching_among(set, view, rows, &|| false).unwrap_or_default();
+        let selected = matching(&self.comparison.selected, rows.clone());
         let baseline = match &self.comparison.baseline {
             None => without(rows, &selected),
-            Some(baseline) => {
-                matching_among(baseline, view, rows, self.cancelled).unwrap_or_default()
-            }
+            Some(baseline) => matching(baseline, rows),
         };
         for (side, rows) in
             [selected, baseline].iter().enumerate().filter(|(_, rows)| !rows.is_empty())
@@ -467,6 +492,34 @@ impl ComparedField {
         self.skip_reason = self.skip_reason.max(Some(why));
         self.bytes = 0;
         std::mem::take(&mut self.values).len()
+    }
+}
+
+impl<'c> Total for ComparisonCollector<'c> {
+    type Part = ComparisonCollector<'c>;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        let mut part = ComparisonCollector::new(self.comparison, self.needs_time);
+        // The values of these fields need not be counted again.
+        for (place, field) in &self.compared.fields {
+            field.skip_reason.into_iter().for_each(|why| part.leave_out(place, why));
+        }
+        part
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        const VALUE_BYTES: usize = 64;
+        let values = part.compared.fields.values().map(|field| field.bytes);
+        let texts: usize = values.chain(part.resources.keys().map(String::len)).sum();
+        (!part.compared.more).then_some(texts + part.all_values * VALUE_BYTES)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        self.add_part(part);
     }
 }
 

@@ -123,7 +123,7 @@ impl Snapshot {
             let repeats = rows.windows(2).any(|pair| pair[0].record_id == pair[1].record_id);
             if !repeats && rows.iter().all(|row| row.fields.is_empty()) {
                 let stored = Predicate::And(vec![predicate.clone(), among(rows)]);
-                return self.sweep_stored(&stored, columns.clone(), cancelled, &mut RowsOnly(sink));
+                return self.sweep_alone(&stored, columns.clone(), cancelled, &mut RowsOnly(sink));
             }
             self.derive(rows, &all_columns, cancelled, &mut |batch| {
                 if !sink.wants(batch.time_min, batch.time_max) {
@@ -176,7 +176,7 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let mut sink = Deriver { rows, records: Vec::new(), bytes: 0, take, outcome: Ok(()) };
         let columns = columns.clone().with(&PLACE_COLUMNS);
-        let coverage = self.sweep_stored(&among(rows), columns, cancelled, &mut sink)?;
+        let coverage = self.sweep_alone(&among(rows), columns, cancelled, &mut sink)?;
         sink.pass_on();
         sink.outcome.map(|()| coverage)
     }

@@ -6,8 +6,10 @@ use crate::shard::ShardReader;
 
 use super::overlaps;
 use super::scan::{RowNumbers, RowSink};
+use super::sweep::Total;
 
 /// Counts the fields of records between two times.
+#[derive(Clone)]
 pub(super) struct Fields {
     pub(super) start: Option<UnixNanos>,
     pub(super) end: Option<UnixNanos>,
@@ -15,6 +17,27 @@ pub(super) struct Fields {
     /// Whether fields of scopes, events and links are counted even if their columns must be read
     /// for that.
     pub(super) of_parts: bool,
+}
+
+impl Total for Fields {
+    type Part = Fields;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        Fields { counts: FieldCounts::default(), ..*self }
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        const KEY_BYTES: usize = 256;
+        (!part.counts.more).then(|| part.counts.keys() * KEY_BYTES)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        self.counts.add_all(part.counts);
+    }
 }
 
 impl RowSink for Fields {

@@ -11,6 +11,7 @@ use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
 use super::scan::{RowNumbers, RowSink, SummarySource};
+use super::sweep::Total;
 use super::{Coverage, overlaps};
 
 /// The parameters of a histogram.
@@ -85,6 +86,12 @@ impl IntegerStats {
         self.sum += i128::from(number);
         (self.min, self.max) = (self.min.min(number), self.max.max(number));
     }
+
+    fn add_all(&mut self, other: &IntegerStats) {
+        self.count += other.count;
+        self.sum += other.sum;
+        (self.min, self.max) = (self.min.min(other.min), self.max.max(other.max));
+    }
 }
 
 /// The memory limit for separate groups; values that first occur after it is reached are counted
@@ -128,6 +135,7 @@ impl Histogram {
 }
 
 /// Counts the rows of a scan.
+#[derive(Clone)]
 pub(super) struct HistogramCollector<'h> {
     histogram: &'h Histogram,
     groups: Groups,
@@ -136,6 +144,7 @@ pub(super) struct HistogramCollector<'h> {
 }
 
 /// The groups so far, with the numbers assigned to their values.
+#[derive(Clone)]
 struct Groups {
     numbers: HashMap<String, u32, ahash::RandomState>,
     /// By number, then by bucket.
@@ -177,6 +186,19 @@ impl Groups {
         self.counts.push(vec![0; self.buckets]);
         self.integers.push(vec![IntegerStats::EMPTY; self.integers[0].len()]);
         number
+    }
+
+    /// Adds other groups in the order of their first rows, which decides who is above the limit.
+    fn add_all(&mut self, other: &Groups) {
+        let mut named: Vec<_> =
+            other.numbers.iter().map(|(value, at)| (*at, Some(value))).collect();
+        named.sort_unstable_by_key(|(at, _)| *at);
+        for (at, value) in [(WITHOUT, None)].into_iter().chain(named) {
+            let (at, own) = (at as usize, value.map_or(WITHOUT, |it| self.number(it)) as usize);
+            self.counts[own].iter_mut().zip(&other.counts[at]).for_each(|(sum, it)| *sum += it);
+            let integers = self.integers[own].iter_mut().zip(&other.integers[at]);
+            integers.for_each(|(sum, it)| sum.add_all(it));
+        }
     }
 }
 
@@ -272,6 +294,27 @@ impl<'h> HistogramCollector<'h> {
         (self.histogram.contains(time_min, time_max)
             && bucket == self.histogram.buckets.of(time_max))
         .then_some(bucket)
+    }
+}
+
+impl<'h> Total for HistogramCollector<'h> {
+    type Part = HistogramCollector<'h>;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        HistogramCollector::new(self.histogram)
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        let has_all = part.groups.counts[BEYOND as usize].iter().all(|count| *count == 0);
+        has_all.then_some(part.groups.bytes)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        self.groups.add_all(&part.groups);
     }
 }
 

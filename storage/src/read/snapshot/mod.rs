@@ -3,13 +3,16 @@
 mod by_sequence;
 mod column_scan;
 mod compare;
+mod coverage;
 mod derived;
 mod fields;
 mod histogram;
 mod parts;
 mod places;
+mod recording;
 mod scan;
 mod staged_filter;
+mod sweep;
 mod table;
 mod templates;
 #[cfg(test)]
@@ -20,6 +23,7 @@ mod unstored;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use super::record_place::{RecordPlace, RecordSource};
 use super::shard_cache::ShardCache;
@@ -28,7 +32,7 @@ use crate::memtable::{MemBatch, ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{IdHash, IdTerm, Record, RecordId, Signal, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
-use crate::shard::{Projection, RowRanges, ShardError, ShardMeta, ShardReader};
+use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
@@ -36,13 +40,14 @@ use column_scan::{RowVisitor, TimeBounded};
 pub use compare::{
     ComparedField, ComparedPlace, FieldComparison, RecordSets, SelectedAndBaseline, SkipReason,
 };
+pub use coverage::{Coverage, CoveredTime};
 pub use derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
 use fields::Fields;
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
 pub use places::{IdScan, PlacedRowVisitor};
-use scan::{RowSink, Scan, ScanOrder};
+use scan::{Scan, ScanOrder};
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
 
@@ -72,15 +77,6 @@ pub struct FoundRecords {
     pub more: bool,
     /// What was read.
     pub coverage: Coverage,
-}
-
-/// What was read for a response.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Coverage {
-    /// The number of shards that were read, or ruled out by time or index.
-    pub shards_searched: usize,
-    /// The errors of unreadable data.
-    pub failures: Vec<String>,
 }
 
 /// Why a read has no result. A partly readable result is returned with [`Coverage`].
@@ -176,6 +172,10 @@ pub struct Snapshot {
     replayed: Option<RecordId>,
     /// What scans read instead of the stored records.
     derivation: Option<Arc<dyn Derivation>>,
+    /// Whether scans use no other threads.
+    is_on_one_thread: bool,
+    /// When scans stop with a partial result.
+    deadline: Option<Instant>,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -212,9 +212,6 @@ impl SnapshotVersion {
 const FIRST_RECORDS: usize = 128;
 const RECORDS_AT_ONCE: usize = 16_384;
 
-/// The prefix of the error of a shard.
-const SHARD_FAILURE: &str = "shard ";
-
 /// The columns that determine the position in the order.
 const PLACE_COLUMNS: [&str; 4] =
     [column::RECORD_ID, column::TIMESTAMP, column::START, column::ORIGINAL_TIME];
@@ -240,6 +237,8 @@ impl Snapshot {
             opened_at: state.opened_at,
             replayed: state.replay.map(|progress| progress.readable),
             derivation: None,
+            is_on_one_thread: false,
+            deadline: None,
             _catalog_version: state.catalog_version.clone(),
         }
     }
@@ -268,7 +267,7 @@ impl Snapshot {
     /// The initial coverage: no shard was searched, but data that could not be read at the start is
     /// listed.
     fn coverage(&self) -> Coverage {
-        Coverage { shards_searched: 0, failures: self.unreadable.clone() }
+        Coverage { failures: self.unreadable.clone(), ..Coverage::default() }
     }
 
     /// The end of a read in order of acceptance that starts at `from`: records that are still to be
@@ -283,7 +282,7 @@ impl Snapshot {
         if from >= self.opened_at {
             Coverage::default()
         } else {
-            Coverage { shards_searched: 0, failures: self.damaged.clone() }
+            Coverage { failures: self.damaged.clone(), ..Coverage::default() }
         }
     }
 
@@ -296,7 +295,9 @@ impl Snapshot {
     ) -> Result<FoundRecords, ReadError> {
         let (hits, more, mut coverage) = self.nearest(search, cancelled)?;
         let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
-        Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
+        // A next page would skip the records that were not searched.
+        let more = (more || fetched < hits.len()) && coverage.covered.is_none();
+        Ok(FoundRecords { records, more, coverage })
     }
 
     /// The places of the matches of a search, and whether there are more.
@@ -305,63 +306,21 @@ impl Snapshot {
         search: &Search,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(Vec<PendingHit>, bool, Coverage), ReadError> {
-        let mut nearest = TopK::new(search);
-        let shards = self.shards_that_may_match(&search.predicate);
-        let mut coverage = self.without_searching(&shards);
+        let (mut nearest, mut coverage) = (TopK::new(search), self.coverage_of_parts());
+        // The earlier the result is full, the fewer sources are read.
+        let mut sources = self.sources_of(&search.predicate);
+        let order = if search.ascending {
+            sources.sort_by_key(|source| self.bounds_of(*source).0);
+            ScanOrder::Oldest
+        } else {
+            sources.sort_by_key(|source| std::cmp::Reverse(self.bounds_of(*source).1));
+            ScanOrder::Newest
+        };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
-        let sweep = if search.ascending { ScanOrder::Oldest } else { ScanOrder::Newest };
-        let scan = Scan::new(&search.predicate, columns, &self.tombstones, sweep, cancelled);
-        for source in self.nearest_first(shards, search.ascending) {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            match source {
-                RecordSource::Memory(number) => {
-                    let batch = &self.batches[number];
-                    if nearest.may_improve(batch.time_min, batch.time_max) {
-                        scan::live(
-                            batch,
-                            &self.tombstones,
-                            &search.predicate,
-                            cancelled,
-                            &mut nearest.of(source),
-                        )?;
-                    }
-                }
-                RecordSource::Shard(number) => {
-                    let shard = &self.shards[number];
-                    if nearest.may_improve(shard.time_min, shard.time_max) {
-                        coverage
-                            .note(shard, scan.shard(&self.cache, shard, &mut nearest.of(source)))?;
-                    }
-                    coverage.shards_searched += 1;
-                }
-            }
-        }
+        let scan = Scan::new(&search.predicate, columns, &self.tombstones, order);
+        self.scan_sources(&scan, &sources, cancelled, &mut nearest, &mut coverage)?;
         let (hits, more) = nearest.finish();
         Ok((hits, more, coverage))
-    }
-
-    /// Batches in memory and these shards, sorted by their first record in the requested order. The
-    /// earlier the result is full, the fewer of them are read.
-    fn nearest_first(&self, shards: Vec<usize>, ascending: bool) -> Vec<RecordSource> {
-        let bounds = |source: &RecordSource| match *source {
-            RecordSource::Memory(number) => {
-                (self.batches[number].time_min, self.batches[number].time_max)
-            }
-            RecordSource::Shard(number) => {
-                (self.shards[number].time_min, self.shards[number].time_max)
-            }
-        };
-        let live = (0..self.batches.len()).map(RecordSource::Memory);
-        let mut sources: Vec<RecordSource> =
-            live.chain(shards.into_iter().map(RecordSource::Shard)).collect();
-        if ascending {
-            sources.sort_by_key(|source| bounds(source).0);
-        } else {
-            sources.sort_by_key(|source| std::cmp::Reverse(bounds(source).1));
-        }
-        sources
     }
 
     /// The records of the first hits, up to `page_bytes_max`, and the number of these hits.
@@ -617,52 +576,6 @@ impl Snapshot {
         bounds.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
-    /// Passes all matching rows to a sink.
-    fn sweep(
-        &self,
-        predicate: &Predicate,
-        columns: RequiredColumns,
-        cancelled: &dyn Fn() -> bool,
-        sink: &mut dyn RowSink,
-    ) -> Result<Coverage, ReadError> {
-        match self.derivation.as_deref() {
-            Some(rows) => self.sweep_derived(rows, predicate, &columns, cancelled, sink),
-            None => self.sweep_stored(predicate, columns, cancelled, sink),
-        }
-    }
-
-    fn sweep_stored(
-        &self,
-        predicate: &Predicate,
-        columns: RequiredColumns,
-        cancelled: &dyn Fn() -> bool,
-        sink: &mut dyn RowSink,
-    ) -> Result<Coverage, ReadError> {
-        for (number, batch) in self.batches.iter().enumerate() {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            if sink.wants(batch.time_min, batch.time_max) {
-                sink.begin(RecordSource::Memory(number));
-                scan::live(batch, &self.tombstones, predicate, cancelled, sink)?;
-            }
-        }
-        let searched = self.shards_that_may_match(predicate);
-        let mut coverage = self.without_searching(&searched);
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole, cancelled);
-        for (number, shard) in searched.into_iter().map(|number| (number, &self.shards[number])) {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            if sink.wants(shard.time_min, shard.time_max) {
-                sink.begin(RecordSource::Shard(number));
-                coverage.note(shard, scan.shard(&self.cache, shard, sink))?;
-            }
-            coverage.shards_searched += 1;
-        }
-        Ok(coverage)
-    }
-
     /// The id that the next accepted record will get.
     pub fn next_record_id(&self) -> RecordId {
         self.next_record
@@ -710,47 +623,6 @@ impl Snapshot {
             }
         }
         Ok(records.into_iter().flatten().collect())
-    }
-}
-
-impl Coverage {
-    /// The number of unreadable shards. (Other failures concern the log.)
-    pub fn shards_failed(&self) -> usize {
-        self.failures.iter().filter(|failure| failure.starts_with(SHARD_FAILURE)).count()
-    }
-
-    /// Adds the coverage of another scan of the same shards.
-    pub fn include(&mut self, other: Coverage) {
-        self.shards_searched = self.shards_searched.max(other.shards_searched);
-        self.add_failures(other.failures);
-    }
-
-    /// Adds the failures of another read that are not known yet.
-    pub fn add_failures(&mut self, failures: Vec<String>) {
-        for failure in failures {
-            if !self.failures.contains(&failure) {
-                self.failures.push(failure);
-            }
-        }
-    }
-
-    fn note(
-        &mut self,
-        shard: &ShardMeta,
-        read: Result<(), scan::ScanError>,
-    ) -> Result<(), ReadError> {
-        match read {
-            Ok(()) => Ok(()),
-            Err(scan::ScanError::Cancelled) => Err(ReadError::Cancelled),
-            Err(scan::ScanError::Unreadable(reason)) => {
-                let failure = format!("{SHARD_FAILURE}{} cannot be read: {reason}", shard.path);
-                tracing::error!("{failure}");
-                if !self.failures.contains(&failure) {
-                    self.failures.push(failure);
-                }
-                Ok(())
-            }
-        }
     }
 }
 

@@ -4,7 +4,9 @@
 use std::ops::Range;
 
 use super::column_scan::ColumnScan;
+use super::recording::Recording;
 use super::scan::{self, RowNumbers, RowSink};
+use super::sweep::Total;
 use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::id_index::keys_of;
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
@@ -46,6 +48,26 @@ struct Placed<'a, 'v> {
     look: &'a ColumnScan<'a>,
     source: RecordSource,
     visit: &'a mut PlacedRowVisitor<'v>,
+}
+
+impl Total for Placed<'_, '_> {
+    type Part = Recording;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        Recording::new((self.look.start, self.look.end), true)
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        Some(part.bytes)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        part.replay(self);
+    }
 }
 
 impl RowSink for Placed<'_, '_> {

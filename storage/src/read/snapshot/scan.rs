@@ -132,14 +132,22 @@ pub(super) fn live(
     Ok(())
 }
 
-/// A scan of several shards.
+/// A scan of several shards, which threads share.
 pub(super) struct Scan<'a> {
-    predicate: &'a Predicate,
+    pub(super) predicate: &'a Predicate,
     conditions: FilterSteps<'a>,
     /// The columns to read of matching rows.
     columns: RequiredColumns,
     tombstones: &'a Tombstones,
-    sweep: ScanOrder,
+    pub(super) sweep: ScanOrder,
+}
+
+/// A scan within one shard.
+struct ShardScan<'a> {
+    scan: &'a Scan<'a>,
+    reader: &'a ShardReader,
+    /// The filters that all candidates are known to pass.
+    decided: Vec<bool>,
     cancelled: &'a dyn Fn() -> bool,
 }
 
@@ -150,16 +158,8 @@ impl<'a> Scan<'a> {
         columns: RequiredColumns,
         tombstones: &'a Tombstones,
         sweep: ScanOrder,
-        cancelled: &'a dyn Fn() -> bool,
     ) -> Scan<'a> {
-        Scan {
-            predicate,
-            conditions: FilterSteps::of(predicate),
-            columns,
-            tombstones,
-            sweep,
-            cancelled,
-        }
+        Scan { predicate, conditions: FilterSteps::of(predicate), columns, tombstones, sweep }
     }
 
     /// Passes every matching row of a shard to a sink, if the sink needs it and it is not deleted.
@@ -168,6 +168,7 @@ impl<'a> Scan<'a> {
         cache: &ShardCache,
         meta: &ShardMeta,
         sink: &mut dyn RowSink,
+        cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
         let may_match = |time_min, time_max| self.predicate.may_match_between(time_min, time_max);
         if !may_match(meta.time_min, meta.time_max) || self.predicate.excludes_signal(meta.signal) {
@@ -193,7 +194,9 @@ impl<'a> Scan<'a> {
             {
                 return Ok(());
             }
-            let candidates = self.conditions.begin_shard(reader, self.predicate).without(&deleted);
+            let (candidates, decided) = self.conditions.begin_shard(reader, self.predicate);
+            let candidates = candidates.without(&deleted);
+            let within = ShardScan { scan: self, reader, decided, cancelled };
             let mut pages: Vec<&Page> = reader
                 .pages()
                 .iter()
@@ -215,21 +218,22 @@ impl<'a> Scan<'a> {
                 if next.is_empty() || stopped {
                     return Ok(());
                 }
-                stopped = self.read(reader, next, sink)?;
+                stopped = within.read(next, sink)?;
                 at_once = (at_once * 2).min(PAGES_MAX.max(at_once));
             }
         })?;
         if stopped { Err(ScanError::Cancelled) } else { Ok(()) }
     }
+}
 
+impl ShardScan<'_> {
     /// Reads some pages. Returns whether the query was cancelled.
     fn read(
         &self,
-        reader: &ShardReader,
         pages: Vec<(&Page, RowRanges)>,
         sink: &mut dyn RowSink,
     ) -> Result<bool, ShardError> {
-        let all_match = matches_all(self.predicate, reader.meta.signal);
+        let all_match = matches_all(self.scan.predicate, self.reader.meta.signal);
         let mut looked_at = |page: &Page, rows: &RowRanges| {
             sink.wants(page.time_min, page.time_max)
                 && !(all_match && sink.take_unseen(page.time_min, page.time_max, rows.len()))
@@ -239,20 +243,19 @@ impl<'a> Scan<'a> {
         let (between, others): (Vec<_>, Vec<_>) = pages
             .into_iter()
             .partition(|(page, _)| sink.bounds_suffice(page.time_min, page.time_max));
-        Ok(self.read_between(reader, between, sink)? || self.read_rows(reader, &others, sink)?)
+        Ok(self.read_between(between, sink)? || self.read_rows(&others, sink)?)
     }
 
     /// Reads rows with their times.
     fn read_rows(
         &self,
-        reader: &ShardReader,
         pages: &[(&Page, RowRanges)],
         sink: &mut dyn RowSink,
     ) -> Result<bool, ShardError> {
-        let goes_on = self.conditions.read(
-            reader,
+        let goes_on = self.scan.conditions.read(
+            (self.reader, &self.decided),
             rows_of(pages),
-            &self.columns,
+            &self.scan.columns,
             self.cancelled,
             &mut |view, matching, numbers| {
                 sink.take(view, matching, RowNumbers::Of(numbers));
@@ -264,14 +267,13 @@ impl<'a> Scan<'a> {
     /// Reads rows for which the time range of the page is sufficient.
     fn read_between(
         &self,
-        reader: &ShardReader,
         mut pages: Vec<(&Page, RowRanges)>,
         sink: &mut dyn RowSink,
     ) -> Result<bool, ShardError> {
         pages.sort_unstable_by_key(|(page, _)| page.rows.start);
-        let columns = self.columns.clone().without(&TIME_COLUMNS);
-        let goes_on = self.conditions.read(
-            reader,
+        let columns = self.scan.columns.clone().without(&TIME_COLUMNS);
+        let goes_on = self.scan.conditions.read(
+            (self.reader, &self.decided),
             rows_of(&pages),
             &columns,
             self.cancelled,

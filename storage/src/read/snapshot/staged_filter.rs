@@ -6,7 +6,8 @@
 //! remaining rows. A filter that most rows pass is evaluated together with reading the requested
 //! columns, because reading most rows of a page separately saves nothing.
 
-use std::cell::Cell;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use crate::model::{RecordsView, Within};
 use crate::predicate::{
@@ -33,8 +34,8 @@ pub(super) struct FilterSteps<'a> {
     alone: Vec<FilterStep<'a>>,
     /// Negated filters are evaluated together, last, because they are rarely selective.
     last: Vec<&'a Predicate>,
-    /// The number of rows whose pages may still be cached.
-    left_to_keep: Cell<u64>,
+    /// The number of rows in the pages that were read so far.
+    rows_read: AtomicU64,
 }
 
 /// Pages of this many rows are cached for one query, because it may be repeated or refined. More of
@@ -43,10 +44,8 @@ const KEPT_ROWS: u64 = 1 << 17;
 
 struct FilterStep<'a> {
     predicate: &'a Predicate,
-    /// Whether all candidates of the current shard are known to pass it.
-    is_decided: Cell<bool>,
     /// Whether the filter proved not to be selective.
-    is_unselective: Cell<bool>,
+    is_unselective: AtomicBool,
 }
 
 impl<'a> FilterSteps<'a> {
@@ -56,52 +55,51 @@ impl<'a> FilterSteps<'a> {
         let (last, mut first): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|condition| matches!(condition, Predicate::Not(_)));
         first.sort_by_key(|condition| weight(condition));
-        let alone = first.into_iter().map(|predicate| FilterStep {
-            predicate,
-            is_decided: Cell::new(false),
-            is_unselective: Cell::new(false),
-        });
-        FilterSteps { alone: alone.collect(), last, left_to_keep: Cell::new(KEPT_ROWS) }
+        let alone = first
+            .into_iter()
+            .map(|predicate| FilterStep { predicate, is_unselective: AtomicBool::new(false) });
+        FilterSteps { alone: alone.collect(), last, rows_read: AtomicU64::new(0) }
     }
 
-    /// Begins a shard, and returns its rows that may match. Only these may be read.
-    pub(super) fn begin_shard(&self, reader: &ShardReader, predicate: &Predicate) -> RowRanges {
-        self.alone.iter().for_each(|step| step.is_decided.set(false));
+    /// Begins a shard, and returns its rows that may match. Only these may be read. It also tells
+    /// for the first filters whether all these rows are known to pass them.
+    pub(super) fn begin_shard(
+        &self,
+        reader: &ShardReader,
+        predicate: &Predicate,
+    ) -> (RowRanges, Vec<bool>) {
         let candidates = reader.among_all(reader.narrow(predicate));
         if candidates.len() <= SCANNED_ROWS_MAX {
-            return candidates;
+            return (candidates, Vec::new());
         }
         let conditions = self.alone.iter().map(|step| step.predicate).chain(self.last.clone());
         let conditions: Vec<Predicate> = conditions.map(|one| reader.known(one)).collect();
         let Some(OutlierRows { rows, decided }) = reader.outlier_rows(&conditions) else {
-            return candidates;
+            return (candidates, Vec::new());
         };
-        self.alone
-            .iter()
-            .zip(decided)
-            .for_each(|(step, is_decided)| step.is_decided.set(is_decided));
-        rows.and(&candidates)
+        (rows.and(&candidates), decided)
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
     pub(super) fn read(
         &self,
-        reader: &ShardReader,
+        (reader, decided): (&ShardReader, &[bool]),
         rows: RowRanges,
         columns: &RequiredColumns,
         cancelled: &dyn Fn() -> bool,
         take: &mut Take<'_>,
     ) -> Result<bool, ShardError> {
         let (mut rows, mut together) = (rows, self.last.clone());
-        let left_to_keep = self.left_to_keep.get().saturating_sub(reader.rows_around(&rows));
-        self.left_to_keep.set(left_to_keep);
-        let read = if left_to_keep > 0 { ShardReader::read } else { ShardReader::read_once };
-        let undecided = self.alone.iter().filter(|step| !step.is_decided.get());
-        for FilterStep { predicate, is_unselective, .. } in undecided {
+        let around = reader.rows_around(&rows);
+        let keeps_pages = self.rows_read.fetch_add(around, Relaxed) + around < KEPT_ROWS;
+        let read = if keeps_pages { ShardReader::read } else { ShardReader::read_once };
+        let undecided =
+            self.alone.iter().enumerate().filter(|(at, _)| decided.get(*at) != Some(&true));
+        for (_, FilterStep { predicate, is_unselective }) in undecided {
             if rows.is_empty() {
                 return Ok(true);
             }
-            if is_unselective.get() {
+            if is_unselective.load(Relaxed) {
                 together.push(predicate);
                 continue;
             }
@@ -109,7 +107,9 @@ impl<'a> FilterSteps<'a> {
             let Some(left) = left_by(predicate, reader, read, &rows, cancelled)? else {
                 return Ok(false);
             };
-            is_unselective.set(rows.len() >= JUDGED_ROWS && left.len() * LEFT_OF > rows.len());
+            if rows.len() >= JUDGED_ROWS && left.len() * LEFT_OF > rows.len() {
+                is_unselective.store(true, Relaxed);
+            }
             rows = left;
         }
         let predicate =

@@ -7,11 +7,14 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{Field, Schema, SchemaRef};
 
 use super::fields::Fields;
-use super::scan::{self, RowNumbers, RowSink, Scan, ScanOrder};
+use super::recording::Recording;
+use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use super::sweep::Total;
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns};
+use crate::read::record_place::RecordSource;
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
 
 /// Receives a batch; returns false to end the scan.
@@ -35,54 +38,23 @@ impl Snapshot {
             enough: &enough,
             take,
         };
-        for batch in self.batches.iter().skip(share.number).step_by(share.of) {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            if !enough.get() && sink.wants(batch.time_min, batch.time_max) {
-                scan::live(batch, &self.tombstones, &wanted.predicate, cancelled, &mut sink)?;
-            }
-        }
-        self.table_of_shards(wanted, share, cancelled, &mut sink)
-    }
-
-    fn table_of_shards(
-        &self,
-        wanted: &TableScan,
-        share: ScanPartition,
-        cancelled: &dyn Fn() -> bool,
-        sink: &mut Batches<'_>,
-    ) -> Result<Coverage, ReadError> {
-        let searched = self.shards_that_may_match(&wanted.predicate);
+        let shards = self.shards_that_may_match(&wanted.predicate);
         // Shards that are ruled out, and data that was unreadable at the start, are reported by one
         // partition only.
         let mut coverage =
-            if share.number == 0 { self.without_searching(&searched) } else { Coverage::default() };
-        let enough = sink.enough;
+            if share.number == 0 { self.without_searching(&shards) } else { Coverage::default() };
+        let shards = shards.into_iter().skip(share.number).step_by(share.of);
+        coverage.shards_searched += shards.len();
+        let batches = (share.number..self.batches.len()).step_by(share.of);
+        let sources: Vec<RecordSource> =
+            batches.map(RecordSource::Memory).chain(shards.map(RecordSource::Shard)).collect();
+        let scan =
+            Scan::new(&wanted.predicate, columns(wanted), &self.tombstones, ScanOrder::Whole);
         let stopped = || enough.get() || cancelled();
-        let scan = Scan::new(
-            &wanted.predicate,
-            columns(wanted),
-            &self.tombstones,
-            ScanOrder::Whole,
-            &stopped,
-        );
-        for shard in searched
-            .into_iter()
-            .skip(share.number)
-            .step_by(share.of)
-            .map(|number| &self.shards[number])
-        {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            if !enough.get() && sink.wants(shard.time_min, shard.time_max) {
-                let read = coverage.note(shard, scan.shard(&self.cache, shard, sink));
-                read.or_else(|error| if enough.get() { Ok(()) } else { Err(error) })?;
-            }
-            coverage.shards_searched += 1;
+        match self.scan_sources(&scan, &sources, &stopped, &mut sink, &mut coverage) {
+            Err(error) if !enough.get() => Err(error),
+            _ => Ok(coverage),
         }
-        Ok(coverage)
     }
 
     /// The number of batches and shards, at least 1: more partitions than this are useless.
@@ -100,18 +72,13 @@ impl Snapshot {
         let mut sink =
             Fields { start: None, end: None, counts: FieldCounts::default(), of_parts: false };
         self.batches.iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
-        let mut coverage = self.coverage();
+        let mut coverage = self.coverage_of_parts();
         let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let predicate = Predicate::All;
-        let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole, cancelled);
-        for shard in self.shards.iter() {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            coverage.note(shard, scan.shard(&self.cache, shard, &mut sink))?;
-            coverage.shards_searched += 1;
-        }
+        let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let shards: Vec<RecordSource> = (0..self.shards.len()).map(RecordSource::Shard).collect();
+        self.scan_sources(&scan, &shards, cancelled, &mut sink, &mut coverage)?;
         Ok((sink.counts, coverage))
     }
 }
@@ -156,6 +123,27 @@ impl Batches<'_> {
     fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.wanted.start.is_none_or(|start| time_min >= start)
             && self.wanted.end.is_none_or(|end| time_max < end)
+    }
+}
+
+impl Total for Batches<'_> {
+    type Part = Recording;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        let range = (self.wanted.start, self.wanted.end);
+        Recording::new(range, self.shows_time).counting(self.wanted.columns.is_empty())
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        Some(part.bytes)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        part.replay(self);
     }
 }
 

@@ -12,6 +12,7 @@ use crate::read::templates::{
 use crate::shard::{Projection, ShardMeta};
 
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
+use super::sweep::Total;
 use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
@@ -43,6 +44,8 @@ pub struct FoundTemplates {
 
 /// When the counts of one batch or shard need this much memory, they are added to the total.
 const COUNTED_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 8 << 20 };
+/// The memory for the templates of a part.
+const LISTED_BYTES_MAX: usize = 4 * COUNTED_BYTES_MAX;
 
 /// Columns that are read for every row.
 const TEMPLATE_COLUMNS: [&str; 2] = [column::SERVICE_NAME, column::SEVERITY_NUMBER];
@@ -55,11 +58,7 @@ impl Snapshot {
         wanted: &TemplateScan,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<FoundTemplates, ReadError> {
-        let mut counting = TemplateCollector {
-            wanted,
-            gathered: TemplateCounts::default(),
-            services: Services::default(),
-        };
+        let mut counting = TemplateCollector::<TemplateCounts>::new(wanted);
         let coverage = match self.derivation.as_deref() {
             Some(derivation) => self.derived_templates(derivation, &mut counting, cancelled)?,
             None => self.stored_templates(&mut counting, cancelled)?,
@@ -72,7 +71,7 @@ impl Snapshot {
     fn derived_templates(
         &self,
         derivation: &dyn Derivation,
-        counting: &mut TemplateCollector<'_>,
+        counting: &mut TemplateCollector<'_, TemplateCounts>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Coverage, ReadError> {
         let columns = RequiredColumns::of(&counting.wanted.predicate)
@@ -89,31 +88,45 @@ impl Snapshot {
 
     fn stored_templates(
         &self,
-        counting: &mut TemplateCollector<'_>,
+        counting: &mut TemplateCollector<'_, TemplateCounts>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Coverage, ReadError> {
-        for (number, batch) in self.batches.iter().enumerate() {
-            counting.add_batch(batch, number, &self.tombstones, cancelled)?;
-        }
-        let searched = self.shards_that_may_match(&counting.wanted.predicate);
-        let mut coverage = self.without_searching(&searched);
-        for number in searched {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            let shard = &self.shards[number];
-            coverage.shards_searched += 1;
-            if shard.signal == Signal::Logs && counting.overlaps(shard.time_min, shard.time_max) {
-                coverage.note(shard, self.templates_of_shard(number, counting, cancelled))?;
-            }
-        }
+        let mut coverage = self.coverage_of_parts();
+        self.read_sources(
+            (&self.sources_of(&counting.wanted.predicate), ScanOrder::Whole),
+            (
+                &|source, total, cancelled| self.templates_of(source, total, cancelled),
+                &|source, part, cancelled| self.templates_of(source, part, cancelled),
+            ),
+            cancelled,
+            counting,
+            &mut coverage,
+        )?;
         Ok(coverage)
+    }
+
+    fn templates_of(
+        &self,
+        source: RecordSource,
+        counting: &mut TemplateCollector<'_, impl Gathered>,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(), ScanError> {
+        let (time_min, time_max) = self.bounds_of(source);
+        match source {
+            _ if cancelled() => Err(ScanError::Cancelled),
+            _ if !counting.overlaps(time_min, time_max) => Ok(()),
+            RecordSource::Memory(at) => counting
+                .add_batch(&self.batches[at], at, &self.tombstones, cancelled)
+                .map_err(|ReadError::Cancelled| ScanError::Cancelled),
+            RecordSource::Shard(at) if self.shards[at].signal == Signal::Spans => Ok(()),
+            RecordSource::Shard(at) => self.templates_of_shard(at, counting, cancelled),
+        }
     }
 
     fn templates_of_shard(
         &self,
         number: usize,
-        counting: &mut TemplateCollector<'_>,
+        counting: &mut TemplateCollector<'_, impl Gathered>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
         let (shard, predicate) = (&self.shards[number], &counting.wanted.predicate);
@@ -126,9 +139,9 @@ impl Snapshot {
         };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS).with(&TEMPLATE_COLUMNS);
         let columns = if known.is_some() { columns } else { columns.with(&[column::BODY]) };
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole, cancelled);
+        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         let mut sink = SourceTemplateCollector::new(counting, RecordSource::Shard(number), known);
-        scan.shard(&self.cache, shard, &mut sink)?;
+        scan.shard(&self.cache, shard, &mut sink, cancelled)?;
         sink.finish();
         Ok(())
     }
@@ -169,14 +182,72 @@ impl TemplateScan {
     }
 }
 
-/// The total counts.
-struct TemplateCollector<'w> {
+/// The counts of a scan, or of one of its parts.
+#[derive(Clone)]
+struct TemplateCollector<'w, G> {
     wanted: &'w TemplateScan,
-    gathered: TemplateCounts,
+    gathered: G,
     services: Services,
 }
 
-impl TemplateCollector<'_> {
+/// Receives the counts of templates.
+trait Gathered: Default {
+    fn add(&mut self, template: &str, counts: TemplateStats);
+}
+
+impl Gathered for TemplateCounts {
+    fn add(&mut self, template: &str, counts: TemplateStats) {
+        TemplateCounts::add(self, template, counts);
+    }
+}
+
+/// The templates of a part as they are. Only the total knows which positions are variables.
+#[derive(Clone, Default)]
+struct Listed {
+    templates: Vec<(String, TemplateStats)>,
+    /// Above [`LISTED_BYTES_MAX`] the list is incomplete.
+    bytes: usize,
+}
+
+impl Gathered for Listed {
+    fn add(&mut self, template: &str, counts: TemplateStats) {
+        self.bytes += size_of::<TemplateStats>() + template.len() + size_of_val(&*counts.buckets);
+        if self.bytes <= LISTED_BYTES_MAX {
+            self.templates.push((template.to_owned(), counts));
+        }
+    }
+}
+
+impl<'w> Total for TemplateCollector<'w, TemplateCounts> {
+    type Part = TemplateCollector<'w, Listed>;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.overlaps(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        TemplateCollector::new(self.wanted)
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        Some(part.gathered.bytes).filter(|bytes| *bytes <= LISTED_BYTES_MAX)
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        let names = part.services.names.iter();
+        let numbers: Vec<u32> = names.map(|name| self.services.number(name)).collect();
+        for (template, mut counts) in part.gathered.templates {
+            counts.services.iter_mut().for_each(|(it, _)| *it = numbers[*it as usize]);
+            self.gathered.add(&template, counts);
+        }
+    }
+}
+
+impl<'w, G: Gathered> TemplateCollector<'w, G> {
+    fn new(wanted: &'w TemplateScan) -> Self {
+        TemplateCollector { wanted, gathered: G::default(), services: Services::default() }
+    }
+
     fn add_batch(
         &mut self,
         batch: &MemBatch,
@@ -202,7 +273,7 @@ impl TemplateCollector<'_> {
 }
 
 /// Assigns numbers to services.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Services {
     numbers: HashMap<String, u32, ahash::RandomState>,
     names: Vec<String>,
@@ -221,8 +292,8 @@ impl Services {
 }
 
 /// Counts the rows of one batch or shard.
-struct SourceTemplateCollector<'c, 'w> {
-    counting: &'c mut TemplateCollector<'w>,
+struct SourceTemplateCollector<'c, 'w, G> {
+    counting: &'c mut TemplateCollector<'w, G>,
     source: RecordSource,
     /// The templates of the rows, if they are cached.
     known: Option<Arc<RowTemplates>>,
@@ -235,12 +306,12 @@ struct SourceTemplateCollector<'c, 'w> {
     template: String,
 }
 
-impl<'c, 'w> SourceTemplateCollector<'c, 'w> {
+impl<'c, 'w, G: Gathered> SourceTemplateCollector<'c, 'w, G> {
     fn new(
-        counting: &'c mut TemplateCollector<'w>,
+        counting: &'c mut TemplateCollector<'w, G>,
         source: RecordSource,
         known: Option<Arc<RowTemplates>>,
-    ) -> SourceTemplateCollector<'c, 'w> {
+    ) -> Self {
         SourceTemplateCollector {
             counting,
             source,
@@ -292,7 +363,7 @@ impl<'c, 'w> SourceTemplateCollector<'c, 'w> {
     }
 }
 
-impl RowSink for SourceTemplateCollector<'_, '_> {
+impl<G: Gathered> RowSink for SourceTemplateCollector<'_, '_, G> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.counting.overlaps(time_min, time_max)
     }

@@ -1,10 +1,15 @@
 //! Collects the first matches in an order from rows in any order.
 
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
 use crate::model::{RecordId, RecordsView, UnixNanos};
 use crate::read::record_place::RecordSource;
 
 use super::Search;
 use super::scan::{RowNumbers, RowSink};
+use super::sweep::Total;
 
 /// The position of a record in the total order.
 pub(super) type OrderKey = (UnixNanos, RecordId);
@@ -18,12 +23,18 @@ pub(super) struct PendingHit {
 }
 
 /// The first `limit` matches, and one more to know whether there are more.
+#[derive(Clone)]
 pub(super) struct TopK<'a> {
     search: &'a Search,
     keep: usize,
     hits: Vec<PendingHit>,
     /// No later position is among the first.
     bound: Option<OrderKey>,
+    /// The bound of the whole search, which its parts follow.
+    shared_bound: Arc<Mutex<Option<OrderKey>>>,
+    is_part: bool,
+    /// Where the next rows are stored.
+    source: RecordSource,
 }
 
 /// Hits are pruned when there are this many more than needed, so that each costs constant time on
@@ -32,13 +43,25 @@ const SLACK: usize = 1_024;
 
 impl<'a> TopK<'a> {
     pub(super) fn new(search: &'a Search) -> TopK<'a> {
-        TopK { search, keep: search.limit.saturating_add(1), hits: Vec::new(), bound: None }
+        TopK {
+            search,
+            keep: search.limit.saturating_add(1),
+            hits: Vec::new(),
+            bound: None,
+            shared_bound: Arc::default(),
+            is_part: false,
+            source: RecordSource::Memory(0),
+        }
     }
 
     /// Whether records between two times can be among the first.
-    pub(super) fn may_improve(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+    fn may_improve(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         if self.hits.len() > self.keep {
             self.prune();
+        }
+        if self.is_part {
+            let shared = *self.shared_bound.lock();
+            self.narrow(shared);
         }
         let search = self.search;
         let in_range = search.start.is_none_or(|start| time_max >= start)
@@ -52,7 +75,7 @@ impl<'a> TopK<'a> {
     }
 
     /// Adds a matching row, if it can be among the first.
-    fn offer(&mut self, view: &RecordsView<'_>, local: usize, source: RecordSource, row: u32) {
+    fn offer(&mut self, view: &RecordsView<'_>, local: usize, row: u32) {
         let place = (view.time(local), view.record_id(local));
         let search = self.search;
         let wanted = search.start.is_none_or(|start| place.0 >= start)
@@ -60,16 +83,11 @@ impl<'a> TopK<'a> {
             && search.after.is_none_or(|after| self.before(after, place))
             && self.bound.is_none_or(|bound| self.before(place, bound));
         if wanted {
-            self.hits.push(PendingHit { place, source, row });
+            self.hits.push(PendingHit { place, source: self.source, row });
             if self.hits.len() >= self.keep.saturating_mul(2).saturating_add(SLACK) {
                 self.prune();
             }
         }
-    }
-
-    /// A sink for the rows of one source.
-    pub(super) fn of(&mut self, source: RecordSource) -> TopKCollector<'_, 'a> {
-        TopKCollector { nearest: self, source }
     }
 
     /// The first matches in order, and whether there are more.
@@ -92,25 +110,52 @@ impl<'a> TopK<'a> {
         });
         self.hits.truncate(self.keep);
         if self.hits.len() == self.keep {
-            self.bound = self.hits.last().map(|hit| hit.place);
+            self.narrow(self.hits.last().map(|hit| hit.place));
         }
+        if !self.is_part {
+            *self.shared_bound.lock() = self.bound;
+        }
+    }
+
+    fn narrow(&mut self, bound: Option<OrderKey>) {
+        let is_nearer = |new: &OrderKey| self.bound.is_none_or(|old| self.before(*new, old));
+        self.bound = bound.filter(is_nearer).or(self.bound);
     }
 }
 
-/// Receives the rows of one source.
-pub(super) struct TopKCollector<'n, 'a> {
-    nearest: &'n mut TopK<'a>,
-    source: RecordSource,
+impl<'a> Total for TopK<'a> {
+    type Part = TopK<'a>;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Self::Part {
+        let shared_bound = self.shared_bound.clone();
+        TopK { shared_bound, is_part: true, ..TopK::new(self.search) }
+    }
+
+    fn bytes_of(part: &Self::Part) -> Option<usize> {
+        Some(size_of_val(&*part.hits))
+    }
+
+    fn merge(&mut self, part: Self::Part) {
+        self.hits.extend(part.hits);
+    }
 }
 
-impl RowSink for TopKCollector<'_, '_> {
+impl RowSink for TopK<'_> {
+    fn begin(&mut self, source: RecordSource) {
+        self.source = source;
+    }
+
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.nearest.may_improve(time_min, time_max)
+        self.may_improve(time_min, time_max)
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {
         for row in rows {
-            self.nearest.offer(view, *row as usize, self.source, numbers.of(*row));
+            self.offer(view, *row as usize, numbers.of(*row));
         }
     }
 }

@@ -30,6 +30,8 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         opened_at: RecordId(0),
         replayed: None,
         derivation: None,
+        is_on_one_thread: false,
+        deadline: None,
         _catalog_version: Arc::default(),
     }
 });

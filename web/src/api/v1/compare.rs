@@ -117,7 +117,8 @@ pub(crate) async fn compare(
         None => None,
     };
     let request = parameters.request(query, baseline)?;
-    let answer = web.within(timeout, web.engine().compare(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.compare(&tenant, request)).await?;
     Ok(response::json(move || CompareAnswer::from(answer)).await)
 }
 

@@ -4,6 +4,8 @@ use needle_query as query;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::time::Rfc3339Time;
+
 /// Which data was searched, and what is missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct Completeness {
@@ -15,6 +17,23 @@ pub(crate) struct Completeness {
     pub(crate) shards_searched: usize,
     /// Number of shards that could not be read.
     pub(crate) shards_failed: usize,
+    /// Only if the query has timed out: the time for which the response is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) covered: Option<CoveredTime>,
+}
+
+/// A part of the time range of a query. It has one of the two bounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(crate) struct CoveredTime {
+    /// Inclusive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    start: Option<Rfc3339Time>,
+    /// Exclusive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    end: Option<Rfc3339Time>,
 }
 
 /// Whether a response is complete.
@@ -31,8 +50,13 @@ pub(crate) enum CompletenessState {
 
 impl From<query::Completeness> for Completeness {
     fn from(completeness: query::Completeness) -> Completeness {
-        let query::Completeness { state, reasons, shards_searched, shards_failed } = completeness;
-        Completeness { state: state.into(), reasons, shards_searched, shards_failed }
+        let query::Completeness { state, reasons, shards_searched, shards_failed, covered } =
+            completeness;
+        let covered = covered.map(|covered| match covered {
+            query::CoveredTime::From(time) => CoveredTime { start: Some(time.into()), end: None },
+            query::CoveredTime::Until(time) => CoveredTime { start: None, end: Some(time.into()) },
+        });
+        Completeness { state: state.into(), reasons, shards_searched, shards_failed, covered }
     }
 }
 

@@ -149,7 +149,8 @@ pub(crate) async fn fields(
 ) -> Result<Response, ApiError> {
     let query = web.parse("fields", parameters.q.as_deref()).await?;
     let request = parameters.request(query)?;
-    let answer = web.within(timeout, web.engine().fields(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.fields(&tenant, request)).await?;
     Ok(response::json(move || FieldsAnswer::from(answer)).await)
 }
 
@@ -174,7 +175,8 @@ pub(crate) async fn values(
 ) -> Result<Response, ApiError> {
     let query = web.parse("field_values", parameters.q.as_deref()).await?;
     let request = parameters.request(query, name)?;
-    let answer = web.within(timeout, web.engine().field_values(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.field_values(&tenant, request)).await?;
     Ok(response::json(move || FieldValuesAnswer::from(answer)).await)
 }
 

@@ -119,7 +119,8 @@ pub(crate) async fn histogram(
 ) -> Result<Response, ApiError> {
     let query = web.parse("histogram", parameters.q.as_deref()).await?;
     let request = parameters.request(query)?;
-    let answer = web.within(timeout, web.engine().histogram(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.histogram(&tenant, request)).await?;
     Ok(response::json(move || HistogramAnswer::from(answer)).await)
 }
 

@@ -83,7 +83,8 @@ pub(crate) async fn latency(
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let buckets = number("buckets", parameters.buckets, usize::MAX)?;
     let request = query::LatencyRequest { query, start, end, buckets };
-    let answer = web.within(timeout, web.engine().latency(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.latency(&tenant, request)).await?;
     Ok(response::json(move || LatencyAnswer::from(answer)).await)
 }
 

@@ -119,7 +119,8 @@ pub(crate) async fn patterns(
 ) -> Result<Response, ApiError> {
     let query = web.parse("patterns", parameters.q.as_deref()).await?;
     let request = parameters.request(query)?;
-    let answer = web.within(timeout, web.engine().patterns(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.patterns(&tenant, request)).await?;
     Ok(response::json(move || PatternsAnswer::from(answer)).await)
 }
 

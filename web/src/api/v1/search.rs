@@ -61,7 +61,8 @@ pub(crate) async fn search(
 ) -> Result<Response, ApiError> {
     let query = web.parse("search", parameters.q.as_deref()).await?;
     let request = parameters.request(query, web.settings())?;
-    let answer = web.within(timeout, web.engine().search(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.search(&tenant, request)).await?;
     Ok(response::json(move || SearchAnswer::from(answer)).await)
 }
 
@@ -84,7 +85,8 @@ pub(crate) async fn count(
 ) -> Result<Response, ApiError> {
     let query = web.parse("count", parameters.q.as_deref()).await?;
     let request = parameters.request(query)?;
-    let answer = web.within(timeout, web.engine().count(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.count(&tenant, request)).await?;
     Ok(response::json(move || CountAnswer::from(answer)).await)
 }
 
@@ -124,6 +126,7 @@ mod tests {
                 reasons: vec!["shard 7 cannot be read".to_owned()],
                 shards_searched: 6,
                 shards_failed: 1,
+                covered: None,
             },
         };
         let written = serde_json::to_value(SearchAnswer::from(answer)).unwrap();

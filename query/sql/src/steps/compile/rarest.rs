@@ -72,7 +72,7 @@ impl Planner<'_> {
             checks.get() > checks_max || source.is_cancelled()
         };
         let scan = TableScan { predicate, start, end, columns: Vec::new() };
-        let read = source.snapshot.table(
+        let read = source.snapshot.on_one_thread().table(
             &scan,
             ScanPartition { number: 0, of: 1 },
             &stops,

@@ -8,7 +8,7 @@
 //! Only shards and runs of the id index that the catalog lists are on disk, so deleted records
 //! leave it with their shard. Queries that still read a removed shard keep its pieces in memory.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::num::NonZeroUsize;
 use std::ops::Range;
@@ -28,6 +28,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use tokio::sync::OnceCell;
 
 use super::postgres::changes::Changes;
 use crate::disk::{Disk, Entry, read_all};
@@ -58,11 +59,18 @@ pub(super) struct CachedStore {
     lineage: String,
     /// How often pieces of an object were missing.
     misses: Mutex<LruCache<Path, u32>>,
+    /// The requests that are not answered yet, by object and missing pieces.
+    in_flight: Mutex<HashMap<(Path, Range<u64>), SharedRead>>,
     /// The pieces on disk, with their length.
     pieces: Mutex<Pieces>,
     bytes_max: u64,
     counts: CacheCounts,
 }
+
+/// Consecutive pieces, with the number of the first.
+type ReadPieces = (u64, Bytes);
+/// Holds none if the request failed.
+type SharedRead = Arc<OnceCell<Option<ReadPieces>>>;
 
 #[derive(Debug)]
 struct Pieces {
@@ -119,7 +127,18 @@ impl CachedStore {
         }
         let (folder, pieces) = (folder.to_owned(), Mutex::new(pieces));
         let misses = Mutex::new(LruCache::new(COUNTED_OBJECTS_MAX));
-        let cache = CachedStore { store, disk, folder, lineage, misses, pieces, bytes_max, counts };
+        let in_flight = Mutex::default();
+        let cache = CachedStore {
+            store,
+            disk,
+            folder,
+            lineage,
+            misses,
+            in_flight,
+            pieces,
+            bytes_max,
+            counts,
+        };
         cache.shrink();
         Ok(cache)
     }
@@ -242,24 +261,58 @@ impl CachedStore {
         self.counts.hits.inc_by((found.len() - missing.len()) as u64);
         if let (Some(first), Some(last)) = (missing.first(), missing.last()) {
             self.counts.misses.inc_by(missing.len() as u64);
-            let mut numbers = wanted[*first]..wanted[*last] + 1;
-            if self.pieces.lock().is_listed(&name(0)) {
-                numbers = self.with_read_ahead(location, numbers);
-            }
-            // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
-            let range = numbers.start * PIECE_BYTES..numbers.end * PIECE_BYTES;
-            let read = self.store.get_range(location, range).await?;
-            for (number, piece) in numbers.zip(read.chunks(PIECE_BYTES as usize)) {
-                let at = wanted.binary_search(&number);
-                if at.is_ok() || !self.pieces.lock().by_name.contains(&name(number)) {
-                    self.keep(name(number), piece);
-                }
-                if let Ok(at) = at {
+            let numbers = wanted[*first]..wanted[*last] + 1;
+            let (first, read) = self.fetch_once(location, stem, numbers).await?;
+            for (number, piece) in (first..).zip(read.chunks(PIECE_BYTES as usize)) {
+                if let Ok(at) = wanted.binary_search(&number) {
                     found[at] = Some(read.slice_ref(piece));
                 }
             }
         }
         Ok(found.into_iter().map(Option::unwrap_or_default).collect())
+    }
+
+    /// Queries that miss the same pieces at the same time share one request. If it fails, each
+    /// makes its own.
+    async fn fetch_once(
+        &self,
+        location: &Path,
+        stem: &str,
+        missing: Range<u64>,
+    ) -> Result<ReadPieces> {
+        let key = (location.clone(), missing.clone());
+        let shared = self.in_flight.lock().entry(key.clone()).or_default().clone();
+        let mut own_error = None;
+        let read = shared.get_or_init(|| async {
+            let read = self.fetch(location, stem, missing.clone()).await;
+            self.in_flight.lock().remove(&key);
+            read.map_err(|error| own_error = Some(error)).ok()
+        });
+        match (read.await.clone(), own_error) {
+            (Some(read), _) => Ok(read),
+            (None, Some(error)) => Err(error),
+            (None, None) => self.fetch(location, stem, missing).await,
+        }
+    }
+
+    /// Reads at least some missing pieces from the object store, and keeps them.
+    async fn fetch(&self, location: &Path, stem: &str, missing: Range<u64>) -> Result<ReadPieces> {
+        let name = |piece: u64| format!("{stem}-{piece}");
+        let is_listed = self.pieces.lock().is_listed(&name(0));
+        let numbers = if is_listed {
+            self.with_read_ahead(location, missing.clone())
+        } else {
+            missing.clone()
+        };
+        // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
+        let range = numbers.start * PIECE_BYTES..numbers.end * PIECE_BYTES;
+        let read = self.store.get_range(location, range).await?;
+        for (number, piece) in numbers.clone().zip(read.chunks(PIECE_BYTES as usize)) {
+            if missing.contains(&number) || !self.pieces.lock().by_name.contains(&name(number)) {
+                self.keep(name(number), piece);
+            }
+        }
+        Ok((numbers.start, read))
     }
 
     /// The pieces to read for these missing ones.

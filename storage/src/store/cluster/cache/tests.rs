@@ -1,12 +1,17 @@
 //! Tests what the cache reads, keeps and removes.
 
 use std::fs;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures::executor::block_on;
+use futures::future::join_all;
 use object_store::memory::InMemory;
+use object_store::throttle::{ThrottleConfig, ThrottledStore};
 
 use super::*;
 use crate::id_index::RunSize;
+use crate::id_index::tests::watched::Watched;
 
 fn cache(folder: &std::path::Path, bytes_max: u64) -> (Arc<InMemory>, CachedStore) {
     let store = Arc::new(InMemory::new());
@@ -50,6 +55,25 @@ fn the_third_miss_reads_the_rest_of_a_shard() {
         assert_eq!(block_on(cache.get_range(&path, at..at + 1)).unwrap(), [1][..]);
     }
     assert_eq!(cache.counts.misses.get(), 3);
+}
+
+#[tokio::test]
+async fn equal_reads_at_the_same_time_share_one_request() {
+    let (folder, watched) = (tempfile::tempdir().unwrap(), Arc::new(Watched::new()));
+    let (_, mut cache) = cache(folder.path(), u64::MAX);
+    let wait_get_per_call = Duration::from_millis(1);
+    let slow = ThrottleConfig { wait_get_per_call, ..ThrottleConfig::default() };
+    cache.store = Arc::new(ThrottledStore::new(watched.clone() as Arc<dyn ObjectStore>, slow));
+    let path = Path::from("a.parquet");
+    watched.set(&path, b"shard");
+    let reads = join_all([0..5, 1..3, 0..5, 4..5].map(|range| cache.get_range(&path, range))).await;
+    let reads: Vec<Bytes> = reads.into_iter().map(Result::unwrap).collect();
+    assert_eq!(reads, ["shard", "ha", "shard", "d"]);
+    assert_eq!(watched.gets.load(Ordering::Relaxed), 1);
+    let missing = Path::from("b.parquet");
+    let reads = join_all([0..1, 0..1].map(|range| cache.get_range(&missing, range))).await;
+    assert!(reads.iter().all(|read| matches!(read, Err(object_store::Error::NotFound { .. }))));
+    assert!(cache.in_flight.lock().is_empty());
 }
 
 #[test]

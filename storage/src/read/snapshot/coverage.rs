@@ -1,0 +1,71 @@
+//! Tells what a scan has read, and what it has not.
+
+use super::ReadError;
+use super::scan::ScanError;
+use crate::model::UnixNanos;
+use crate::shard::ShardMeta;
+
+/// The prefix of the error of a shard.
+const SHARD_FAILURE: &str = "shard ";
+
+/// What was read for a response.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Coverage {
+    /// The number of shards that were read, or ruled out by time or index.
+    pub shards_searched: usize,
+    /// The errors of unreadable data.
+    pub failures: Vec<String>,
+    /// If the scan has stopped at its deadline, the time of which it has read all records.
+    pub covered: Option<CoveredTime>,
+}
+
+/// A part of the time range of a scan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CoveredTime {
+    /// From this time on, inclusive.
+    From(UnixNanos),
+    /// Up to this time, exclusive.
+    Until(UnixNanos),
+}
+
+impl Coverage {
+    /// The number of unreadable shards. (Other failures concern the log.)
+    pub fn shards_failed(&self) -> usize {
+        self.failures.iter().filter(|failure| failure.starts_with(SHARD_FAILURE)).count()
+    }
+
+    /// Adds the coverage of another scan of the same shards.
+    pub fn include(&mut self, other: Coverage) {
+        self.shards_searched = self.shards_searched.max(other.shards_searched);
+        self.add_failures(other.failures);
+        self.covered = self.covered.or(other.covered);
+    }
+
+    /// Adds the failures of another read that are not known yet.
+    pub fn add_failures(&mut self, failures: Vec<String>) {
+        for failure in failures {
+            if !self.failures.contains(&failure) {
+                self.failures.push(failure);
+            }
+        }
+    }
+
+    pub(super) fn note(
+        &mut self,
+        shard: &ShardMeta,
+        read: Result<(), ScanError>,
+    ) -> Result<(), ReadError> {
+        match read {
+            Ok(()) => Ok(()),
+            Err(ScanError::Cancelled) => Err(ReadError::Cancelled),
+            Err(ScanError::Unreadable(reason)) => {
+                let failure = format!("{SHARD_FAILURE}{} cannot be read: {reason}", shard.path);
+                tracing::error!("{failure}");
+                if !self.failures.contains(&failure) {
+                    self.failures.push(failure);
+                }
+                Ok(())
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Keeps the matching rows of a source for a sink that only the caller's thread can use. Another
+//! thread then does the reading, the decoding and the filters.
+
+use arrow::array::RecordBatch;
+
+use super::overlaps;
+use super::scan::{RowNumbers, RowSink};
+use crate::model::{RecordsView, Signal, UnixNanos};
+use crate::read::record_place::RecordSource;
+
+/// The calls that a sink of the rows between two times would have got.
+#[derive(Clone)]
+pub(super) struct Recording {
+    start: Option<UnixNanos>,
+    end: Option<UnixNanos>,
+    /// Whether the sink reads the time of each row.
+    needs_time: bool,
+    /// Whether it only counts the rows within its time range.
+    only_counts: bool,
+    calls: Vec<Call>,
+    pub(super) bytes: usize,
+}
+
+#[derive(Clone)]
+enum Call {
+    Begin(RecordSource),
+    Unseen(UnixNanos, UnixNanos, u64),
+    Between(Rows, UnixNanos, UnixNanos),
+    Take(Rows, Option<Vec<u32>>),
+}
+
+#[derive(Clone)]
+struct Rows {
+    signal: Signal,
+    batch: RecordBatch,
+    matching: Vec<u32>,
+}
+
+impl Recording {
+    pub(super) fn new(
+        (start, end): (Option<UnixNanos>, Option<UnixNanos>),
+        needs_time: bool,
+    ) -> Recording {
+        Recording { start, end, needs_time, only_counts: false, calls: Vec::new(), bytes: 0 }
+    }
+
+    /// The same for a sink that may need no column at all.
+    pub(super) fn counting(self, only_counts: bool) -> Recording {
+        Recording { only_counts, ..self }
+    }
+
+    pub(super) fn replay(self, sink: &mut dyn RowSink) {
+        for call in self.calls {
+            match call {
+                Call::Begin(source) => sink.begin(source),
+                Call::Unseen(min, max, rows) => _ = sink.take_unseen(min, max, rows),
+                Call::Between(Rows { signal, batch, matching }, min, max) => {
+                    sink.take_between(&RecordsView::new(signal, &batch), &matching, min, max);
+                }
+                Call::Take(Rows { signal, batch, matching }, numbers) => {
+                    let numbers = numbers.as_deref().map_or(RowNumbers::Same, RowNumbers::Of);
+                    sink.take(&RecordsView::new(signal, &batch), &matching, numbers);
+                }
+            }
+        }
+    }
+
+    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.start.is_none_or(|start| time_min >= start)
+            && self.end.is_none_or(|end| time_max < end)
+    }
+
+    fn keep(&mut self, view: &RecordsView<'_>, rows: &[u32]) -> Rows {
+        let batch = view.batch();
+        self.bytes += batch.get_array_memory_size() + 2 * size_of_val(rows);
+        Rows { signal: view.signal, batch: batch.clone(), matching: rows.to_vec() }
+    }
+}
+
+impl RowSink for Recording {
+    fn begin(&mut self, source: RecordSource) {
+        self.calls.push(Call::Begin(source));
+    }
+
+    fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        overlaps((time_min, time_max), self.start.unwrap_or(UnixNanos::MIN), self.end)
+    }
+
+    fn take_unseen(&mut self, time_min: UnixNanos, time_max: UnixNanos, rows: u64) -> bool {
+        let is_taken = self.only_counts && self.contains(time_min, time_max);
+        self.calls.extend(is_taken.then_some(Call::Unseen(time_min, time_max, rows)));
+        is_taken
+    }
+
+    fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        !self.needs_time && self.contains(time_min, time_max)
+    }
+
+    fn take_between(
+        &mut self,
+        view: &RecordsView<'_>,
+        rows: &[u32],
+        min: UnixNanos,
+        max: UnixNanos,
+    ) {
+        if !rows.is_empty() {
+            let rows = self.keep(view, rows);
+            self.calls.push(Call::Between(rows, min, max));
+        }
+    }
+
+    fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {
+        if !rows.is_empty() {
+            let numbers = match numbers {
+                RowNumbers::Same => None,
+                RowNumbers::Of(numbers) => Some(numbers.to_vec()),
+            };
+            let rows = self.keep(view, rows);
+            self.calls.push(Call::Take(rows, numbers));
+        }
+    }
+}
