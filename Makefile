@@ -2,11 +2,12 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test interop test-loggers test-packages docs readme
-.PHONY: cluster bench bench-cluster bench-flood bench-journeys bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
+.PHONY: cluster bench bench-cluster bench-flood bench-journeys bench-lines bench-pages bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
 SEED ?= 1
+TIMES ?= 10
 PREFIX ?= /usr/local
 PROFILE ?= release
 SHARDS ?= 10,1000,10000
@@ -71,8 +72,8 @@ docs: tools ## generates the pages of settings and metrics, the sample settings,
 readme: tools build ## takes the screenshot and the terminal output of the README from the demo
 	node web/ui/e2e/readme.mjs "$(DEV_PROGRAM)"
 
-bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1
-	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED)
+bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --times $(TIMES)
 
 bench-cluster: tools ## requests to the object store and the catalog, for a million records and for queries
 	@CLUSTER_RECORDS=1000000 CLUSTER_SHARDS=10000 $(CARGO) test --release --test cluster -- --nocapture --test-threads 1 costs
@@ -82,6 +83,12 @@ bench-flood: ## response times of one tenant while another sends as fast as it c
 
 bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of a very large one
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --journey $(or $(JOURNEY),100000)
+
+bench-lines: ## cost and size of text lines beside deflate
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines
+
+bench-pages: ## queries that read all of RECORDS logs and SPANS spans, and of TIMES=10 as many, on one core and on all
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --pages --times $(TIMES)
 
 bench-peers: ## the same records and questions for needle, DuckDB and ClickHouse; RECORDS=1000000
 	@python3 -m venv $(TARGET_DIR)/peers && $(TARGET_DIR)/peers/bin/pip install --quiet --requirement tests/bench/peers/requirements.txt

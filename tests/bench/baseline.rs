@@ -91,7 +91,7 @@ fn decode(signal: Signal, body: &[u8]) {
 }
 
 /// The CPU time of this thread for some work.
-fn timed(work: impl FnOnce()) -> Duration {
+pub(crate) fn timed(work: impl FnOnce()) -> Duration {
     let before = thread_cpu();
     work();
     thread_cpu() - before

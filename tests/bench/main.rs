@@ -9,8 +9,10 @@ mod baseline;
 mod crash;
 mod flood;
 mod journeys;
+mod lines;
 mod load;
 mod measurements;
+mod pages;
 mod queries;
 mod relations;
 mod released;
@@ -19,6 +21,7 @@ mod shards;
 mod table;
 mod tails;
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -33,6 +36,9 @@ const REPEATS_MAX: f64 = 30.0;
 
 /// More records would not change the results for tails.
 const TAILED_RECORDS_MAX: usize = 200_000;
+
+/// More lines would not change their cost.
+const TEXT_LINES_MAX: usize = 300_000;
 
 /// With this number, one percent are ten measurements.
 const QUIET_TIMES: usize = 1_000;
@@ -63,6 +69,15 @@ struct Arguments {
     /// Measure only how a tenant is affected by another one that sends as fast as possible.
     #[arg(long)]
     flood: bool,
+    /// Measure only text lines.
+    #[arg(long)]
+    lines: bool,
+    /// Measure only the queries that read all records.
+    #[arg(long)]
+    pages: bool,
+    /// These queries are also measured with so many times the records; 1 leaves that out.
+    #[arg(long, default_value_t = 10)]
+    times: usize,
     /// Only write the requests with the logs into this folder, for `peers/main.py`.
     #[arg(long)]
     write: Option<std::path::PathBuf>,
@@ -85,6 +100,8 @@ fn main() -> ExitCode {
     println!("{}\n", server_process::machine(core));
     let wrong = match arguments.journey {
         _ if arguments.tails => tails(&arguments, core),
+        _ if arguments.lines => lines(&arguments, core),
+        _ if arguments.pages => pages(&arguments, core),
         _ if arguments.flood => flood(&arguments, core),
         Some(spans) => journeys(&arguments, spans, core),
         None if arguments.shards.is_empty() => figures(&arguments, core),
@@ -115,6 +132,24 @@ fn tails(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     );
     println!("{} logs.\n\n{table}", arguments.records);
     table.wrong().to_vec()
+}
+
+fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let lines = arguments.records.min(TEXT_LINES_MAX);
+    let table = lines::measure(arguments.seed, lines, core);
+    println!("{lines} lines of each form.\n\n{table}");
+    table.wrong().to_vec()
+}
+
+fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let spans = arguments.spans.unwrap_or(arguments.records);
+    let measure = |times: usize| {
+        let (logs, spans) = (times * arguments.records, times * spans);
+        let table = pages::measure(arguments.seed, (logs, spans), core);
+        println!("{logs} logs and {spans} spans, the first call after a start.\n\n{table}");
+        table.wrong().to_vec()
+    };
+    BTreeSet::from([1, arguments.times]).into_iter().flat_map(measure).collect()
 }
 
 fn flood(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
@@ -149,6 +184,10 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let table = relations::measure(arguments.seed, arguments.records, spans, core);
     println!("### Relations\n\n{table}");
     wrong.extend_from_slice(table.wrong());
+    print!("### Text lines\n\n");
+    wrong.extend(lines(arguments, core));
+    print!("### Pages\n\n");
+    wrong.extend(pages(arguments, core));
     print!("### Tails\n\n");
     wrong.extend(tails(
         &Arguments { records: arguments.records.min(TAILED_RECORDS_MAX), ..arguments.clone() },

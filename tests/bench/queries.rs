@@ -38,6 +38,8 @@ pub(crate) enum Expected {
     InPatterns(usize),
     /// This number of selected records in a comparison.
     Selected(usize),
+    /// Any response that is complete.
+    Complete,
     /// Any successful response.
     Answer,
 }
@@ -101,6 +103,13 @@ impl CheckedQuery {
             body: None,
             expected,
         }
+    }
+
+    /// A query for which any complete answer will do, however long it takes.
+    pub(crate) fn of_route(route: &str, query: &str) -> CheckedQuery {
+        let parameters = vec![("q", query.to_owned()), ("timeout", "5m".to_owned())];
+        let path = format!("/api/v1/{route}");
+        CheckedQuery { path, parameters, body: None, expected: Expected::Complete }
     }
 
     pub(crate) fn graph() -> CheckedQuery {
@@ -215,6 +224,7 @@ impl CheckedQuery {
             }
             _ if status != 200 => None,
             Expected::Answer => Some(()),
+            Expected::Complete => (answer["completeness"]["state"] == "complete").then_some(()),
             Expected::InRows(expected) => (in_rows(&answer) == expected as u64).then_some(()),
             Expected::InPatterns(expected) => (answer["records"] == expected).then_some(()),
             Expected::Selected(expected) => (answer["selected_total"] == expected).then_some(()),

@@ -56,6 +56,12 @@ impl Program {
         self.start_again();
     }
 
+    /// The same on this core only, or on all.
+    pub(crate) fn restart_on(&mut self, core: Option<usize>) {
+        self.core = core;
+        self.restart();
+    }
+
     fn start_again(&mut self) {
         self.child.wait().unwrap();
         (self.child, self.addresses, self.start) =

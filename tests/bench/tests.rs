@@ -7,8 +7,10 @@ mod crash;
 mod flood;
 mod generator_tests;
 mod journeys;
+mod lines;
 mod load;
 mod measurements;
+mod pages;
 mod queries;
 mod relations;
 mod released;
@@ -63,6 +65,17 @@ fn measures_correctly(signal: Signal, row: &str) {
     assert_eq!(floor.records, RECORDS);
     assert!(floor.services.values().any(|(_, sought)| *sought > 0), "some records are sought");
     assert!(floor.zstd[&3].bytes < floor.sent_bytes);
+}
+
+#[test]
+fn text_lines_and_pages_can_be_measured_with_correct_results() {
+    for (table, row) in [
+        (lines::measure(3, 600, None), "Java: bytes a line"),
+        (pages::measure(3, (600, 600), None), "times as fast"),
+    ] {
+        assert!(table.wrong().is_empty(), "{:#?}", table.wrong());
+        assert!(table.to_string().contains(row), "{table}");
+    }
 }
 
 #[test]
