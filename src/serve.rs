@@ -10,8 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use needle_ingest::{Ingest, decoder};
-use needle_query::QueryEngine;
-use needle_storage::{OpenError, PeerSettings, Store};
+use needle_query::{QueryEngine, summarize};
+use needle_storage::{LocalDisk, OpenError, PeerSettings, Store, SystemClock};
 use needle_web::{SavedSearches, Web, WebMetrics};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
@@ -289,8 +289,13 @@ async fn open_store(
     let opening = waiting.retry(move || {
         let (mut registry, decode) = (telemetry::registry(), decode.clone());
         let store = match &node {
-            Some(node) => Store::join_cluster(&storage, node, &peers, decode, &mut registry),
-            None => Store::open(&storage, decode, &mut registry),
+            Some(node) => {
+                Store::join_cluster(&storage, node, &peers, decode, summarize, &mut registry)
+            }
+            None => {
+                let (disk, clock) = (Arc::new(LocalDisk), Arc::new(SystemClock::default()));
+                Store::open_with(&storage, decode, disk, clock, Some(summarize), &mut registry)
+            }
         };
         match store {
             Ok(store) => Ok((store, registry)),

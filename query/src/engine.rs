@@ -4,6 +4,7 @@
 mod across_records;
 mod context;
 mod counts;
+mod deadline;
 #[cfg(test)]
 mod deadline_tests;
 mod explore;
@@ -27,13 +28,15 @@ use needle_storage::predicate::{IdKind, IdTest};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
+use crate::durations::exact_max;
 use crate::error::QueryError;
+use crate::field_rollups;
 use crate::graph::GraphScope;
 use crate::journey_cache::JourneyCache;
 use crate::language::Query;
 use crate::limits::TIMEOUT_RESERVE_SHARE;
 use crate::metrics::Metrics;
-use crate::requests::Reader;
+use crate::reader::Reader;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer, HistogramRequest,
@@ -233,8 +236,9 @@ impl QueryEngine {
         self.answer("fields", tenant, move |context| {
             let (snapshot, predicate) =
                 context.select(&request.query, request.start, request.end)?.derived();
-            let (counts, coverage) =
-                snapshot.fields(&predicate, request.start, request.end, &context.cancelled())?;
+            let cancelled = context.cancelled();
+            let reader = Reader::new(&snapshot, &cancelled, (request.start, request.end));
+            let (counts, coverage) = field_rollups::fields(&reader, &predicate)?;
             Ok(fields::answer(counts, &coverage))
         })
         .await
@@ -279,12 +283,12 @@ impl QueryEngine {
         tenant: &Tenant,
         request: ServicesRequest,
     ) -> Result<ServicesAnswer, QueryError> {
-        self.answer("services", tenant, move |context| {
-            let ServicesRequest { query, start, end } = request;
+        let ServicesRequest { query, start, end, approximate } = request;
+        self.answer_in_time("services", tenant, (start, end), move |context, start| {
             let predicate = context.select(&query, start, end)?.stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
-            Ok(services::answer(reader, &predicate)?)
+            Ok(services::answer(reader, &predicate, exact_max(approximate))?)
         })
         .await
     }
@@ -295,13 +299,12 @@ impl QueryEngine {
         tenant: &Tenant,
         request: GraphRequest,
     ) -> Result<GraphAnswer, QueryError> {
-        self.answer("graph", tenant, move |context| {
-            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
-            Ok(graph::answer(
-                context,
-                &GraphScope { predicate, start: request.start, end: request.end },
-                now(),
-            )?)
+        let GraphRequest { query, start, end, approximate } = request;
+        self.answer_in_time("graph", tenant, (start, end), move |context, start| {
+            let predicate = context.select(&query, start, end)?.stored()?;
+            let (cancelled, scope) = (context.cancelled(), GraphScope { predicate, start, end });
+            let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
+            Ok(graph::answer((reader, context), &scope, exact_max(approximate), now())?)
         })
         .await
     }
@@ -357,6 +360,17 @@ impl QueryEngine {
         query: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
         self.run(kind, tenant, move |context| context.report.complete(query(&context))).await
+    }
+
+    /// The same for a query of several scans. At the deadline it gets a later start.
+    async fn answer_in_time<T: Answer>(
+        &self,
+        kind: &'static str,
+        tenant: &Tenant,
+        range: (Option<UnixNanos>, Option<UnixNanos>),
+        query: impl Fn(&QueryContext, Option<UnixNanos>) -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, QueryError> {
+        self.answer(kind, tenant, move |context| context.newest_in_time(range, &query)).await
     }
 
     /// Runs a query on a blocking thread as soon as a permit is free. The query is cancelled when

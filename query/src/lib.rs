@@ -8,6 +8,7 @@ mod differential_tests;
 mod durations;
 mod engine;
 mod error;
+mod field_rollups;
 mod fields;
 mod first_error;
 mod graph;
@@ -28,19 +29,24 @@ mod patterns;
 mod peer_names;
 mod prefer_ids;
 mod query_ids;
+mod reader;
 mod requests;
 mod response;
+mod rollups;
 mod search;
 mod services;
+mod sketch;
 mod slowest;
 mod sql;
 mod stitch;
+mod summarizer;
 mod table;
 mod tail;
 #[cfg(test)]
 mod test_requests;
 #[cfg(test)]
 mod test_store;
+mod totals;
 mod warnings;
 
 pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner};
@@ -59,4 +65,5 @@ pub use needle_storage::{
 };
 pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
+pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};

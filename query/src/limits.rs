@@ -75,6 +75,18 @@ pub(crate) const VALUES_MAX: usize = 1_000;
 pub(crate) const DURATIONS_EXACT_MAX: usize = if cfg!(test) { 1_000 } else { 1 << 16 };
 /// Further durations that all of them share in one query. More are counted in buckets.
 pub(crate) const DURATIONS_SHARED_MAX: usize = if cfg!(test) { 2_000 } else { 1 << 22 };
+/// A query that allows approximate percentiles takes the sketches of rollups if they have more
+/// durations than this. Tests take them always.
+pub(crate) const DURATIONS_SCANNED_MAX: u64 = if cfg!(test) { 0 } else { 1 << 16 };
+/// Pairs of a group and a bucket in an aggregation from rollups, each with a sketch of some
+/// kilobytes.
+pub(crate) const SERIES_CELLS_MAX: usize = 20_000;
+/// A table of a rollup may have so many cells, and one more for every few of its records.
+pub(crate) const ROLLUP_CELLS_FREE: usize = 4_096;
+pub(crate) const ROLLUP_CELL_RECORDS_MIN: u64 = 8;
+/// It may have so many bytes before compression, and some more for each record.
+pub(crate) const ROLLUP_BYTES_FREE: u64 = 256 << 10;
+pub(crate) const ROLLUP_RECORD_BYTES_MAX: u64 = 8;
 /// Records that are grouped into requests at a time, unless more lie within one minute.
 pub(crate) const REQUEST_WINDOW_RECORDS: u64 = if cfg!(test) { 40 } else { 1 << 20 };
 /// Requests of entry spans and of ids in logs that `is:request` selects.
@@ -86,6 +98,13 @@ pub(crate) const SERVICES_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 /// there are more, the columns are read again. Tests use small numbers to cover this case.
 pub(crate) const GRAPH_SPANS_AT_ONCE: usize = if cfg!(test) { 4 } else { 1 << 19 };
 pub(crate) const GRAPH_TRACES_AT_ONCE: usize = if cfg!(test) { 3 } else { 3 << 19 };
+/// Traces outside of rollups whose hashes are compared with those in rollups.
+pub(crate) const GRAPH_UNCOUNTED_TRACES_MAX: usize = 1 << 22;
+/// A rollup is not used if more than this fraction (one half) of its spans must be scanned anyway.
+pub(crate) const GRAPH_SCANNED_SHARE: u64 = if cfg!(test) { 1 } else { 2 };
+/// If rollups have counted the calls, journeys are sampled from segments with about so many of the
+/// records that they could be sampled from.
+pub(crate) const GRAPH_SAMPLED_RECORDS: u64 = 1 << 17;
 /// Peers that are not services, and pairs of caller and callee, that are counted separately.
 pub(crate) const GRAPH_EDGES_MAX: usize = 10_000;
 /// Journeys that are stitched to find the callers of services that only log. This takes about a

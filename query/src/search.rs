@@ -92,7 +92,7 @@ pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
     }
 }
 
-fn timed_out(covered: CoveredTime) -> String {
+pub(crate) fn timed_out(covered: CoveredTime) -> String {
     let (side, time) = match covered {
         CoveredTime::From(time) => ("from", time),
         CoveredTime::Until(time) => ("before", time),

@@ -2,46 +2,49 @@
 
 use std::collections::HashMap;
 
-use needle_storage::model::{RecordsView, Signal, StatusCode, UnixNanos, column};
+use needle_storage::model::{
+    RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
+};
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, ReadError};
+use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
 
 use crate::durations::{Durations, ExactBudget};
 use crate::limits::SERVICES_MAX;
-use crate::requests::{Reader, RequestStats, Sent, Tally, serves_request};
+use crate::reader::Reader;
+use crate::requests::{RequestStats, Sent};
 use crate::response::{
     CompletenessState, Percentiles, RequestSummary, ServiceSummary, ServicesAnswer,
 };
+use crate::rollups::{Cell, Question, Rest, decode};
 use crate::search::completeness;
+use crate::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
 
-/// The columns that are read.
-const COLUMNS: [&str; 6] = [
-    column::TIMESTAMP,
-    column::SERVICE_NAME,
-    column::SEVERITY_NUMBER,
-    column::KIND,
-    column::STATUS_CODE,
-    column::DURATION,
-];
+/// The columns that are read for counts, and for times and durations besides.
+const COUNTED_COLUMNS: [&str; 3] =
+    [column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
+const MEASURED_COLUMNS: [&str; 3] = [column::TIMESTAMP, column::KIND, column::DURATION];
 
 /// The services with records that match a predicate, by name. Rates of records are over the time
-/// range, or where it is open, over that of the matching records.
+/// range, or where it is open, over that of the matching records. Percentiles of up to `exact_max`
+/// durations are exact.
 pub(crate) fn answer(
     reader: Reader<'_>,
     predicate: &Predicate,
+    exact_max: u64,
 ) -> Result<ServicesAnswer, ReadError> {
-    let mut stats = ServiceStats::default();
-    reader.scan(predicate, &COLUMNS, None, &mut |view, rows| stats.add(view, rows))?;
-    let from = reader.start.or(stats.first).unwrap_or_default();
-    let to = reader.end.or(stats.last).unwrap_or(from);
+    let mut stats = ServiceStats::measure(&reader, predicate, exact_max)?;
+    let (first, last) = stats.times.unzip();
+    let from = reader.start.or(first).unwrap_or_default();
+    let to = reader.end.or(last).unwrap_or(from);
     let seconds = to.since(from).max(0) as f64 / 1e9;
 
     let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
-    let mut requests = RequestStats::default();
+    let mut requests = RequestStats::new(TimeBuckets::ONE, exact_max);
     for (name, number) in &stats.numbers {
         requests.add_served(name, std::mem::take(&mut stats.services[*number].served));
     }
-    let mut requests = requests.finish(&reader, predicate, census)?;
+    requests.add_other_sources(&reader, predicate, census)?;
+    let mut requests = requests.summaries(&reader);
 
     let mut completeness = completeness(&reader.coverage());
     if let Some(beyond) = stats.overflow() {
@@ -70,15 +73,6 @@ fn note_on_unmatched_requests(services: &[ServiceSummary]) -> Option<String> {
     })
 }
 
-/// The scan for all records between two times that match a predicate.
-pub(crate) fn scan(
-    start: Option<UnixNanos>,
-    end: Option<UnixNanos>,
-    predicate: &Predicate,
-) -> ColumnScan<'_> {
-    ColumnScan { predicate, start, end, columns: &COLUMNS, attributes: &[], also: None }
-}
-
 /// Counts records by service.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceStats {
@@ -86,8 +80,8 @@ pub(crate) struct ServiceStats {
     services: Vec<Service>,
     /// Records of services beyond [`SERVICES_MAX`].
     overflow: u64,
-    first: Option<UnixNanos>,
-    last: Option<UnixNanos>,
+    /// The times of the first and of the last record.
+    times: Option<(UnixNanos, UnixNanos)>,
     budget: ExactBudget,
 }
 
@@ -106,15 +100,73 @@ pub(crate) struct Service {
 }
 
 impl ServiceStats {
+    /// Counts the matching records and their errors.
+    pub(crate) fn count(reader: &Reader<'_>, predicate: &Predicate) -> Result<Self, ReadError> {
+        let (mut stats, rest) =
+            ServiceStats::of_rollups(reader, predicate, reader.rollups()?, false)?;
+        stats.add_rest(reader, predicate, &rest, &COUNTED_COLUMNS)?;
+        Ok(stats)
+    }
+
+    /// The same with their times and durations.
+    fn measure(
+        reader: &Reader<'_>,
+        predicate: &Predicate,
+        exact_max: u64,
+    ) -> Result<Self, ReadError> {
+        let all = reader.rollups()?;
+        let (of_logs, of_spans): (Vec<_>, Vec<_>) =
+            all.iter().cloned().partition(|rollup| rollup.signal == Signal::Logs);
+        let has_many_spans = of_spans.iter().map(|rollup| rollup.rows).sum::<u64>() > exact_max;
+        let rollups = if has_many_spans { all } else { &of_logs };
+        let (mut stats, mut rest) = ServiceStats::of_rollups(reader, predicate, rollups, true)?;
+        if (1..=exact_max).contains(&stats.services.iter().map(Service::shown_durations).sum()) {
+            (stats, rest) = ServiceStats::of_rollups(reader, predicate, &of_logs, true)?;
+        }
+        stats.add_rest(reader, predicate, &rest, &[COUNTED_COLUMNS, MEASURED_COLUMNS].concat())?;
+        Ok(stats)
+    }
+
+    fn of_rollups<'s>(
+        reader: &Reader<'s>,
+        predicate: &Predicate,
+        rollups: &[Rollup],
+        with_durations: bool,
+    ) -> Result<(ServiceStats, Rest<'s>), ReadError> {
+        let (mut stats, predicates) = (ServiceStats::default(), [predicate]);
+        let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
+        let rest = question.ask(reader.snapshot, rollups, reader.cancelled, &mut |cell| {
+            let total: Total<'_> = decode(cell.payload);
+            let total = Total { sketch: if with_durations { total.sketch } else { &[] }, ..total };
+            stats.times = widened(stats.times, total.times);
+            match stats.number(&cell.scope.service) {
+                Some(number) => stats.services[number].add_cell(&cell, total, &mut stats.budget),
+                None => stats.overflow += total.rows,
+            }
+        })?;
+        Ok((stats, rest))
+    }
+
+    fn add_rest(
+        &mut self,
+        reader: &Reader<'_>,
+        predicate: &Predicate,
+        rest: &Rest<'_>,
+        columns: &[&'static str],
+    ) -> Result<(), ReadError> {
+        let scan =
+            ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+        rest.scan_columns(reader, &scan, &mut |view, rows| self.add(view, rows))
+    }
+
     /// Counts the records of some rows.
-    pub(crate) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         let names = view.services();
         let mut known: Vec<Option<usize>> = vec![None; names.map_or(0, |names| names.texts())];
         let mut unnamed = None;
         for row in rows.iter().map(|row| *row as usize) {
             let time = view.time(row);
-            self.first = Some(self.first.map_or(time, |first| first.min(time)));
-            self.last = Some(self.last.map_or(time, |last| last.max(time)));
+            self.times = widened(self.times, Some((time, time)));
             let code = names.and_then(|names| names.code(row));
             let number = code.map_or(&mut unnamed, |code| &mut known[code]);
             let number = match *number {
@@ -185,6 +237,30 @@ impl Service {
         } else if let Some(duration_ns) = duration_ns.filter(|_| !self.sent.served_spans) {
             self.durations.add(duration_ns, budget);
         }
+    }
+
+    fn add_cell(&mut self, cell: &Cell<'_>, total: Total<'_>, budget: &mut ExactBudget) {
+        let kind = SpanKind(cell.scope.kind);
+        self.last_seen = total.times.map_or(self.last_seen, |(_, last)| last.max(self.last_seen));
+        self.sent.add_records(cell.signal, kind, total.rows);
+        if cell.signal == Signal::Logs {
+            self.logs += total.rows;
+            self.errors += if Severity(cell.scope.severity).is_error() { total.rows } else { 0 };
+            return;
+        }
+        let failed = StatusCode(cell.scope.status) == StatusCode::ERROR;
+        self.spans += total.rows;
+        self.errors += if failed { total.rows } else { 0 };
+        if serves_request(kind) {
+            self.served.add_total(total, failed, budget);
+        } else if !self.sent.served_spans {
+            self.durations.add_sketch(total.sketch, budget);
+        }
+    }
+
+    /// The number of durations that its percentiles are of.
+    fn shown_durations(&self) -> u64 {
+        if self.sent.served_spans { self.served.durations.len() } else { self.durations.len() }
     }
 
     fn summary(self, name: String, seconds: f64, requests: RequestSummary) -> ServiceSummary {

@@ -1,6 +1,6 @@
 //! Creates stores with known records, in memory, flushed and merged.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -9,7 +9,10 @@ use needle_storage::model::{
     LogRow, LogsBuilder, Record, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, Tenant,
     TraceId, UnixNanos, Value, ValueKind,
 };
-use needle_storage::{BodyFormat, DecodedRequest, RawRequest, Store, StoreSettings, WriteRequest};
+use needle_storage::{
+    BodyFormat, DecodedRequest, LocalDisk, RawRequest, SharedDecoder, Store, StoreSettings,
+    Summarizer, SystemClock, WriteRequest,
+};
 use prometheus_client::registry::Registry;
 use proptest::prelude::*;
 
@@ -156,9 +159,12 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
             request_id: common.request_ids.first().map(String::as_str),
             more_ids: common.request_ids.get(1..).unwrap_or_default(),
         };
+        let mut resource = String::new();
+        Value::Map(common.resource.to_vec()).write_json(&mut resource);
+        let resource = Some(resource.as_str()).filter(|_| !common.resource.is_empty());
         match record {
             Record::Span(span) => {
-                spans.set_service(Some(&common.service));
+                spans.set_resource(resource, Some(&common.service));
                 common.attributes.iter().for_each(|(key, it)| spans.attributes().push(key, it));
                 spans.append(&SpanRow {
                     start: common.time,
@@ -172,7 +178,7 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
                 });
             }
             Record::Log(log) => {
-                logs.set_service(Some(&common.service));
+                logs.set_resource(resource, Some(&common.service));
                 common.attributes.iter().for_each(|(key, it)| logs.attributes().push(key, it));
                 let body = log.body.as_ref().and_then(Value::as_str);
                 logs.append(&LogRow {
@@ -189,14 +195,36 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
     DecodedRequest { signal, records, has_own_timestamps: true }
 }
 
-fn open(folder: &Path) -> Arc<Store> {
-    let settings = StoreSettings {
-        data: folder.to_owned(),
-        wal_segment_bytes: 64 << 10,
-        ..StoreSettings::default()
-    };
+pub(crate) fn open_with(
+    settings: &StoreSettings,
+    decoder: SharedDecoder,
+    has_rollups: bool,
+) -> Arc<Store> {
+    let (disk, clock) = (Arc::new(LocalDisk), Arc::new(SystemClock::default()));
+    let summarizer = has_rollups.then_some(crate::summarize as Summarizer);
+    Store::open_with(settings, decoder, disk, clock, summarizer, &mut Registry::default())
+        .expect("a store")
+}
+
+fn settings(folder: &Path) -> StoreSettings {
+    let data = folder.to_owned();
+    StoreSettings { data, wal_segment_bytes: 64 << 10, ..StoreSettings::default() }
+}
+
+fn open(settings: &StoreSettings, has_rollups: bool) -> Arc<Store> {
     let decoder = |_: &RawRequest| Err("this test replays no requests".to_owned());
-    Store::open(&settings, Arc::new(decoder), &mut Registry::default()).expect("a store")
+    open_with(settings, Arc::new(decoder), has_rollups)
+}
+
+/// The files of the shards of a signal, in order.
+fn shard_files(folder: &Path, signal: Signal) -> Vec<PathBuf> {
+    let days = std::fs::read_dir(folder.join("default").join(signal.as_str())).expect("days");
+    let mut shards: Vec<_> = days
+        .flat_map(|day| std::fs::read_dir(day.expect("a day").path()).expect("shards"))
+        .map(|shard| shard.expect("a shard").path())
+        .collect();
+    shards.sort();
+    shards
 }
 
 fn request(query: &str) -> SearchRequest {
@@ -228,18 +256,14 @@ impl TestStore {
         let test_store = TestStore::of_shards(&[]);
         for (part, records) in (0..).zip(records.chunks(records.len().div_ceil(3))) {
             test_store.flush();
-            test_store.append_decoded(|signal| decoded_records(records, signal), part);
+            test_store.append_records(records, part);
         }
         test_store
     }
 
     /// Each group of rows is flushed to its own shard of logs and of spans.
     pub(crate) fn of_shards(groups: &[&[Row]]) -> TestStore {
-        let folder = tempfile::tempdir().expect("a folder");
-        let store = open(folder.path());
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
-        let test_store = TestStore { store, runtime, folder };
+        let test_store = TestStore::empty(StoreSettings::default().merge_bytes_max, true);
         for (part, rows) in (0..).zip(groups) {
             test_store.append(rows, part);
             test_store.flush();
@@ -247,18 +271,45 @@ impl TestStore {
         test_store
     }
 
+    /// An empty store whose merges write compound shards, with or without the files of rollups.
+    pub(crate) fn joining(has_rollups: bool) -> TestStore {
+        TestStore::empty(200_000, has_rollups)
+    }
+
+    fn empty(merge_bytes_max: usize, has_rollups: bool) -> TestStore {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store =
+            open(&StoreSettings { merge_bytes_max, ..settings(folder.path()) }, has_rollups);
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
+        TestStore { store, runtime, folder }
+    }
+
+    /// Closes the store.
+    pub(crate) fn closed(self) -> tempfile::TempDir {
+        self.folder
+    }
+
+    /// Reopens the store with zeros in place of the first segment of each compound shard.
+    pub(crate) fn reopened_with_damaged_segments(self) -> TestStore {
+        let TestStore { store, runtime, folder } = self;
+        drop(store);
+        for path in Signal::ALL.into_iter().flat_map(|signal| shard_files(folder.path(), signal)) {
+            let mut bytes = std::fs::read(&path).expect("a shard");
+            let end = bytes.windows(8).position(|bytes| bytes == b"PAR1PAR1");
+            bytes[..end.unwrap_or_default()].fill(0);
+            std::fs::write(path, bytes).expect("written");
+        }
+        TestStore { store: open(&settings(folder.path()), true), runtime, folder }
+    }
+
     /// Reopens the store, so that nothing is cached. Then removes the files of all shards of logs
     /// but the first `kept`, so that a query reports a failure if it opens another one.
     pub(crate) fn reopened_without_logs_after(self, kept: usize) -> TestStore {
         let TestStore { store, runtime, folder } = self;
         drop(store);
-        let store = open(folder.path());
-        let days = std::fs::read_dir(folder.path().join("default/logs")).expect("days");
-        let mut shards: Vec<_> = days
-            .flat_map(|day| std::fs::read_dir(day.expect("a day").path()).expect("shards"))
-            .map(|shard| shard.expect("a shard").path())
-            .collect();
-        shards.sort();
+        let store = open(&settings(folder.path()), true);
+        let shards = shard_files(folder.path(), Signal::Logs);
         shards[kept..].iter().for_each(|shard| std::fs::remove_file(shard).expect("removed"));
         TestStore { store, runtime, folder }
     }
@@ -285,6 +336,10 @@ impl TestStore {
 
     pub(crate) fn append(&self, rows: &[Row], part: u8) {
         self.append_decoded(|signal| decoded(rows, signal), part);
+    }
+
+    pub(crate) fn append_records(&self, records: &[Record], part: u8) {
+        self.append_decoded(|signal| decoded_records(records, signal), part);
     }
 
     pub(crate) fn append_decoded(&self, decoded: impl Fn(Signal) -> DecodedRequest, part: u8) {

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::Args;
+use needle_query::summarize;
 use needle_storage::{CheckReport, FindingKind, OpenError, check, check_cluster};
 
 use super::folder_report;
@@ -75,7 +76,10 @@ pub(crate) fn run(command: &CheckCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.folder.settings()?;
     let report = settings
         .node()
-        .map_or_else(|| check(&settings.storage.data), check_cluster)
+        .map_or_else(
+            || check(&settings.storage.data, Some(summarize)),
+            |cluster| check_cluster(cluster, summarize),
+        )
         .map_err(refusal)?;
     folder_report::print(&report, command.json, human)?;
     Ok(if report.is_sound() { ExitStatus::Found } else { ExitStatus::Partial })

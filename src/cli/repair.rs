@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use clap::Args;
+use needle_query::summarize;
 use needle_storage::{RepairReport, repair, repair_cluster};
 
 use super::check::{FolderArguments, refusal};
@@ -33,8 +34,8 @@ pub(crate) struct RepairCommand {
 pub(crate) fn run(command: &RepairCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.folder.settings()?;
     let report = match settings.node() {
-        Some(cluster) => repair_cluster(cluster, command.dry_run),
-        None => repair(&settings.storage.data, command.dry_run),
+        Some(cluster) => repair_cluster(cluster, command.dry_run, summarize),
+        None => repair(&settings.storage.data, command.dry_run, Some(summarize)),
     };
     let report = report.map_err(refusal)?;
     folder_report::print(&report, command.json, human)?;

@@ -61,10 +61,15 @@ fn write_summary(out: &mut String, report: &ShardReport) -> fmt::Result {
     writeln!(out, "time {} to {}", time(report.time_min), time(report.time_max))?;
     writeln!(
         out,
-        "{} bytes, {:.2} a record, in {} row groups\n",
+        "{} bytes, {:.2} a record, in {} row groups{}\n",
         report.bytes,
         per_record(report, report.bytes),
-        report.row_groups
+        report.row_groups,
+        if report.segments > 1 {
+            format!(" of {} segments", report.segments)
+        } else {
+            String::new()
+        }
     )
 }
 
@@ -102,6 +107,9 @@ fn write_index(out: &mut String, report: &ShardReport, width: usize) -> fmt::Res
     }
     let index: u64 = report.index.iter().map(|(_, bytes)| bytes).sum();
     writeln!(out, "{:width$}  {index:>10}  {:>8.3}", "whole index", each(index))?;
+    for (name, bytes) in &report.rollups {
+        writeln!(out, "{:width$}  {bytes:>10}  {:>8.3}", format!("rollup {name}"), each(*bytes))?;
+    }
     writeln!(
         out,
         "{:width$}  {:>10}  {:>8.3}\n",

@@ -85,7 +85,8 @@ fn the_sample_file_has_the_defaults() {
 fn a_settings_file_of_the_first_release_has_the_same_meaning() {
     let released = include_str!("../../tests/compat/needle.toml");
     let settings = Settings::parse(released, "needle.toml").unwrap();
-    let expected = Settings::parse("[ingest]\nmetrics = \"refuse\"\n", "needle.toml").unwrap();
+    let changed_defaults = "[ingest]\nmetrics = \"refuse\"\n[storage]\nmerge_rows_max = 200000\n";
+    let expected = Settings::parse(changed_defaults, "needle.toml").unwrap();
     assert_eq!(format!("{settings:#?}"), format!("{expected:#?}"));
 }
 

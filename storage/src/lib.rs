@@ -43,17 +43,19 @@ pub use model::field_stats::FieldCounts;
 pub use read::record_place::RecordPlace;
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
-    DerivedRowVisitor, ExcludedRecords, FieldComparison, FoundRecords, FoundTemplates, Group,
-    HeaderProjection, Histogram, HistogramCounts, IdScan, IntegerStats, MatchesByPredicate,
-    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, Search, SelectedAndBaseline,
-    SkipReason, Snapshot, SnapshotPart, SnapshotVersion, TemplateScan, TimeBuckets,
+    DerivedRowVisitor, ExcludedRecords, FieldComparison, FieldProfile, FoundRecords,
+    FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram, HistogramCounts, IdScan,
+    IntegerStats, MatchesByPredicate, PlacedRowVisitor, ReadError, ReadFields, RecordSets,
+    RecordsSince, Rollup, RollupContent, Search, SelectedAndBaseline, SkipReason, Snapshot,
+    SnapshotPart, SnapshotVersion, Summarizer, TemplateScan, TimeBuckets, ValueCounts,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,
     ValueType, parquet_file,
 };
 pub use read::templates::{
-    LogTemplate, RecentRecord, TemplateStats, VariableKind, is_masked, readable, split, template_of,
+    LogTemplate, RecentRecord, TemplateCounts, TemplateStats, VariableKind, is_masked, mask,
+    readable, split, template_of,
 };
 pub use repair::{RepairReport, repair, repair_cluster};
 pub use retention::{Retention, ServiceRetention};

@@ -19,7 +19,7 @@ use object_store::path::Path;
 use object_store::{
     Attributes, CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult,
     MultipartUpload, ObjectMeta, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload,
-    PutResult, Result,
+    PutResult, Result, UploadPart,
 };
 use parking_lot::Mutex;
 
@@ -73,14 +73,22 @@ impl DurableLocalStore {
     }
 
     fn write(&self, location: &Path, payload: &PutPayload) -> io::Result<()> {
-        let file_path = self.file(location);
-        let folder = file_path.parent().expect("an object lies below the root");
-        self.disk.create_folder(folder)?;
-        let temporary = with_suffix(&file_path, TEMPORARY_SUFFIX);
-        fill(self.disk.create(&temporary)?.as_ref(), payload)?;
-        self.disk.rename(&temporary, &file_path)?;
-        self.open.close(&file_path);
-        self.disk.sync_folder(folder)
+        let mut unfinished = self.begin(location)?;
+        unfinished.append(payload)?;
+        unfinished.finish()
+    }
+
+    fn begin(&self, location: &Path) -> io::Result<UnfinishedFile> {
+        let path = self.file(location);
+        self.disk.create_folder(path.parent().expect("an object lies below the root"))?;
+        Ok(UnfinishedFile {
+            file: self.disk.create(&with_suffix(&path, TEMPORARY_SUFFIX))?,
+            bytes: 0,
+            location: location.clone(),
+            path,
+            disk: self.disk.clone(),
+            open: self.open.clone(),
+        })
     }
 
     /// Writes an object unless it exists. Of several processes that try at once, one succeeds.
@@ -137,6 +145,52 @@ impl DurableLocalStore {
             }
         }
         Ok(objects)
+    }
+}
+
+/// An object that is being written under its temporary name.
+#[derive(Debug)]
+struct UnfinishedFile {
+    file: Box<dyn DiskFile>,
+    bytes: u64,
+    location: Path,
+    path: PathBuf,
+    disk: Arc<dyn Disk>,
+    open: Arc<OpenFiles>,
+}
+
+impl UnfinishedFile {
+    fn append(&mut self, payload: &PutPayload) -> io::Result<()> {
+        for chunk in payload {
+            self.file.write_at(chunk, self.bytes)?;
+            self.bytes += chunk.len() as u64;
+        }
+        self.file.sync_data()
+    }
+
+    fn finish(&self) -> io::Result<()> {
+        self.disk.rename(&with_suffix(&self.path, TEMPORARY_SUFFIX), &self.path)?;
+        self.open.close(&self.path);
+        self.disk.sync_folder(self.path.parent().expect("an object lies below the root"))
+    }
+}
+
+/// Each part is synced, because one sync of a large file would delay those of the log.
+#[async_trait]
+impl MultipartUpload for UnfinishedFile {
+    fn put_part(&mut self, part: PutPayload) -> UploadPart {
+        let written = self.append(&part).map_err(|error| failed(&self.location, error));
+        Box::pin(std::future::ready(written))
+    }
+
+    async fn complete(&mut self) -> Result<PutResult> {
+        self.finish().map_err(|error| failed(&self.location, error))?;
+        Ok(PutResult { e_tag: None, version: None })
+    }
+
+    async fn abort(&mut self) -> Result<()> {
+        let removed = self.disk.remove(&with_suffix(&self.path, TEMPORARY_SUFFIX));
+        removed.map_err(|error| failed(&self.location, error))
     }
 }
 
@@ -238,10 +292,10 @@ impl ObjectStore for DurableLocalStore {
 
     async fn put_multipart_opts(
         &self,
-        _location: &Path,
+        location: &Path,
         _options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        Err(unsupported("multipart upload"))
+        Ok(Box::new(self.begin(location).map_err(|error| failed(location, error))?))
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {

@@ -7,13 +7,24 @@ mod place;
 mod shard_name;
 mod unfinished_copy;
 
-use chrono::NaiveDate;
+use chrono::{DateTime, NaiveDate};
 
 use crate::layout::SYSTEM_DIR;
-use crate::model::{Signal, Tenant};
+use crate::model::{Signal, Tenant, UnixNanos};
 pub(crate) use place::{NestedPlaces, Place, folders_of, is_in_nested_place};
-pub(crate) use shard_name::{Rewrite, ShardName};
+pub(crate) use shard_name::{COMPOUND_MARK, Rewrite, ShardName};
 pub(crate) use unfinished_copy::UnfinishedCopy;
+
+/// Where a shard is written that belongs to the day of this time.
+pub(crate) fn shard_path(tenant: &Tenant, signal: Signal, time: UnixNanos, id: &str) -> String {
+    let day = DateTime::from_timestamp_nanos(time.saturating_i64()).format("%Y-%m-%d");
+    format!("{}/{signal}/{day}/{id}.parquet", tenant.folder())
+}
+
+/// Whether a path is that of a compound shard.
+pub(crate) fn is_compound_file(path: &str) -> bool {
+    path.strip_suffix(".parquet").is_some_and(|name| name.ends_with(COMPOUND_MARK))
+}
 
 /// The name of the shard at `path`, if that is exactly `TENANT/SIGNAL/DAY/NAME.parquet` as needle
 /// writes it. The shards of a place in a subfolder have more parts, whatever its name is.

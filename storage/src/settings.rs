@@ -45,8 +45,8 @@ pub struct StoreSettings {
     pub dedup_window_ms: u64,
     /// Shards kept open for reading.
     pub open_shards_max: usize,
-    /// Memory in bytes for the cache of blocks and pages of shards. Their summaries may take half
-    /// as much again.
+    /// Memory in bytes for the cache of blocks and pages of shards. Their summaries and directories
+    /// may take as much again.
     pub block_cache_bytes_max: usize,
     /// Memory in bytes for the cache of log templates (`| patterns`) of shards: two bytes a record,
     /// and the templates.
@@ -58,7 +58,8 @@ pub struct StoreSettings {
     /// Memory in bytes for the encoded columns of one merge. While they are decoded, merged and
     /// sorted they need a few times as much.
     pub merge_bytes_max: usize,
-    /// The maximum number of rows of a merged shard; 1 disables merging.
+    /// The maximum number of rows of a merged shard; 1 disables merging. The memory of a merge does
+    /// not grow beyond 200,000 rows.
     #[serde(alias = "merged_rows_max")]
     pub merge_rows_max: u64,
     /// How long, in milliseconds, the file of a replaced shard is kept for external readers that
@@ -122,7 +123,7 @@ impl Default for StoreSettings {
     }
 }
 
-/// A merge must fit into memory, and the index of a shard counts rows in 31 bits.
+/// More rows would not fit into the bytes and the segments of a compound shard.
 const MERGE_ROWS_LIMIT: u64 = 10_000_000;
 
 /// A log file uses at most this fraction of the disk limit (one of 64 parts).
@@ -148,7 +149,13 @@ impl StoreSettings {
     /// The maximum number of bytes that a merge of shards reads, and writes.
     pub(crate) fn merged_bytes_max(&self) -> u64 {
         self.disk_limit_bytes
-            .map_or(MERGE_INPUT_BYTES_MAX, |limit| MERGE_INPUT_BYTES_MAX.min(limit / LIMIT_PARTS))
+            .map_or(COMPOUND_BYTES_MAX, |limit| COMPOUND_BYTES_MAX.min(limit / LIMIT_PARTS))
+    }
+
+    /// The maximum number of rows, and of bytes in their files, that a merge sorts and indexes.
+    pub(crate) fn segment_limits(&self) -> (u64, u64) {
+        let bytes_max = self.merged_bytes_max().min(MERGE_INPUT_BYTES_MAX);
+        (self.merge_rows_max.min(SEGMENT_ROWS_MAX), bytes_max)
     }
 
     /// Checks that the disk limit is large enough.
@@ -201,7 +208,10 @@ impl StoreSettings {
     }
 }
 
-/// The default limit of rows of a merged shard, so that a merge fits into memory.
-pub(crate) const MERGE_ROWS_DEFAULT: u64 = 200_000;
+const MERGE_ROWS_DEFAULT: u64 = 5_000_000;
+/// `needle check`, `repair` and `backup` hold a whole shard in memory.
+const COMPOUND_BYTES_MAX: u64 = 256 << 20;
 
+/// The limits of a merge that sorts and indexes its records, so that it fits into memory.
+pub(crate) const SEGMENT_ROWS_MAX: u64 = 200_000;
 pub(crate) const MERGE_INPUT_BYTES_MAX: u64 = 32 << 20;

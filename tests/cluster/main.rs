@@ -9,6 +9,7 @@ mod addresses;
 mod answers;
 mod campaign;
 mod compat;
+mod compound;
 mod contract;
 mod copies;
 mod costs;

@@ -67,7 +67,7 @@ fn judge(
     with_repair: bool,
 ) -> Result<Outcome, String> {
     let copy = Copy::of(files);
-    let report = check(copy.path()).map_err(|error| format!("the check gave up: {error}"))?;
+    let report = check(copy.path(), None).map_err(|error| format!("the check gave up: {error}"))?;
     let named: Vec<_> = report
         .findings
         .iter()
@@ -189,9 +189,10 @@ fn repaired(
     files: &BTreeMap<String, Vec<u8>>,
 ) -> Result<(), String> {
     let copy = Copy::of(files);
-    let report = repair(copy.path(), false).map_err(|error| format!("not repaired: {error}"))?;
+    let report =
+        repair(copy.path(), false, None).map_err(|error| format!("not repaired: {error}"))?;
     let again =
-        repair(copy.path(), false).map_err(|error| format!("not repaired again: {error}"))?;
+        repair(copy.path(), false, None).map_err(|error| format!("not repaired again: {error}"))?;
     if !again.steps.is_empty() {
         return Err(format!("a second repair had something to do: {:?}", again.steps));
     }

@@ -78,7 +78,7 @@ impl Original {
             })
             .collect();
         let pristine = Copy::of(&files);
-        let findings = check(pristine.path()).unwrap().findings;
+        let findings = check(pristine.path(), None).unwrap().findings;
         assert!(findings.iter().all(|finding| finding.found.contains("replaced")), "{findings:?}");
         let shards = shards_of(pristine.path(), &files);
         let store = open(pristine.path()).unwrap();
@@ -193,7 +193,7 @@ fn by_number(records: Vec<Record>) -> BTreeMap<RecordId, Record> {
 
 /// The shards in a folder, without those that were replaced by a merge.
 fn shards_of(folder: &Path, files: &BTreeMap<String, Vec<u8>>) -> Vec<(String, ShardReport)> {
-    let replaced = check(folder).unwrap().findings;
+    let replaced = check(folder, None).unwrap().findings;
     let shards = files.keys().filter(|path| {
         path.ends_with(".parquet") && replaced.iter().all(|finding| finding.path != **path)
     });

@@ -248,6 +248,7 @@ impl Life {
             decode(),
             self.disk.handle(),
             Arc::new(SystemClock::default()),
+            None,
             &mut Registry::default(),
         );
         self.disk.ignore_syncs(self.bug.ignored_syncs);

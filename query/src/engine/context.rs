@@ -66,6 +66,11 @@ impl QueryContext {
         QueryContext { until: snapshot.next_record_id(), snapshot, ..self.clone() }
     }
 
+    /// The same query with an empty report, which this flag cancels.
+    pub(super) fn with_flag(&self, cancelled_flag: Arc<AtomicBool>) -> QueryContext {
+        QueryContext { cancelled_flag, report: Report::default(), ..self.clone() }
+    }
+
     /// The snapshot for the only scan of a query. With more scans, a partial one would make the
     /// answer wrong also for the time that it has covered.
     pub(super) fn until_deadline(&self) -> Snapshot {

@@ -6,14 +6,16 @@ use std::sync::Arc;
 use needle_sql::steps::RecordPage;
 use needle_storage::model::{Record, RecordId, Signal, Value};
 use needle_storage::predicate::{Predicate, RecordSet};
-use needle_storage::{Coverage, FieldComparison, RecordPlace, RecordSets, template_of};
+use needle_storage::{Coverage, DerivedRow, FieldComparison, RecordPlace, RecordSets, template_of};
 
 use super::context::QueryContext;
 use super::selection::{Selection, derived_row};
 use crate::compare::ComparePlan;
 use crate::error::QueryError;
+use crate::field_rollups;
 use crate::language::Query;
-use crate::patterns::{PatternsPlan, Sample};
+use crate::patterns::{PatternsPlan, Sample, rollup};
+use crate::reader::Reader;
 use crate::response::{CompareAnswer, CompareRequest, PatternsAnswer, PatternsRequest};
 
 pub(super) fn patterns(
@@ -27,8 +29,19 @@ pub(super) fn patterns(
         let plan = PatternsPlan::of(request, selection.stored()?, bounds)?;
         // Only the oldest records can show that a pattern is not new.
         let snapshot = context.snapshot.until(context.deadline.filter(|_| request.since.is_none()));
-        let found = plan.answer(snapshot.count_templates(&plan.wanted, &cancelled)?);
-        return found.with_samples(|samples| {
+        let reader = Reader::new(&snapshot, &cancelled, (request.start, request.end));
+        let (counted, has_places) = rollup::count(&reader, &plan.wanted)?;
+        return plan.answer(counted).with_samples(|samples| {
+            if !has_places {
+                let row = |it: &Sample| DerivedRow {
+                    record_id: it.record_id,
+                    time: it.time,
+                    fields: Vec::new(),
+                };
+                let rows: Vec<DerivedRow> = samples.iter().map(row).collect();
+                let (found, _) = context.snapshot.records_of_rows(&rows, &cancelled)?;
+                return Ok((found.records, found.coverage));
+            }
             let places: Vec<RecordPlace> = samples.iter().map(|sample| sample.place).collect();
             Ok(context.snapshot.records_at(&places)?)
         });
@@ -49,7 +62,7 @@ pub(super) fn patterns(
 fn sample_rows<'s>(
     mut selection: Selection,
     samples: impl Iterator<Item = &'s Sample>,
-) -> Result<HashMap<RecordPlace, needle_storage::DerivedRow>, QueryError> {
+) -> Result<HashMap<RecordPlace, DerivedRow>, QueryError> {
     let mut wanted: HashMap<RecordId, Vec<&Sample>> = HashMap::new();
     samples.for_each(|sample| wanted.entry(sample.record_id).or_default().push(sample));
     if selection.query.is_row_by_row() {
@@ -102,7 +115,8 @@ pub(super) fn compare(
             if sets.baseline.is_none() && Query::pipe_position(request.query.text()).is_some() {
                 sets.baseline = others_of_kind(context, &sets)?;
             }
-            context.until_deadline().compare(&sets, &cancelled)?
+            let snapshot = context.until_deadline();
+            field_rollups::compare(&Reader::new(&snapshot, &cancelled, (start, end)), &sets)?
         }
     };
     Ok(plan.answer(compared))

@@ -6,8 +6,11 @@ use needle_storage::CoveredTime;
 use needle_storage::model::{Tenant, UnixNanos};
 
 use crate::name_tests::log;
-use crate::response::{CompletenessState, Order, PatternsRequest, SearchRequest};
-use crate::test_store::{Row, SECOND, START, TestStore};
+use crate::response::{
+    AggregateRequest, CompletenessState, GraphRequest, Order, PatternsRequest, SearchRequest,
+    ServicesRequest,
+};
+use crate::test_store::{Row, SECOND, START, TestStore, texts};
 
 fn at(second: u64) -> UnixNanos {
     UnixNanos(START + second * SECOND)
@@ -53,6 +56,23 @@ fn a_count_and_patterns_have_the_newest_records_and_are_complete_if_no_others_ar
     assert_eq!(count(Some(at(8))), (1, None, 3));
     let patterns = store.runtime.block_on(engine.patterns(&tenant, PatternsRequest::default()));
     assert_eq!(patterns.unwrap().completeness.covered, covered);
+}
+
+#[test]
+fn services_the_graph_and_tables_are_right_for_the_newest_records() {
+    let (store, tenant) = (store(), Tenant::default());
+    let engine = store.engine().with_timeout(Duration::ZERO);
+    let covered = Some(CoveredTime::From(at(8)));
+    let services = store.runtime.block_on(engine.services(&tenant, ServicesRequest::default()));
+    let services = services.unwrap();
+    assert_eq!((services.services[0].logs, services.completeness.covered), (1, covered));
+    assert_eq!(services.completeness.state, CompletenessState::Partial);
+    let graph = store.runtime.block_on(engine.graph(&tenant, GraphRequest::default())).unwrap();
+    assert_eq!((graph.nodes[0].logs, graph.completeness.covered), (1, covered));
+    let query = crate::Query::parse("| count()").unwrap();
+    let request = AggregateRequest { query, ..AggregateRequest::default() };
+    let table = store.runtime.block_on(engine.aggregate(&tenant, request)).unwrap();
+    assert_eq!((texts(&table), table.completeness.covered), (vec![vec!["1".to_owned()]], covered));
 }
 
 #[test]

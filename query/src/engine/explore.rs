@@ -67,9 +67,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: TimeSpentRequest,
     ) -> Result<TimeSpentAnswer, QueryError> {
-        self.answer("time_spent", tenant, move |reading| {
-            let predicate = reading.select(&request.query, request.start, request.end)?.stored()?;
-            let wanted = GraphScope { predicate, start: request.start, end: request.end };
+        let end = request.end;
+        self.answer_in_time("time_spent", tenant, (request.start, end), move |reading, start| {
+            let predicate = reading.select(&request.query, start, end)?.stored()?;
+            let wanted = GraphScope { predicate, start, end };
             let options = StitchOptions { inferred: true, corrected: false, now: now() };
             Ok(graph::time_spent(reading, &wanted, request.limit, options)?)
         })

@@ -7,7 +7,8 @@ use needle_storage::predicate::Predicate;
 use super::context::QueryContext;
 use crate::error::QueryError;
 use crate::language::Query;
-use crate::requests::{self, Reader};
+use crate::reader::Reader;
+use crate::requests;
 
 /// How far around the time range a relation knows requests.
 const RELATION_MARGIN_NS: i64 = 3_600_000_000_000;

@@ -5,16 +5,20 @@ mod aggregation_tests;
 #[cfg(test)]
 mod step_tests;
 
-use needle_sql::steps::{Inputs, Pipeline};
+use needle_sql::steps::{Inputs, Pipeline, WantedTotals};
 use needle_storage::model::Tenant;
 
 use super::QueryEngine;
 use super::context::QueryContext;
 use crate::error::{QueryError, in_order};
+use crate::reader::Reader;
+use crate::requests;
 use crate::response::AggregateRequest;
 use crate::search::completeness;
 use crate::sql::query_error;
 use crate::table::Table;
+
+const APPROXIMATE_NOTE: &str = "the percentiles are approximate: their error is at most 0.4 %";
 
 impl QueryEngine {
     /// Computes the table that the steps of the query describe.
@@ -23,15 +27,24 @@ impl QueryEngine {
         tenant: &Tenant,
         request: AggregateRequest,
     ) -> Result<Table, QueryError> {
-        self.answer("aggregate", tenant, move |context| context.table(&request)).await
+        self.answer_in_time(
+            "aggregate",
+            tenant,
+            (request.start, request.end),
+            move |context, start| context.table(&AggregateRequest { start, ..request.clone() }),
+        )
+        .await
     }
 }
 
 impl QueryContext {
     pub(super) fn table(&self, request: &AggregateRequest) -> Result<Table, QueryError> {
-        let AggregateRequest { query, start, end, zone } = request;
+        let AggregateRequest { query, start, end, zone, .. } = request;
         in_order(*start, *end)?;
         query.expect_table()?;
+        if let Some(table) = self.table_of_rollups(request)? {
+            return Ok(table);
+        }
         let query = &self.with_requests(query, *start, *end)?;
         let mut filter = query.filter.clone();
         self.resolve_ids(query, &mut filter)?;
@@ -42,5 +55,32 @@ impl QueryContext {
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
         Ok(table)
+    }
+
+    /// The table, if it has only counts and percentiles of durations that rollups can give.
+    fn table_of_rollups(&self, request: &AggregateRequest) -> Result<Option<Table>, QueryError> {
+        let AggregateRequest { query, start, end, zone, approximate } = request;
+        let (filter, steps, source) = (query.filter.clone(), &query.steps, self.source());
+        let pipeline = Pipeline { filter, steps, start: *start, end: *end, zone: zone.clone() };
+        let inputs = Inputs { source: &source, executor: &self.executor, journeys: self };
+        // The summaries of segments have other counts.
+        let is_served = |wanted: &WantedTotals| match wanted.shares.is_empty() {
+            true => query.asks_for_requests(),
+            false => *approximate,
+        };
+        let Some(wanted) = pipeline.wanted_totals(inputs).filter(is_served) else {
+            return Ok(None);
+        };
+        let (mut filter, cancelled) = (query.filter.clone(), self.cancelled());
+        self.resolve_ids(query, &mut filter)?;
+        let reader = Reader::new(&self.snapshot, &cancelled, (*start, *end));
+        let Some(series) = requests::series(&reader, &filter, &wanted)? else { return Ok(None) };
+        let rows = pipeline.table_of_totals(inputs, series.rows);
+        let (rows, notes) = rows.map_err(|error| query_error(error, ""))?;
+        let mut table = Table::new(rows, completeness(&reader.coverage()));
+        table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
+        table.percentiles_exact = series.exact;
+        table.notes.extend((!series.exact).then(|| APPROXIMATE_NOTE.to_owned()));
+        Ok(Some(table))
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::durations::{Durations, ExactBudget};
 use crate::limits::{GRAPH_EDGES_MAX, SERVICES_MAX};
 use crate::response::{GraphEdge, Percentiles};
@@ -75,6 +77,14 @@ pub(super) struct Call {
     pub(super) confidence: f64,
 }
 
+/// Some calls that a rollup has counted.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct CallTotal<'a> {
+    pub(super) calls: u64,
+    pub(super) errors: u64,
+    pub(super) sketch: &'a [u8],
+}
+
 #[derive(Debug, Default)]
 struct Counts {
     calls: u64,
@@ -112,16 +122,39 @@ impl Edges {
     }
 
     pub(super) fn add(&mut self, pair: Pair, call: Call) {
+        if let Some((counts, budget)) = self.count(pair, 1, u64::from(call.failed)) {
+            counts.durations.add(call.duration_ns, budget);
+            counts.confidence += call.confidence;
+        }
+    }
+
+    pub(super) fn add_total(&mut self, pair: Pair, total: CallTotal<'_>) {
+        if let Some((counts, budget)) = self.count(pair, total.calls, total.errors) {
+            counts.durations.add_sketch(total.sketch, budget);
+        }
+    }
+
+    /// Counts calls without their durations. None if their edge is beyond a limit.
+    fn count(
+        &mut self,
+        pair: Pair,
+        calls: u64,
+        errors: u64,
+    ) -> Option<(&mut Counts, &mut ExactBudget)> {
         let is_too_much = self.counts.len() >= GRAPH_EDGES_MAX && !self.counts.contains_key(&pair);
         if is_too_much || pair.callee == Target::Peer(OTHER_PEERS) {
-            self.uncounted += 1;
-            return;
+            self.uncounted += calls;
+            return None;
         }
         let counts = self.counts.entry(pair).or_default();
-        counts.calls += 1;
-        counts.errors += u64::from(call.failed);
-        counts.durations.add(call.duration_ns, &mut self.budget);
-        counts.confidence += call.confidence;
+        counts.calls += calls;
+        counts.errors += errors;
+        Some((counts, &mut self.budget))
+    }
+
+    /// The peers by number; none if a span was left out because of a limit.
+    pub(super) fn into_peers(self) -> Option<Vec<Peer>> {
+        (self.uncounted == 0).then_some(self.peers.all)
     }
 
     /// Removes the calls to peers whose name means a known service: that service received no

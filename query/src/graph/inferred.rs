@@ -6,15 +6,16 @@ use needle_storage::model::{
     CanonicalId, RecordsView, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, Coverage, ReadError};
+use needle_storage::{ColumnScan, ReadError};
 
 use crate::journey::{self, JourneyOutline, ids_of};
 use crate::limits::{GRAPH_IDS_MAX, GRAPH_JOURNEYS_MAX};
+use crate::reader::Reader;
 use crate::response::{InferredFrom, Journey, Node};
 use crate::stitch::StitchOptions;
 
+use super::GraphScope;
 use super::edges::{Call, Edges, Pair, Target};
-use super::{GraphReader, GraphScope};
 
 /// The columns that identify the journey of a record.
 const COLUMNS: [&str; 3] = [column::SERVICE_NAME, column::TRACE_ID, column::REQUEST_ID];
@@ -60,12 +61,12 @@ impl JourneySample {
 }
 
 /// Selects the journeys to stitch: those of matching records, or without a filter, those with
-/// records of services that only log.
+/// records of services that only log. It reads one of `step` segments.
 pub(super) fn sample(
-    read: &impl GraphReader,
+    reader: &Reader<'_>,
     scope: &GraphScope,
     log_only: &BTreeSet<&str>,
-    coverage: &mut Coverage,
+    step: usize,
 ) -> Result<JourneySample, ReadError> {
     let mut sample = JourneySample::new();
     if log_only.is_empty() {
@@ -81,7 +82,10 @@ pub(super) fn sample(
         attributes: &[],
         also: None,
     };
-    let covered = read.scan(&scan, &mut |view, rows| {
+    sample.more = step > 1;
+    let part = sample.more.then(|| reader.snapshot.sample(reader.range(), step)).transpose()?;
+    let snapshot = part.as_ref().unwrap_or(reader.snapshot);
+    let covered = snapshot.scan_columns(&scan, reader.cancelled, &mut |view, rows| {
         let names = view.services();
         let mut is_log_only = vec![None; names.map_or(0, |names| names.texts())];
         let mut wants = |row: usize| match names.and_then(|names| names.code(row)) {
@@ -96,7 +100,7 @@ pub(super) fn sample(
             .filter(|row| !scope.has_no_filter() || wants(*row));
         add_ids(&mut sample, view, rows);
     })?;
-    coverage.include(covered);
+    reader.include(reader.snapshot.coverage_of_all([covered]));
     Ok(sample)
 }
 
@@ -130,7 +134,7 @@ pub(super) fn add_ids(
 
 /// Counts the calls to and from services that only log, in the journeys of the sample.
 pub(super) fn count_calls(
-    read: &impl GraphReader,
+    read: &impl journey::JourneyReader,
     scope: &GraphScope,
     log_only: &BTreeSet<&str>,
     sample: JourneySample,

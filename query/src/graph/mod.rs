@@ -4,6 +4,7 @@
 mod edges;
 mod inferred;
 mod peers;
+pub(crate) mod rollup;
 mod spans;
 #[cfg(test)]
 mod tests;
@@ -12,28 +13,27 @@ mod traces;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{RecordsView, Signal, UnixNanos, column};
+use needle_storage::model::{RecordsView, Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use crate::journey;
+use crate::limits::GRAPH_SAMPLED_RECORDS;
+use crate::reader::Reader;
+pub(crate) use crate::reader::Visit;
 use crate::response::{CompletenessState, GraphAnswer, GraphNode};
 use crate::search::completeness;
-use crate::services::{self, ServiceStats};
+use crate::services::ServiceStats;
 use edges::{Callee, Edges};
 use peers::Peer;
-use spans::SpanReader;
+use spans::{Found, MATCHING};
 pub(crate) use time_spent::answer as time_spent;
-use traces::TraceGroups;
 
 /// What the graph is computed from.
 pub(crate) trait GraphReader: journey::JourneyReader {
     /// Calls `visit` with the rows of a scan.
     fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError>;
 }
-
-/// Receives some rows of a view.
-pub(crate) type Visit<'a> = dyn FnMut(&RecordsView<'_>, &[u32]) + 'a;
 
 /// Which calls the graph contains.
 pub(crate) struct GraphScope {
@@ -54,30 +54,31 @@ impl GraphScope {
     }
 }
 
-/// Computes the graph of the calls in `scope`.
+/// Computes the graph of the calls in `scope`. Percentiles of up to `exact_max` calls are exact.
 pub(crate) fn answer(
-    read: &impl GraphReader,
+    (reader, journeys): (Reader<'_>, &impl journey::JourneyReader),
     scope: &GraphScope,
+    exact_max: u64,
     now: UnixNanos,
 ) -> Result<GraphAnswer, ReadError> {
-    let mut coverage = Coverage::default();
-    let all = service_stats(read, scope, &Predicate::All, &mut coverage)?;
-    let matching = if scope.has_no_filter() {
-        None
-    } else {
-        Some(service_stats(read, scope, &scope.predicate, &mut coverage)?)
-    };
+    let all = ServiceStats::count(&reader, &Predicate::All)?;
+    let matching = (!scope.has_no_filter()).then(|| ServiceStats::count(&reader, &scope.predicate));
+    let matching = matching.transpose()?;
     let mut edges = Edges::default();
-    count_calls(read, scope, &mut edges, &mut coverage)?;
+    let is_large = count_calls(&reader, scope, exact_max, &mut edges)?;
     let unanswered_by_name =
         edges.remove_peers_that_are_services(all.services().map(|(name, _)| name));
 
     let log_only: BTreeSet<&str> =
         all.services().filter(|(_, service)| service.spans == 0).map(|(name, _)| name).collect();
-    let sample = inferred::sample(read, scope, &log_only, &mut coverage)?;
-    let inferred_from = inferred::count_calls(read, scope, &log_only, sample, now, &mut edges)?;
+    let sampled = matching.as_ref().unwrap_or(&all).services();
+    let sampled = sampled.filter(|(name, _)| matching.is_some() || log_only.contains(name));
+    let records: u64 = sampled.map(|(_, service)| service.spans + service.logs).sum();
+    let step = if is_large { (records / GRAPH_SAMPLED_RECORDS).max(1) } else { 1 };
+    let sample = inferred::sample(&reader, scope, &log_only, step as usize)?;
+    let inferred_from = inferred::count_calls(journeys, scope, &log_only, sample, now, &mut edges)?;
 
-    let mut completeness = completeness(&coverage);
+    let mut completeness = completeness(&reader.coverage());
     for reason in all.overflow().into_iter().chain(edges.overflow()) {
         completeness.state = CompletenessState::Partial;
         completeness.reasons.push(reason);
@@ -96,54 +97,37 @@ pub(crate) fn answer(
     })
 }
 
-/// Counts the matching records by service.
-fn service_stats(
-    read: &impl GraphReader,
-    scope: &GraphScope,
-    predicate: &Predicate,
-    coverage: &mut Coverage,
-) -> Result<ServiceStats, ReadError> {
-    let mut service_stats = ServiceStats::default();
-    let columns = &[column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
-    let scan = ColumnScan { columns, ..services::scan(scope.start, scope.end, predicate) };
-    coverage.include(read.scan(&scan, &mut |view, rows| service_stats.add(view, rows))?);
-    Ok(service_stats)
-}
-
-/// Counts the calls between spans.
+/// Counts the calls between spans. Returns whether rollups have counted some.
 fn count_calls(
-    read: &impl GraphReader,
+    reader: &Reader<'_>,
     scope: &GraphScope,
+    exact_max: u64,
     edges: &mut Edges,
-    coverage: &mut Coverage,
-) -> Result<(), ReadError> {
-    let are_spans = Predicate::Signal(Signal::Spans);
+) -> Result<bool, ReadError> {
+    let uncounted = rollup::add_counted(reader, &scope.predicate, exact_max, edges)?;
+    let filter = (!scope.has_no_filter()).then_some(&scope.predicate);
     let scan = ColumnScan {
-        predicate: &are_spans,
+        predicate: &Predicate::Signal(Signal::Spans),
         start: scope.start,
         end: scope.end,
         columns: &spans::COLUMNS,
         attributes: &peers::KEYS,
-        also: (!scope.has_no_filter()).then_some(&scope.predicate),
+        also: filter,
     };
-    let of_ids = ColumnScan { columns: &[column::TRACE_ID], attributes: &[], also: None, ..scan };
-    let mut traces = TraceGroups::new();
-    loop {
-        coverage.include(read.scan(&of_ids, &mut |view, rows| traces.count(view, rows))?);
-        while traces.has_unread() {
-            let covered = read.scan(&scan, &mut |view, rows| {
-                let mut reader = SpanReader::new(view, rows, scan.also);
-                for group in traces.read(view, rows, |row| reader.span(row, edges)) {
-                    spans::count_calls(group, edges);
-                }
-            })?;
-            coverage.include(covered);
-            traces.end_scan().for_each(|group| spans::count_calls(group, edges));
-        }
-        if !traces.next_range() {
-            return Ok(());
-        }
-    }
+    let mut scopes_of = |view: &RecordsView<'_>, rows: &[u32]| {
+        let mut matching = filter?.select(view, rows).into_iter().peekable();
+        Some(rows.iter().map(|row| matching.next_if_eq(row).map_or(0, |_| MATCHING)).collect())
+    };
+    let run: &spans::ScanSpans<'_> = &|scan, visit| uncounted.scan(reader, scan, visit);
+    spans::for_each_trace((run, scan), &mut scopes_of, edges, &mut |trace, edges| {
+        spans::find_calls(trace, &mut |found, scopes| match found {
+            _ if !scopes.contains(&MATCHING) => {}
+            Found::MissingParent => edges.missing_parents += 1,
+            Found::Unanswered => edges.unanswered += 1,
+            Found::Call(pair, call) => edges.add(pair, call),
+        });
+    })?;
+    Ok(uncounted.is_reduced)
 }
 
 /// All services with matching records, and both sides of all calls.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
+use serde::{Deserialize, Serialize};
 
 use crate::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
 
@@ -41,7 +42,7 @@ pub(super) const KEYS: [&str; NAME_KEYS.len() + SYSTEM_KEYS.len()] = {
 };
 
 /// A called peer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Peer {
     /// The name in lower case.
     pub(super) name: String,

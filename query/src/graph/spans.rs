@@ -1,11 +1,18 @@
 //! Finds the calls between spans and their parents.
 
-use needle_storage::model::{RecordId, RecordsView, SpanId, SpanKind, StatusCode, TraceId, column};
-use needle_storage::predicate::Predicate;
+use needle_storage::model::{
+    RecordId, RecordsView, SpanId, SpanKind, StatusCode, TraceId, UnixNanos, column,
+};
+use needle_storage::{ColumnScan, ReadError};
 
 use super::edges::{Call, Edges, Pair, Target};
 use super::peers::PeerReader;
-use crate::requests::serves_request;
+use super::traces::TraceGroups;
+use crate::reader::Visit;
+use crate::totals::serves_request;
+
+/// The scope of a span that matches the query.
+pub(super) const MATCHING: u32 = 1;
 
 /// The columns that are read.
 pub(super) const COLUMNS: [&str; 8] = [
@@ -23,17 +30,19 @@ pub(super) const COLUMNS: [&str; 8] = [
 /// each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Span {
-    trace_id: TraceId,
+    pub(super) trace_id: TraceId,
     span_id: SpanId,
     kind: SpanKind,
     service: u32,
-    record_id: RecordId,
+    pub(super) record_id: RecordId,
     parent: Option<SpanId>,
     peer: Option<u32>,
     duration_ns: i64,
     failed: bool,
-    /// Whether the span matches the query.
-    matches: bool,
+    /// Its start, if the scan reads it.
+    pub(super) time: UnixNanos,
+    /// A number that the caller has given it.
+    scope: u32,
 }
 
 impl Span {
@@ -52,23 +61,25 @@ impl Span {
 }
 
 /// Reads the spans of one view.
-pub(super) struct SpanReader<'v, 'a> {
+struct SpanReader<'v, 'a> {
     view: &'v RecordsView<'a>,
-    /// The rows that match the query, ascending; `None` if all do.
-    matching: Option<Vec<u32>>,
+    /// The scope of each row of the view.
+    scopes: Vec<u32>,
     /// The number of each service, by its code in the view.
     services: Vec<Option<u32>>,
     peers: PeerReader<'v, 'a>,
 }
 
 impl<'v, 'a> SpanReader<'v, 'a> {
-    pub(super) fn new(view: &'v RecordsView<'a>, rows: &[u32], wanted: Option<&Predicate>) -> Self {
-        let matching = wanted.map(|wanted| wanted.select(view, rows));
+    fn new(view: &'v RecordsView<'a>, rows: &[u32], of_rows: Option<Vec<u32>>) -> Self {
+        let mut scopes = vec![MATCHING; view.len()];
+        let given = rows.iter().zip(of_rows.unwrap_or_default());
+        given.for_each(|(row, scope)| scopes[*row as usize] = scope);
         let services = vec![None; view.services().map_or(0, |names| names.texts())];
-        SpanReader { view, matching, services, peers: PeerReader::new(view) }
+        SpanReader { view, scopes, services, peers: PeerReader::new(view) }
     }
 
-    pub(super) fn span(&mut self, row: usize, edges: &mut Edges) -> Option<Span> {
+    fn span(&mut self, row: usize, edges: &mut Edges) -> Option<Span> {
         let view = self.view;
         let mut number = || edges.service(view.service(row));
         let service = match view.services().and_then(|names| names.code(row)) {
@@ -88,10 +99,8 @@ impl<'v, 'a> SpanReader<'v, 'a> {
             peer: None,
             duration_ns: view.duration_ns(row).unwrap_or(0),
             failed: view.status(row) == Some(StatusCode::ERROR),
-            matches: self
-                .matching
-                .as_ref()
-                .is_none_or(|it| it.binary_search(&(row as u32)).is_ok()),
+            time: view.time(row),
+            scope: self.scopes[row],
         };
         if span.calls() {
             span.peer = self.peers.number(row, |peer| edges.peer(peer));
@@ -100,63 +109,96 @@ impl<'v, 'a> SpanReader<'v, 'a> {
     }
 }
 
-/// Counts the calls of some whole traces. A call whose spans were received several times counts
-/// once.
-pub(super) fn count_calls(spans: Vec<Span>, edges: &mut Edges) {
-    let mut spans: Vec<&Span> = spans.iter().collect();
-    spans.sort_unstable();
-    spans.dedup_by(|later, first| later.is_copy_of(first));
-    for trace in spans.chunk_by(|one, other| one.trace_id == other.trace_id) {
-        Trace(trace).count_calls(edges);
+/// Runs a scan of spans.
+pub(super) type ScanSpans<'a> =
+    dyn Fn(&ColumnScan<'_>, &mut Visit<'_>) -> Result<(), ReadError> + 'a;
+/// Returns the scope of each of some rows; none if all have [`MATCHING`].
+pub(super) type ScopesOfRows<'a> = dyn FnMut(&RecordsView<'_>, &[u32]) -> Option<Vec<u32>> + 'a;
+
+/// Passes the spans of each trace to `take`, sorted by id. `edges` numbers their services and
+/// peers.
+pub(super) fn for_each_trace(
+    (run, scan): (&ScanSpans<'_>, ColumnScan<'_>),
+    scopes_of: &mut ScopesOfRows<'_>,
+    edges: &mut Edges,
+    take: &mut dyn FnMut(&[&Span], &mut Edges),
+) -> Result<(), ReadError> {
+    let mut take_group = |group: Vec<Span>, edges: &mut Edges| {
+        let mut spans: Vec<&Span> = group.iter().collect();
+        spans.sort_unstable();
+        spans.chunk_by(|one, other| one.trace_id == other.trace_id).for_each(|it| take(it, edges));
+    };
+    let of_ids = ColumnScan { columns: &[column::TRACE_ID], attributes: &[], also: None, ..scan };
+    let mut traces = TraceGroups::new();
+    loop {
+        run(&of_ids, &mut |view, rows| traces.count(view, rows))?;
+        while traces.has_unread() {
+            run(&scan, &mut |view, rows| {
+                let mut reader = SpanReader::new(view, rows, scopes_of(view, rows));
+                for group in traces.read(view, rows, |row| reader.span(row, edges)) {
+                    take_group(group, edges);
+                }
+            })?;
+            traces.end_scan().for_each(|group| take_group(group, edges));
+        }
+        if !traces.next_range() {
+            return Ok(());
+        }
     }
+}
+
+/// What a trace shows.
+pub(super) enum Found {
+    /// A span whose parent was not found.
+    MissingParent,
+    /// A calling span without a child span and without a peer name.
+    Unanswered,
+    Call(Pair, Call),
+}
+
+/// Passes what the spans of a trace show to `take`, with the scopes of the caller and of the
+/// callee, or twice with that of the only span. A call whose spans were received several times
+/// counts once.
+pub(super) fn find_calls(trace: &[&Span], take: &mut dyn FnMut(Found, [u32; 2])) {
+    if trace.windows(2).any(|pair| pair[1].is_copy_of(pair[0])) {
+        let mut spans = trace.to_vec();
+        spans.dedup_by(|later, first| later.is_copy_of(first));
+        return Trace(&spans).find_calls(take);
+    }
+    Trace(trace).find_calls(take);
 }
 
 /// The spans of a trace, sorted by id and without copies.
 struct Trace<'a>(&'a [&'a Span]);
 
 impl Trace<'_> {
-    fn count_calls(&self, edges: &mut Edges) {
+    fn find_calls(&self, take: &mut dyn FnMut(Found, [u32; 2])) {
         let mut answered = vec![false; self.0.len()];
         for span in self.0 {
             match self.parent(span) {
                 Parent::None => {}
-                Parent::Missing => edges.missing_parents += u64::from(span.matches),
+                Parent::Missing => take(Found::MissingParent, [span.scope; 2]),
                 Parent::At(at) => {
                     let parent = &self.0[at];
                     // An internal child span in the same service does not show that the call was
                     // received.
                     answered[at] |=
                         parent.service != span.service || span.handles() || span.calls();
-                    if parent.service != span.service && (parent.matches || span.matches) {
-                        add_call(parent, span, edges);
+                    if parent.service != span.service {
+                        take(call_between(parent, span), [parent.scope, span.scope]);
                     }
                 }
             }
         }
-        for (span, _) in self
-            .0
-            .iter()
-            .zip(&answered)
-            .filter(|(span, answered)| span.calls() && span.matches && !**answered)
-        {
-            match span.peer {
-                None => edges.unanswered += 1,
-                Some(peer) => {
-                    let pair = Pair {
-                        caller: span.service,
-                        callee: Target::Peer(peer),
-                        is_message: span.kind == SpanKind::PRODUCER,
-                    };
-                    edges.add(
-                        pair,
-                        Call {
-                            failed: span.failed,
-                            duration_ns: span.duration_ns,
-                            confidence: 1.0,
-                        },
-                    );
-                }
-            }
+        let spans = self.0.iter().zip(answered);
+        for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
+            let to_peer = |peer| {
+                let is_message = span.kind == SpanKind::PRODUCER;
+                let pair = Pair { caller: span.service, callee: Target::Peer(peer), is_message };
+                let (failed, duration_ns) = (span.failed, span.duration_ns);
+                Found::Call(pair, Call { failed, duration_ns, confidence: 1.0 })
+            };
+            take(span.peer.map_or(Found::Unanswered, to_peer), [span.scope; 2]);
         }
     }
 
@@ -201,19 +243,13 @@ enum Parent {
     At(usize),
 }
 
-/// Counts a call with the duration that the caller measured. If the caller does not wait or has no
+/// A call with the duration that the caller measured. If the caller does not wait or has no
 /// span for the call, the duration of the callee is used.
-fn add_call(caller: &Span, callee: &Span, edges: &mut Edges) {
+fn call_between(caller: &Span, callee: &Span) -> Found {
     let is_message = caller.kind == SpanKind::PRODUCER || callee.kind == SpanKind::CONSUMER;
     let waits = caller.kind == SpanKind::CLIENT && !is_message;
     let pair = Pair { caller: caller.service, callee: Target::Service(callee.service), is_message };
     let duration_ns = if waits { caller.duration_ns } else { callee.duration_ns };
-    edges.add(
-        pair,
-        Call {
-            failed: callee.failed || (caller.calls() && caller.failed),
-            duration_ns,
-            confidence: 1.0,
-        },
-    );
+    let failed = callee.failed || (caller.calls() && caller.failed);
+    Found::Call(pair, Call { failed, duration_ns, confidence: 1.0 })
 }

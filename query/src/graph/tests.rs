@@ -15,6 +15,7 @@ use proptest::prelude::*;
 
 use crate::engine::QueryEngine;
 use crate::response::{GraphAnswer, GraphEdge, GraphRequest, InferredFrom};
+use crate::test_store::open_with;
 
 const SERVICES: [&str; 4] = ["web", "cart", "pay", "mail"];
 const PEERS: [&str; 4] = ["db-1", "cart.shop.svc", "bank", "web"];
@@ -82,19 +83,16 @@ struct Shop {
 impl Shop {
     fn of(requests: Vec<DecodedRequest>) -> Shop {
         let folder = tempfile::tempdir().expect("a folder");
-        let settings = StoreSettings { data: folder.path().to_owned(), ..StoreSettings::default() };
+        // With so little memory, a merge gives each shard a rollup of its own.
+        let data = folder.path().to_owned();
+        let settings = StoreSettings { data, merge_bytes_max: 1, ..StoreSettings::default() };
         let requests = Arc::new(requests);
         let known = requests.clone();
         let decode =
             Arc::new(move |request: &RawRequest| Ok(known[usize::from(request.body[0])].clone()));
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        Shop {
-            runtime,
-            store: Store::open(&settings, decode, &mut Registry::default()).expect("a store"),
-            requests,
-            _folder: folder,
-        }
+        Shop { runtime, store: open_with(&settings, decode, true), requests, _folder: folder }
     }
 
     fn send(&self, number: u8) {
@@ -277,7 +275,7 @@ proptest! {
         rows in prop::collection::vec(any_row(), 1..80),
         split in 0..80_usize,
         service in prop::option::of(0..SERVICES.len()),
-        range in (0..10_u64, 10..21_u64),
+        range in prop_oneof![Just((0, 21)), (0..10_u64, 10..21_u64)],
     ) {
         let split = split.min(rows.len());
         let shop = Shop::of(vec![spans_of(&rows[..split]), spans_of(&rows[split..])]);
@@ -286,6 +284,7 @@ proptest! {
                 |at| crate::Query::parse(&format!("service:{}", SERVICES[at])).unwrap()),
             start: Some(UnixNanos(START + range.0)),
             end: Some(UnixNanos(START + range.1)),
+            approximate: false,
         };
         let expected = brute_force(&rows,
             |row| service.is_none_or(|service| service == row.service), range.0, range.1);
@@ -302,6 +301,12 @@ proptest! {
         assert_eq!(mixed, shop.graph(&request), "the graph changes after a flush");
         shop.runtime.block_on(shop.store.merge()).expect("merged");
         assert_eq!(mixed, shop.graph(&request), "a merge changes the graph");
+        let counts = |graph: GraphAnswer| {
+            let edges = graph.edges.into_iter().map(|it| (it.caller, it.callee, it.calls, it.errors));
+            (edges.collect::<Vec<_>>(), graph.nodes, graph.missing_parents, graph.unanswered)
+        };
+        let of_rollups = shop.graph(&GraphRequest { approximate: true, ..request });
+        assert_eq!(counts(mixed), counts(of_rollups), "rollups change the graph");
     }
 }
 

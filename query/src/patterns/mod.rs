@@ -2,6 +2,7 @@
 //! ids and the like by masks, and counts the resulting texts. [`templates`] finds out which of the
 //! remaining words are variables.
 
+pub(crate) mod rollup;
 mod templates;
 #[cfg(test)]
 mod tests;

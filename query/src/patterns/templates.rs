@@ -167,6 +167,7 @@ mod tests {
             .into_iter()
             .map(|(text, count)| LogTemplate {
                 text,
+                merged_tokens: Vec::new(),
                 counts: TemplateStats { count, ..TemplateStats::default() },
             })
             .collect()

@@ -40,7 +40,11 @@ fn score(written: &[Written]) -> Score {
     };
     let shapes: Vec<LogTemplate> = places
         .iter()
-        .map(|(text, places)| LogTemplate { text: text.clone(), counts: count(places) })
+        .map(|(text, places)| LogTemplate {
+            merged_tokens: Vec::new(),
+            text: text.clone(),
+            counts: count(places),
+        })
         .collect();
     let found = templates(&shapes);
     let took = began.elapsed();
@@ -176,7 +180,11 @@ fn a_pattern_without_earlier_records_is_new_and_comes_first() {
         levels: [0, 0, 1, 0, count - 1, 0],
         ..TemplateStats::default()
     };
-    let shape = |text: &str, counts| LogTemplate { text: text.to_owned(), counts };
+    let shape = |text: &str, counts| LogTemplate {
+        merged_tokens: Vec::new(),
+        text: text.to_owned(),
+        counts,
+    };
     let templates = vec![shape("old \u{1}", counts(9, 5)), shape("young", counts(10, 3))];
     let found = FoundTemplates {
         templates,
@@ -210,6 +218,7 @@ fn a_pattern_without_earlier_records_is_new_and_comes_first() {
 #[test]
 fn unreadable_samples_make_the_response_partial() {
     let templates = vec![LogTemplate {
+        merged_tokens: Vec::new(),
         text: "a".to_owned(),
         counts: TemplateStats { count: 1, ..TemplateStats::default() },
     }];

@@ -7,8 +7,10 @@ use needle_storage::model::{RecordsView, SpanId, StatusCode, TraceId, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, ReadError};
 
-use super::reader::{ByService, MARGIN_NS, Reader, Window};
+use super::by_service::ByService;
+use super::windows::{MARGIN_NS, Window, end_after};
 use super::{Batch, Request, may_be_entry};
+use crate::reader::Reader;
 
 const COLUMNS: [&str; 9] = [
     column::RECORD_ID,
@@ -32,7 +34,7 @@ pub(super) fn within(
         predicate: spans,
         // A span whose parent began just before the window is no entry span.
         start: Some(window.start().saturating_add_signed(-MARGIN_NS)),
-        end: reader.end_after(&window, 0),
+        end: end_after(reader, &window, 0),
         columns: &COLUMNS,
         attributes: &[],
         also: None,

@@ -11,9 +11,11 @@ use needle_storage::model::{CanonicalId, RecordsView, TraceId, UnixNanos, column
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
-use super::reader::{ByService, MARGIN_NS, Reader, Window};
-use super::stats::HAS_DURATION;
+use super::by_service::ByService;
+use super::windows::{MARGIN_NS, Window, end_after};
 use super::{Batch, Request};
+use crate::reader::Reader;
+use crate::totals::HAS_DURATION;
 
 const COLUMNS: [&str; 6] = [
     column::RECORD_ID,
@@ -33,7 +35,7 @@ pub(super) fn within(
     let scan = ColumnScan {
         predicate: logs,
         start: reader.start.max(Some(window.start().saturating_add_signed(-MARGIN_NS))),
-        end: reader.end_after(&window, MARGIN_NS),
+        end: end_after(reader, &window, MARGIN_NS),
         columns: &COLUMNS,
         attributes: &[],
         also: Some(&HAS_DURATION),

@@ -4,31 +4,33 @@
 //! first [`RequestSource`] that it has records for. So a request with a span and an access line
 //! counts once. The source never depends on the filter of a query.
 
+pub(crate) mod access_rollup;
+mod by_service;
 mod entry_spans;
 mod log_ids;
-mod reader;
 mod resolve;
+mod series;
 mod stats;
 #[cfg(test)]
 mod tests;
+mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::ReadError;
 use needle_storage::model::{RecordId, RecordsView, Signal, SpanKind, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, FieldTest, IdKind, Literal, Predicate};
+use needle_storage::{ColumnScan, ReadError};
 
+use crate::reader::Reader;
 use crate::response::RequestSource;
-use crate::stitch::access_lines;
-pub(crate) use reader::Reader;
-use reader::{ByService, of_services};
+use crate::rollups::{Question, decode};
+use crate::totals::{SERVICES_FILE, Total, serves_request};
+use access_rollup::{LineQuery, Lines};
+use by_service::{ByService, of_services};
 pub(crate) use resolve::{is_resolved, resolve};
-pub(crate) use stats::{RequestStats, Tally};
-
-/// Whether a span of this kind is a request of its service.
-pub(crate) fn serves_request(kind: SpanKind) -> bool {
-    matches!(kind, SpanKind::SERVER | SpanKind::CONSUMER)
-}
+pub(crate) use series::series;
+pub(crate) use stats::RequestStats;
+use windows::windows;
 
 /// Whether a span of this kind may be a request of a service that states no kinds. OTLP lets a
 /// receiver read an unspecified kind as internal (`SpanKind` in trace.proto).
@@ -60,11 +62,15 @@ pub(crate) struct Sent {
 impl Sent {
     /// Adds a row of a view that has the column of span kinds.
     pub(crate) fn add(&mut self, view: &RecordsView<'_>, row: usize) {
-        self.records += 1;
-        if view.signal == Signal::Logs {
+        self.add_records(view.signal, view.kind(row).unwrap_or_default(), 1);
+    }
+
+    /// Adds some logs, or some spans of a kind.
+    pub(crate) fn add_records(&mut self, signal: Signal, kind: SpanKind, count: u64) {
+        self.records += count;
+        if signal == Signal::Logs {
             self.logs = true;
         } else {
-            let kind = view.kind(row).unwrap_or_default();
             self.served_spans |= serves_request(kind);
             self.possible_entries |= may_be_entry(kind);
         }
@@ -74,10 +80,19 @@ impl Sent {
 /// What each service has sent in the time range.
 pub(crate) type Census = BTreeMap<String, Sent>;
 
-/// The census of the services that `services` selects.
-fn census(reader: &Reader<'_>, services: &Predicate) -> Result<Census, ReadError> {
+/// The census of the matching records.
+fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadError> {
     let mut sent = ByService::<Sent>::default();
-    reader.scan(services, &[column::SERVICE_NAME, column::KIND], None, &mut |view, rows| {
+    let predicates = [predicate];
+    let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
+    let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
+        let (kind, Total { rows, .. }) = (SpanKind(cell.scope.kind), decode(cell.payload));
+        sent.get_mut(&cell.scope.service).add_records(cell.signal, kind, rows);
+    })?;
+    let columns = &[column::SERVICE_NAME, column::KIND];
+    let scan =
+        ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+    rest.scan_columns(reader, &scan, &mut |view, rows| {
         sent.for_each(view, rows, |sent, row| sent.add(view, row));
     })?;
     Ok(sent.into_iter().collect())
@@ -100,8 +115,18 @@ type Batch = Vec<(String, Vec<Request>)>;
 #[derive(Debug)]
 struct Sources {
     by_service: BTreeMap<String, RequestSource>,
-    /// The access lines that are requests. `None` if there are none.
-    access_lines: Option<Predicate>,
+    /// The access lines that are requests, with the services that they are requests of.
+    lines: Vec<(Lines, BTreeSet<String>)>,
+}
+
+impl Sources {
+    /// Selects these lines. `None` if there are none.
+    fn access_lines(&self) -> Option<Predicate> {
+        let of_writers = |(lines, writers): &(Lines, _)| {
+            Predicate::And(vec![of_services(writers), lines.predicate()])
+        };
+        (!self.lines.is_empty()).then(|| Predicate::Or(self.lines.iter().map(of_writers).collect()))
+    }
 }
 
 /// Chooses the source of each service. Requests of entry spans and of ids in logs go to `take`.
@@ -127,7 +152,7 @@ fn find<E: From<ReadError>>(
     };
 
     let spans = Predicate::And(vec![Predicate::Signal(Signal::Spans), of_services(&with_entries)]);
-    for window in reader.windows(&spans, records(&with_entries))? {
+    for window in windows(reader, &spans, records(&with_entries))? {
         let batch = entry_spans::within(reader, &spans, window)?;
         take_as(RequestSource::EntrySpans, batch, &mut by_service)?;
     }
@@ -135,22 +160,22 @@ fn find<E: From<ReadError>>(
     let is_open = |(name, sent): &(&String, &Sent)| sent.logs && !by_service.contains_key(*name);
     with_logs.extend(census.iter().filter(is_open).map(|(name, _)| name.clone()));
     let mut lines = Vec::new();
-    // A sidecar also writes the calls of its service. A gateway writes only such lines.
-    for wanted in [access_lines::inbound(), access_lines::all()] {
-        let writers = reader.services_with(&wanted, &with_logs)?;
+    for wanted in [Lines::Inbound, Lines::All] {
+        let query = LineQuery { services: &with_logs, lines: wanted, predicate: &Predicate::All };
+        let writers = query.writers(reader)?;
         with_logs.retain(|name| !writers.contains(name));
+        by_service.extend(writers.iter().map(|name| (name.clone(), RequestSource::AccessLines)));
         if !writers.is_empty() {
-            lines.push(Predicate::And(vec![of_services(&writers), wanted]));
+            lines.push((wanted, writers));
         }
-        by_service.extend(writers.into_iter().map(|name| (name, RequestSource::AccessLines)));
     }
 
     let has_id = Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into());
     let logs =
         Predicate::And(vec![Predicate::Signal(Signal::Logs), of_services(&with_logs), has_id]);
-    for window in reader.windows(&logs, records(&with_logs))? {
+    for window in windows(reader, &logs, records(&with_logs))? {
         let batch = log_ids::within(reader, &logs, window)?;
         take_as(RequestSource::LogIds, batch, &mut by_service)?;
     }
-    Ok(Sources { by_service, access_lines: (!lines.is_empty()).then_some(Predicate::Or(lines)) })
+    Ok(Sources { by_service, lines })
 }

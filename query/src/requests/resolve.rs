@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use needle_storage::predicate::{Field, Predicate};
 
-use super::{Batch, Reader, census, find, served_spans};
+use super::{Batch, census, find, served_spans};
 use crate::error::QueryError;
 use crate::limits::REQUESTS_LISTED_MAX;
+use crate::reader::Reader;
 use crate::stitch::access_lines;
 
 /// The requests in a time range.
@@ -32,7 +33,7 @@ pub(crate) fn resolve(reader: &Reader<'_>, filter: &Predicate) -> Result<Resolve
         Ok(())
     })?;
     let requests = |only_failed: bool| {
-        let lines = sources.access_lines.clone().map(|lines| {
+        let lines = sources.access_lines().map(|lines| {
             let failed = only_failed.then(access_lines::failed);
             Predicate::And(std::iter::once(lines).chain(failed).collect())
         });

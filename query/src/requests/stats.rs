@@ -4,69 +4,51 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use needle_sql::steps::covered_time;
-use needle_storage::ReadError;
-use needle_storage::model::{RecordId, UnixNanos, column};
-use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
+use needle_storage::model::{RecordId, column};
+use needle_storage::predicate::{DurationReader, Predicate};
+use needle_storage::{ReadError, TimeBuckets};
 
-use super::reader::{ByService, Reader, of_services};
+use super::access_rollup::LineQuery;
+use super::by_service::{ByService, of_services};
 use super::{Batch, Census, census, find};
-use crate::durations::{Durations, ExactBudget};
+use crate::durations::ExactBudget;
+use crate::reader::Reader;
 use crate::response::{RequestSource, RequestSummary};
 use crate::stitch::access_lines;
+use crate::totals::{HAS_DURATION, Tally};
 
-/// Makes a scan read the columns with durations.
-pub(super) static HAS_DURATION: Predicate =
-    Predicate::Field { field: Field::Duration, test: FieldTest::Exists };
+/// The tallies of some time buckets, by their numbers.
+pub(super) type Buckets = BTreeMap<usize, Tally>;
 
-/// Some requests of one service.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Tally {
-    requests: u64,
-    failed: u64,
-    durations: Durations,
-    /// The times of the first and of the last.
-    times: Option<(UnixNanos, UnixNanos)>,
-}
-
-impl Tally {
-    pub(crate) fn add(
-        &mut self,
-        time: UnixNanos,
-        failed: bool,
-        duration_ns: Option<i64>,
-        budget: &mut ExactBudget,
-    ) {
-        self.requests += 1;
-        self.failed += u64::from(failed);
-        let (first, last) = self.times.unwrap_or((time, time));
-        self.times = Some((first.min(time), last.max(time)));
-        if let Some(duration_ns) = duration_ns {
-            self.durations.add(duration_ns, budget);
-        }
-    }
-}
-
-/// The requests that match a query, by service.
-#[derive(Default)]
+/// The requests that match a query, by service and time.
 pub(crate) struct RequestStats {
-    tallies: ByService<Tally>,
+    tallies: ByService<Buckets>,
+    buckets: TimeBuckets,
+    /// Up to so many durations of access lines are scanned, although rollups have their sketches.
+    exact_max: u64,
     budget: ExactBudget,
+    sources: BTreeMap<String, RequestSource>,
 }
 
 impl RequestStats {
-    /// Adds server and consumer spans that the caller has counted.
-    pub(crate) fn add_served(&mut self, service: &str, tally: Tally) {
-        *self.tallies.get_mut(service) = tally;
+    pub(crate) fn new(buckets: TimeBuckets, exact_max: u64) -> RequestStats {
+        let (tallies, budget, sources) = Default::default();
+        RequestStats { tallies, buckets, exact_max, budget, sources }
     }
 
-    /// Counts the requests of all other sources, and returns the numbers of each service.
-    /// `matching` is the census of the records that match `predicate`.
-    pub(crate) fn finish(
-        mut self,
+    /// Adds server and consumer spans of the first bucket that the caller has counted.
+    pub(crate) fn add_served(&mut self, service: &str, tally: Tally) {
+        self.tallies.get_mut(service).insert(0, tally);
+    }
+
+    /// Counts the requests of all other sources. `matching` is the census of the records that match
+    /// `predicate`.
+    pub(crate) fn add_other_sources(
+        &mut self,
         reader: &Reader<'_>,
         predicate: &Predicate,
         mut matching: Census,
-    ) -> Result<BTreeMap<String, RequestSummary>, ReadError> {
+    ) -> Result<(), ReadError> {
         let has_filter = !matches!(predicate, Predicate::All);
         let open = matching.iter().filter(|(_, sent)| has_filter && !sent.served_spans);
         let open: BTreeSet<String> = open.map(|(name, _)| name.clone()).collect();
@@ -78,45 +60,62 @@ impl RequestStats {
                 retain_matching(reader, predicate, &mut batch)?;
             }
             for (name, requests) in batch {
-                let tally = self.tallies.get_mut(&name);
+                let tallies = self.tallies.get_mut(&name);
                 for one in requests {
+                    let tally = tallies.entry(self.buckets.of(one.time)).or_default();
                     tally.add(one.time, one.failed, one.duration_ns, &mut self.budget);
                 }
             }
             Ok::<(), ReadError>(())
         })?;
-        if let Some(lines) = sources.access_lines {
-            self.add_access_lines(reader, &Predicate::And(vec![lines, predicate.clone()]))?;
+        for (lines, services) in &sources.lines {
+            self.add_access_lines(reader, &LineQuery { services, lines: *lines, predicate })?;
         }
-        Ok(self.summaries(reader, sources.by_service))
+        self.sources = sources.by_service;
+        Ok(())
     }
 
     fn add_access_lines(
         &mut self,
         reader: &Reader<'_>,
-        lines: &Predicate,
+        lines: &LineQuery<'_>,
     ) -> Result<(), ReadError> {
+        let (mut tallies, buckets) = (ByService::<Buckets>::default(), self.buckets);
+        let mut rest =
+            lines.ask(reader, (reader.rollups()?, buckets), &mut |name, time, failed, total| {
+                let tally = tallies.get_mut(name).entry(buckets.of(time)).or_default();
+                tally.add_total(total, failed, &mut self.budget);
+            })?;
+        let sketched = tallies.values().flat_map(Buckets::values).map(|it| it.durations.len());
+        if (1..=self.exact_max).contains(&sketched.sum()) {
+            tallies = ByService::default();
+            rest = lines.ask(reader, (&[], buckets), &mut |_, _, _, _| {})?;
+        }
         let failed = access_lines::failed();
         let read = Predicate::And(vec![failed.clone(), HAS_DURATION.clone()]);
         let columns = [column::TIMESTAMP, column::SERVICE_NAME];
-        reader.scan(lines, &columns, Some(&read), &mut |view, rows| {
+        lines.scan(reader, &rest, &columns, Some(&read), &mut |view, rows| {
             let durations = DurationReader::new(view);
-            self.tallies.for_each(view, rows, |tally, row| {
-                let has_failed = failed.matches(view, row);
-                tally.add(view.time(row), has_failed, durations.get(row), &mut self.budget);
+            tallies.for_each(view, rows, |tallies, row| {
+                let (time, has_failed) = (view.time(row), failed.matches(view, row));
+                let tally = tallies.entry(buckets.of(time)).or_default();
+                tally.add(time, has_failed, durations.get(row), &mut self.budget);
             });
-        })
+        })?;
+        tallies.into_iter().for_each(|(name, own)| *self.tallies.get_mut(&name) = own);
+        Ok(())
     }
 
-    fn summaries(
-        self,
-        reader: &Reader<'_>,
-        sources: BTreeMap<String, RequestSource>,
-    ) -> BTreeMap<String, RequestSummary> {
-        let mut tallies: BTreeMap<String, Tally> = self.tallies.into_iter().collect();
+    pub(super) fn into_buckets(self) -> impl Iterator<Item = (String, Buckets)> {
+        self.tallies.into_iter()
+    }
+
+    /// The numbers of each service in the first bucket.
+    pub(crate) fn summaries(self, reader: &Reader<'_>) -> BTreeMap<String, RequestSummary> {
+        let mut tallies: BTreeMap<String, Buckets> = self.tallies.into_iter().collect();
         let summary = |(name, source): (String, RequestSource)| {
-            let Tally { requests, failed, durations, times, .. } =
-                tallies.remove(&name).unwrap_or_default();
+            let Tally { count: requests, failed, durations, times } =
+                tallies.get_mut(&name).and_then(|own| own.remove(&0)).unwrap_or_default();
             let covered = covered_time((reader.start, reader.end), times, reader.snapshot);
             let seconds = covered.end.since(covered.start).max(1) as f64 / 1e9;
             let summary = RequestSummary {
@@ -129,7 +128,7 @@ impl RequestStats {
             };
             (name, summary)
         };
-        sources.into_iter().map(summary).collect()
+        self.sources.into_iter().map(summary).collect()
     }
 }
 

@@ -93,13 +93,20 @@ fn at(second: u64) -> UnixNanos {
 type Range = (Option<UnixNanos>, Option<UnixNanos>);
 
 fn services(store: &TestStore, query: &str, (start, end): Range) -> ServicesAnswer {
-    let request = ServicesRequest { query: Query::parse(query).unwrap(), start, end };
+    let request =
+        ServicesRequest { query: Query::parse(query).unwrap(), start, end, approximate: false };
     store.runtime.block_on(store.engine().services(&Tenant::default(), request)).unwrap()
 }
 
 /// The numbers in the first row of a pipe, without its nulls.
 fn row(store: &TestStore, query: &str, (start, end): Range) -> Result<Vec<f64>, QueryError> {
-    let request = AggregateRequest { query: Query::parse(query)?, start, end, zone: None };
+    let request = AggregateRequest {
+        query: Query::parse(query)?,
+        start,
+        end,
+        zone: None,
+        approximate: false,
+    };
     let table = store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request))?;
     let number = |cell: &Cell<'_>| match cell {
         Cell::Int(number) => Some(*number as f64),

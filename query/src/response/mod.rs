@@ -109,6 +109,8 @@ pub struct AggregateRequest {
     pub end: Option<UnixNanos>,
     /// The zone of `every` without `in`; UTC by default.
     pub zone: Option<jiff::tz::TimeZone>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
 }
 
 /// Parameters for a histogram.

@@ -14,6 +14,8 @@ pub struct ServicesRequest {
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
     pub end: Option<UnixNanos>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
 }
 
 /// The services with matching records in the time range.
@@ -118,6 +120,8 @@ pub struct GraphRequest {
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
     pub end: Option<UnixNanos>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
 }
 
 /// The service graph.
@@ -194,6 +198,6 @@ pub struct InferredFrom {
     pub ids: u64,
     /// Number of ids that the sample was taken from.
     pub of: u64,
-    /// Whether there are more ids than `of`.
+    /// Whether there are more ids than `of`, or may be.
     pub more: bool,
 }

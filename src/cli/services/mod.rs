@@ -5,8 +5,11 @@ pub(crate) mod top;
 
 use clap::Args;
 use jiff::Zoned;
+use serde::de::DeserializeOwned;
 
-use super::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
+use super::arguments::{
+    Format, OutputArguments, SelectionArguments, ServerArguments, TimeArguments,
+};
 use super::client::Client;
 use super::output::{HIT, commas, paint_service, shown, verdict};
 use super::response_reader::{Service, Services};
@@ -37,6 +40,10 @@ pub(crate) struct ServicesCommand {
     /// Print the calls for Graphviz.
     #[arg(long)]
     dot: bool,
+    /// Compute exact percentiles of up to four million durations. Without it, the table for a large
+    /// time range is faster, and marks them ~: their error is at most 0.4 %.
+    #[arg(long)]
+    exact: bool,
     /// The same as QUERY.
     #[arg(long, value_name = "QUERY", conflicts_with = "words")]
     query: Option<String>,
@@ -62,13 +69,40 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let mut parameters = range.parameters();
     let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
     parameters.extend(query_parameter(&words, command.output.quiet)?);
+    // Only a table for people marks the percentiles that are not exact.
+    if !command.exact
+        && command.output.format() == Format::Human
+        && command.output.fields.is_empty()
+    {
+        parameters.push(approximate());
+    }
     if command.graph || command.dot {
         return graph::run(command, &client, &parameters);
     }
-    let answer: Services = client.ask("/api/v1/services", &parameters)?;
+    let answer: Services = ask(&client, "/api/v1/services", &parameters)?;
     rows::print(&command.output, &rows::parse(&answer.services)?, table)?;
     command.output.notes(&answer.notes);
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
+}
+
+fn approximate() -> (&'static str, String) {
+    ("approximate", true.to_string())
+}
+
+/// A released server refuses [`approximate`] by its name, and is asked again without it.
+fn ask<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    parameters: &[(&'static str, String)],
+) -> anyhow::Result<T> {
+    match (client.ask(path, parameters), parameters) {
+        (Err(error), [others @ .., last])
+            if *last == approximate() && format!("{error:#}").contains("`approximate`") =>
+        {
+            client.ask(path, others)
+        }
+        (answer, _) => answer,
+    }
 }
 
 /// The parameter for a query. A released server knows none, so an empty query is left out.

@@ -64,8 +64,9 @@ pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
         let range = TimeRange { start: Some(end.checked_sub(window)?), end: Some(end) };
         let mut parameters = range.parameters();
         parameters.extend(query.clone());
+        parameters.push(super::approximate());
         let mut output = Output::stdout(command.color);
-        match client.ask::<Services>("/api/v1/services", &parameters) {
+        match super::ask::<Services>(&client, "/api/v1/services", &parameters) {
             Ok(answer) if !output.terminal => {
                 let lines = lines(command, &answer, &output)?;
                 lines.iter().try_for_each(|line| output.line(line))?;

@@ -270,7 +270,7 @@ fn read_verified(source: &dyn ObjectStore, shard: &ShardMeta) -> Result<Option<B
         Err(object_store::Error::NotFound { .. }) => return Ok(None),
         read => read?,
     };
-    verify_checksums(&bytes, shard.footer).map_err(|error| {
+    verify_checksums(&bytes, shard).map_err(|error| {
         OpenError::Shards(format!("{}: {error}: run `needle check`", shard.path))
     })?;
     Ok(Some(bytes))

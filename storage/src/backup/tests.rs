@@ -61,7 +61,7 @@ async fn add_and_merge(folder: &Path) {
 
 #[track_caller]
 fn assert_whole(folder: &Path, records: usize) {
-    let report = check(folder).unwrap();
+    let report = check(folder, None).unwrap();
     assert!(report.is_sound(), "{report:?}");
     assert_eq!(everything(&open(folder)).len(), records);
 }
@@ -77,8 +77,8 @@ async fn an_unfinished_copy_is_refused_by_name_until_it_is_continued() {
     interrupt(&data, &to);
     for refusal in [
         try_open(&to).map(drop).unwrap_err().to_string(),
-        check(&to).unwrap_err().to_string(),
-        repair(&to, false).unwrap_err().to_string(),
+        check(&to, None).unwrap_err().to_string(),
+        repair(&to, false, None).unwrap_err().to_string(),
         backup(&to, &data.with_file_name("next")).unwrap_err(),
     ] {
         assert!(refusal.contains(&format!("unfinished copy of {}", data.display())), "{refusal}");
@@ -86,7 +86,7 @@ async fn an_unfinished_copy_is_refused_by_name_until_it_is_continued() {
     }
     add_and_merge(&data).await;
     backup(&data, &to).unwrap();
-    assert_eq!(check(&to).unwrap().findings, [], "the shard that was merged since is gone");
+    assert_eq!(check(&to, None).unwrap().findings, [], "the shard that was merged since is gone");
     assert!(!files(&to).keys().any(|path| path.contains("copying")));
     assert_whole(&to, 201);
 }
@@ -97,7 +97,7 @@ async fn the_copied_part_can_be_kept_when_the_source_is_lost() {
     let to = data.with_file_name("to");
     interrupt(&data, &to);
     std::fs::remove_file(to.join(MARKER)).unwrap();
-    repair(&to, false).unwrap();
+    repair(&to, false, None).unwrap();
     assert_whole(&to, 100);
 }
 
@@ -139,7 +139,7 @@ async fn an_unfinished_copy_of_an_earlier_version_is_continued() {
     let shard = &shards(&data)[0];
     write(&to.join(shard), &files(&data)[shard]);
     write(&to.join(MARKER), "");
-    assert!(check(&to).unwrap_err().to_string().contains("unfinished copy"));
+    assert!(check(&to, None).unwrap_err().to_string().contains("unfinished copy"));
     backup(&data, &to).unwrap();
     assert_whole(&to, 200);
 }
@@ -203,7 +203,7 @@ async fn a_start_and_a_repair_leave_other_files_in_the_folder_alone() {
     for suffix in ["", "-wal", "-shm"] {
         let _ = std::fs::remove_file(data.join(format!("_needle/catalog.db{suffix}")));
     }
-    assert_eq!(repair(&data, false).unwrap().losses.len(), 1, "only that of the catalog");
+    assert_eq!(repair(&data, false, None).unwrap().losses.len(), 1, "only that of the catalog");
     add_and_merge(&data).await;
     assert_whole(&data, 201);
     let after = files(&data);
@@ -218,12 +218,12 @@ async fn shards_at_a_wrong_place_are_reported_and_count_once_they_are_moved_back
         backup(&data, &to).unwrap();
         std::fs::create_dir(to.join("saved")).unwrap();
         std::fs::rename(to.join("default"), to.join(wrong)).unwrap();
-        let report = repair(&to, false).unwrap();
+        let report = repair(&to, false, None).unwrap();
         assert_eq!(report.shards, 0);
         let hint = format!("3 shards in {wrong}/logs/");
         assert!(report.losses.iter().any(|loss| loss.starts_with(&hint)), "{report:?}");
         std::fs::rename(to.join(wrong), to.join("default")).unwrap();
-        repair(&to, false).unwrap();
+        repair(&to, false, None).unwrap();
         assert_whole(&to, 200);
     }
 }
@@ -260,6 +260,6 @@ async fn a_merge_keeps_the_file_of_a_backup_that_an_earlier_repair_has_listed() 
     drop(catalog);
     add_and_merge(&data).await;
     assert_whole(&data, 201);
-    assert_eq!(check(&data).unwrap().shards, 1);
+    assert_eq!(check(&data, None).unwrap().shards, 1);
     assert!(files(&data.join("monday")) == monday);
 }

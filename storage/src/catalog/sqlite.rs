@@ -422,6 +422,7 @@ pub(crate) fn shard(row: &Row<'_>) -> rusqlite::Result<ShardMeta> {
             .find(|known| known.as_str() == signal)
             .ok_or_else(|| unusable(2, SignalError(signal)))?,
         path: row.get(3)?,
+        offset: 0,
         time_min: UnixNanos::from_column(row.get(4)?),
         time_max,
         record_min: RecordId(unsigned(row, 6)?),
@@ -462,6 +463,7 @@ mod tests {
             tenant: Tenant::default(),
             signal: Signal::Spans,
             path: format!("default/spans/2026-01-01/{id}.parquet"),
+            offset: 0,
             time_min: UnixNanos(5),
             time_max: UnixNanos::MAX,
             record_min: RecordId(1),

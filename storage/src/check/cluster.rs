@@ -15,6 +15,7 @@ use crate::disk::LocalDisk;
 use crate::id_index::VerifiedRuns;
 use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
+use crate::read::snapshot::Summarizer;
 use crate::store::cluster::{
     ClusterAdmin, ClusterSettings, JournalError, LogObject, log_object, unlisted,
 };
@@ -22,7 +23,10 @@ use crate::store::open::OpenError;
 use crate::wal::Frame;
 
 /// Checks a cluster. An error means that it could not be examined.
-pub fn check_cluster(settings: &ClusterSettings) -> Result<CheckReport, OpenError> {
+pub fn check_cluster(
+    settings: &ClusterSettings,
+    summarizer: Summarizer,
+) -> Result<CheckReport, OpenError> {
     let cluster = ClusterAdmin::connect(settings)?;
     let mut check = Check {
         folder: settings.store.as_ref(),
@@ -31,6 +35,7 @@ pub fn check_cluster(settings: &ClusterSettings) -> Result<CheckReport, OpenErro
         report: CheckReport::default(),
         record_ids: RecordIds::default(),
         logged: BTreeSet::new(),
+        summarizer: Some(summarizer),
     };
     if let Some(reason) = cluster.catalog_loss()? {
         check.report.damage("catalog", reason, "no node writes until then");

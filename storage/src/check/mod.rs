@@ -5,6 +5,7 @@ mod cluster;
 pub(crate) mod folder_health;
 mod log;
 mod record_ids;
+mod rollups;
 mod shards;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -25,12 +26,14 @@ use crate::id_index::VerifiedRuns;
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::{DurableLocalStore, spell_as_known};
 use crate::ownership::{shard_name, system_name};
+use crate::read::snapshot::Summarizer;
 use crate::shard::ShardMeta;
 use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
 use crate::wal::SeqNo;
 pub use cluster::check_cluster;
 pub(crate) use cluster::read_log_object;
 use record_ids::RecordIds;
+pub(crate) use rollups::wrong_rollups;
 pub(crate) use shards::read_whole;
 pub(crate) use unlisted_shards::{UnlistedShard, unlisted_shards};
 
@@ -127,8 +130,8 @@ const RESTORE: &str = "restore it from a backup, or run `needle repair` to quara
                        until then responses report that its records are missing";
 
 /// Checks a data folder. An error means that it is no data folder, or that another process has it
-/// open.
-pub fn check(folder: &Path) -> Result<CheckReport, OpenError> {
+/// open. With a summarizer, it computes the rollups again.
+pub fn check(folder: &Path, summarizer: Option<Summarizer>) -> Result<CheckReport, OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(LocalDisk);
     let _lock = lock_for_reading(folder)?;
     let objects: Arc<dyn ObjectStore> =
@@ -141,6 +144,7 @@ pub fn check(folder: &Path) -> Result<CheckReport, OpenError> {
         report: CheckReport::default(),
         record_ids: RecordIds::default(),
         logged: BTreeSet::new(),
+        summarizer,
     };
     let catalog = check.catalog()?;
     let known = catalog.iter().flat_map(|catalog| &catalog.shards);
@@ -161,6 +165,7 @@ struct Check<'a> {
     record_ids: RecordIds,
     /// Frames that are not in a shard yet: those of the log, and postponed ones.
     logged: BTreeSet<SeqNo>,
+    summarizer: Option<Summarizer>,
 }
 
 /// The content of the catalog.

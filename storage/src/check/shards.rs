@@ -7,6 +7,7 @@ use futures::executor::block_on;
 use object_store::path::Path as ObjectPath;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
+use super::rollups::wrong_rollups;
 use super::{CatalogContents, Check, Finding, FindingKind, REPAIR, RESTORE};
 use crate::compaction::ShardName;
 use crate::id_index::VerifiedRuns;
@@ -168,6 +169,11 @@ impl Check<'_> {
         for fault in &examined.faults {
             self.report.damage(path, fault, RESTORE);
         }
+        if let Some(summarizer) = self.summarizer.filter(|_| examined.faults.is_empty()) {
+            for fault in wrong_rollups(summarizer, path, &bytes) {
+                self.report.damage(path, fault, REPAIR);
+            }
+        }
         self.report.rows += examined.records.len() as u64;
         if let Some((number, other)) = self.record_ids.add(path, &examined.records) {
             let found =
@@ -192,7 +198,11 @@ impl Check<'_> {
             return;
         };
         let fix = "run `needle repair`, which rebuilds the id index";
-        match id_index.missed(&known.flush_ids.iter().collect(), &examined.keys) {
+        let missed = examined.keys.iter().map(|(own, keys)| {
+            let flush_ids = if known.is_compound() { own } else { &known.flush_ids };
+            id_index.missed(&flush_ids.iter().collect(), keys)
+        });
+        match missed.sum::<Result<usize, _>>() {
             Ok(0) => {}
             Ok(missed) => self.report.damage(
                 &known.path,

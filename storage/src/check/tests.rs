@@ -48,7 +48,7 @@ fn shards(folder: &Path) -> Vec<String> {
 }
 
 fn findings(folder: &Path) -> Vec<String> {
-    let report = check(folder).unwrap();
+    let report = check(folder, None).unwrap();
     report
         .findings
         .iter()
@@ -61,7 +61,7 @@ async fn an_intact_folder_passes_and_is_not_changed() {
     let folder = tempfile::tempdir().unwrap();
     fill(folder.path()).await;
     let before = files(folder.path());
-    let report = check(folder.path()).unwrap();
+    let report = check(folder.path(), None).unwrap();
     assert_eq!(report.findings, []);
     assert_eq!((report.shards, report.rows, report.frames), (2, 150, 1));
     assert!(report.bytes > 10_000);
@@ -71,9 +71,9 @@ async fn an_intact_folder_passes_and_is_not_changed() {
 #[tokio::test]
 async fn an_open_folder_and_a_foreign_folder_are_rejected() {
     let folder = tempfile::tempdir().unwrap();
-    assert!(matches!(check(folder.path()), Err(OpenError::NoFolder(_))));
+    assert!(matches!(check(folder.path(), None), Err(OpenError::NoFolder(_))));
     let store = open(folder.path());
-    let refusal = check(folder.path()).unwrap_err().to_string();
+    let refusal = check(folder.path(), None).unwrap_err().to_string();
     assert!(
         refusal.contains(&std::process::id().to_string()) && refusal.contains("stop"),
         "{refusal}"
@@ -159,7 +159,7 @@ async fn damage_to_the_log_is_reported() {
     let segment = files(folder.path()).into_keys().find(|path| path.ends_with(".wal")).unwrap();
     let file = folder.path().join(&segment);
     let whole = std::fs::read(&file).unwrap();
-    assert_eq!(check(folder.path()).unwrap().frames, 5);
+    assert_eq!(check(folder.path(), None).unwrap().frames, 5);
     for (at, expected) in
         [(0, "does not begin with"), (100, "are not a valid frame"), (250, "are not a valid frame")]
     {
@@ -184,7 +184,7 @@ async fn a_damaged_catalog_is_reported_and_shards_are_still_checked() {
     let catalog = folder.path().join("_needle/catalog.db");
     for damage in ["not a database at all", ""] {
         std::fs::write(&catalog, damage.repeat(100)).unwrap();
-        let report = check(folder.path()).unwrap();
+        let report = check(folder.path(), None).unwrap();
         assert!(
             report.findings.iter().any(|finding| finding.kind == FindingKind::Damage),
             "{report:?}"

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::compute::filter_record_batch;
-use chrono::DateTime;
 use futures::executor::block_on;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
@@ -16,10 +15,11 @@ use crate::clock::Clock;
 use crate::id_index::{MeteredIdIndex, ShardKeys};
 use crate::memtable::{ImmutableMemtable, TombstonesByTenant};
 use crate::model::{IdHash, RecordId, Signal, Tenant, UnixNanos};
-use crate::ownership::ShardName;
+use crate::ownership::{ShardName, shard_path};
+use crate::read::snapshot::Summarizer;
 use crate::shard::{
-    self, AgreeOnTypes, ColumnType, FlushIdSet, ReadFault, RowRanges, ShardError, ShardMeta,
-    ShardReader,
+    self, AgreeOnTypes, ColumnType, Directory, FlushIdSet, ReadFault, RowRanges, ShardError,
+    ShardMeta, ShardReader,
 };
 use crate::wal::{AcceptedRequest, SeqNo};
 
@@ -51,6 +51,8 @@ pub(crate) struct ShardWriter {
     pub(crate) numbers: Arc<dyn ShardNumbers>,
     /// Finds the flushes that may have an id.
     pub(crate) id_index: Arc<MeteredIdIndex>,
+    /// Computes the files of rollups. Without one they have none.
+    pub(crate) summarizer: Option<Summarizer>,
 }
 
 /// The result of a flush.
@@ -164,13 +166,23 @@ impl ShardWriter {
             shards.retain(|shard| {
                 shard.tenant == *tenant && shard.format >= shard::FIRST_TYPED_FORMAT
             });
-            for shard in shards.into_iter().rev().take(LEARNED_SHARDS_MAX) {
-                // A query reports a shard that cannot be read.
-                let Ok(reader) = ShardReader::open(self.objects.clone(), shard) else { continue };
+            // A query reports a shard that cannot be read.
+            let segments = shards.iter().rev().filter_map(|shard| self.segments_of(shard).ok());
+            for segment in segments.flatten().take(LEARNED_SHARDS_MAX) {
+                let Ok(reader) = ShardReader::open(self.objects.clone(), segment) else { continue };
                 self.catalog.column_types(tenant, &reader.column_types())?;
             }
         }
         self.catalog.column_types(tenant, wanted)
+    }
+
+    /// The segments of a shard, without a cache.
+    pub(crate) fn segments_of(&self, shard: &ShardMeta) -> Result<Vec<ShardMeta>, ShardError> {
+        if !shard.is_compound() {
+            return Ok(vec![shard.clone()]);
+        }
+        let directory = Directory::read(self.objects.clone(), shard)?;
+        Ok(directory.segments.into_iter().map(Arc::unwrap_or_clone).collect())
     }
 }
 
@@ -185,7 +197,7 @@ impl NewShard {
         let name = || format!("{tenant}/{signal}/{id}", tenant = tenant.as_str());
         let built = shard::build_with(&id, &tenant, signal, &flush_ids, batches, agree)
             .map_err(|error| FlushError::Build { path: name(), error })?;
-        let path = format!("{}/{signal}/{}/{id}.parquet", tenant.folder(), day(built.time_min));
+        let path = shard_path(&tenant, signal, built.time_min, &id);
         let bytes = built.bytes.len() as u64;
 
         let meta = ShardMeta {
@@ -193,6 +205,7 @@ impl NewShard {
             tenant,
             signal,
             path,
+            offset: 0,
             time_min: built.time_min,
             time_max: built.time_max,
             record_min: built.record_min,
@@ -223,8 +236,4 @@ fn without(records: &RecordBatch, rows: &RowRanges) -> Result<RecordBatch, Flush
 /// The name of a shard: the first and last frame of the log with its records.
 fn shard_id(immutable: &ImmutableMemtable) -> String {
     ShardName { first: immutable.first, last: immutable.last, rewrite: None }.id()
-}
-
-fn day(time: UnixNanos) -> String {
-    DateTime::from_timestamp_nanos(time.saturating_i64()).format("%Y-%m-%d").to_string()
 }

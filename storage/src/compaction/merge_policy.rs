@@ -1,14 +1,14 @@
-//! Selects the shards to merge.
+//! Selects the small shards whose records are sorted and indexed again as one shard.
 //!
 //! Shards of one tenant and signal are sorted by time, and only neighbours are merged, so that the
 //! result covers a short time. The number of rows puts a shard on a level; each level is
 //! [`MERGE_FACTOR`] times the one below. Neighbours of one level are merged when there are enough
-//! of them, or when they fill a shard. Large shards are not merged. So a record is rewritten at
-//! most once per level: four times from flushes of 1,000 rows to the largest shards.
+//! of them, or when they fill a shard. Large shards are only copied into compound shards. So a
+//! record is rewritten at most once per level: four times from flushes of 1,000 rows.
 
 use std::ops::Range;
 
-use crate::settings::MERGE_ROWS_DEFAULT;
+use crate::settings::SEGMENT_ROWS_MAX;
 use crate::shard::ShardMeta;
 
 /// The number of neighbours that are merged into one.
@@ -19,7 +19,7 @@ const MERGE_FACTOR: usize = 8;
 const MATURE_SHARE: u64 = 3;
 /// The number of rows of the lowest level.
 const MIN_LEVEL_ROWS: u64 = 1_024;
-const _: () = assert!(MIN_LEVEL_ROWS * (MERGE_FACTOR * MERGE_FACTOR) as u64 <= MERGE_ROWS_DEFAULT);
+const _: () = assert!(MIN_LEVEL_ROWS * (MERGE_FACTOR * MERGE_FACTOR) as u64 <= SEGMENT_ROWS_MAX);
 
 /// How much is merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,10 +74,15 @@ fn run_from(
         end += 1;
     }
     let count = end - start;
-    let are_large = smallest.saturating_mul(MATURE_SHARE) >= rows_max;
+    let are_large = is_mature(smallest, rows_max);
     let enough =
         effort == MergeMode::Full || count == MERGE_FACTOR || (full && 2 * rows >= rows_max);
     MergeCandidate { range: start..end, worthwhile: count >= 2 && !are_large && enough }
+}
+
+/// Whether a shard has so many rows that merging it with its like is not worth the rewrite.
+pub(crate) fn is_mature(rows: u64, rows_max: u64) -> bool {
+    rows.saturating_mul(MATURE_SHARE) >= rows_max
 }
 
 fn tier(shard: &ShardMeta) -> u32 {
@@ -85,18 +90,19 @@ fn tier(shard: &ShardMeta) -> u32 {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::model::{RecordId, Signal, Tenant, UnixNanos};
     use crate::settings::MERGE_INPUT_BYTES_MAX;
     use crate::shard::FlushIdSet;
 
-    fn shard(rows: u64) -> ShardMeta {
+    pub(in crate::compaction) fn shard(rows: u64) -> ShardMeta {
         ShardMeta {
             id: String::new(),
             tenant: Tenant::default(),
             signal: Signal::Logs,
             path: String::new(),
+            offset: 0,
             time_min: UnixNanos(0),
             time_max: UnixNanos(0),
             record_min: RecordId(0),
@@ -114,7 +120,7 @@ mod tests {
         choose_shards(
             &shards.iter().collect::<Vec<_>>(),
             effort,
-            MERGE_ROWS_DEFAULT,
+            SEGMENT_ROWS_MAX,
             MERGE_INPUT_BYTES_MAX,
         )
     }
@@ -175,7 +181,7 @@ mod tests {
                 choose_shards(
                     &shards,
                     MergeMode::Background,
-                    MERGE_ROWS_DEFAULT,
+                    SEGMENT_ROWS_MAX,
                     MERGE_INPUT_BYTES_MAX,
                 )
             };

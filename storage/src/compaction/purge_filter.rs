@@ -50,15 +50,29 @@ impl PurgeFilter {
 
     /// When to rewrite the shard without its expired records: as soon as half of them are expired,
     /// and at the latest a day after the first. If all of them expire within that day, the shard is
-    /// not rewritten but removed as a whole.
-    pub(crate) fn next_purge(&self, shard: &ShardReader) -> Result<UnixNanos, ShardError> {
-        let mut ends = self.ends(shard)?;
+    /// not rewritten but removed as a whole. `ends` are the times at which its records expire.
+    pub(crate) fn next_purge(mut ends: Vec<UnixNanos>) -> UnixNanos {
         ends.sort_unstable();
-        let (Some(first), Some(last)) = (ends.first(), ends.last()) else {
-            return Ok(UnixNanos::MAX);
-        };
+        let (Some(first), Some(last)) = (ends.first(), ends.last()) else { return UnixNanos::MAX };
         let latest = UnixNanos(first.0.saturating_add(OVERDUE_NS_MAX));
-        Ok(if *last <= latest { *last } else { ends[(ends.len() - 1) / 2].min(latest) })
+        if *last <= latest { *last } else { ends[(ends.len() - 1) / 2].min(latest) }
+    }
+
+    /// When some records of a segment expire: the first, the last, and an even sample of the
+    /// others.
+    pub(crate) fn sampled_ends(&self, segment: &ShardReader) -> Result<Vec<UnixNanos>, ShardError> {
+        const SAMPLED_MIN: usize = 4_096;
+        let mut ends = self.ends(segment)?;
+        ends.sort_unstable();
+        let last = ends.pop();
+        let step = (ends.len() / SAMPLED_MIN).max(1);
+        Ok(ends.into_iter().step_by(step).chain(last).collect())
+    }
+
+    /// Whether a record of the segment is deleted or expired.
+    pub(crate) fn drops_any(&self, segment: &ShardReader) -> Result<bool, ShardError> {
+        Ok(!self.tombstones.rows_of_shard(segment)?.is_empty()
+            || (!self.none_expired(&segment.meta) && self.past(segment)? > 0))
     }
 
     /// How many records of the shard are expired.

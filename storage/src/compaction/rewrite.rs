@@ -23,6 +23,10 @@ pub(crate) enum RewriteOutcome {
     Nothing,
     /// Nothing was done, because together they need too much memory.
     TooLarge,
+    /// Nothing was done, because the shard with this number cannot share a file with those before.
+    Misfit(usize),
+    /// Nothing was done, because the store closes.
+    Stopped,
 }
 
 impl ShardWriter {

@@ -96,12 +96,6 @@ impl MeteredIdIndex {
         hits
     }
 
-    /// Whether a shard of these flushes may hold one of the ids.
-    pub(crate) fn may_hold(&self, flush_ids: &FlushIdSet, terms: &[IdTerm]) -> bool {
-        let hits = self.find(&keys_of(terms));
-        flush_ids.is_empty() || flush_ids.iter().any(|flush_id| hits.may_hold(FlushId(flush_id)))
-    }
-
     /// The flushes for which a lookup is conclusive: if it does not find them, their shards need
     /// not be searched.
     pub(crate) fn covered(&self) -> FlushIdSet {

@@ -143,6 +143,12 @@ impl LookupResult {
     pub(crate) fn may_hold(&self, flush_id: FlushId) -> bool {
         self.flush_ids.contains(&flush_id) || !self.covered().contains(flush_id.0)
     }
+
+    /// Whether a shard or a segment must be searched.
+    pub(crate) fn may_be_in(&self, shard: &crate::shard::ShardMeta) -> bool {
+        let mut flush_ids = shard.flush_ids.iter();
+        shard.flush_ids.is_empty() || flush_ids.any(|flush_id| self.may_hold(FlushId(flush_id)))
+    }
 }
 
 /// The size of the id index.

@@ -102,6 +102,15 @@ impl FieldCounts {
         }
     }
 
+    /// Whether a record or its resource may have one of these attributes; with `needs_text`, one
+    /// that is no number.
+    pub(crate) fn may_pass(&self, keys: &[String], needs_text: bool) -> bool {
+        let known = keys.iter().flat_map(|key| [self.attributes.get(key), self.resource.get(key)]);
+        let mut kinds = known.flatten().flat_map(BTreeMap::keys);
+        let numbers = [ValueKind::Int, ValueKind::Double].map(|kind| char::from(kind.letter()));
+        self.more || kinds.any(|kind| !needs_text || !numbers.contains(kind))
+    }
+
     /// Attributes of records, of resources, and of other parts of records.
     pub(crate) fn keys(&self) -> usize {
         let all = [&self.attributes, &self.resource, &self.scope, &self.events, &self.links];
@@ -137,7 +146,7 @@ impl FieldCounts {
     }
 
     /// Adds the counts of another part.
-    pub(crate) fn add_all(&mut self, other: FieldCounts) {
+    pub fn add_all(&mut self, other: FieldCounts) {
         for (name, count) in other.columns {
             *self.columns.entry(name).or_default() += count;
         }

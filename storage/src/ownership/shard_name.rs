@@ -1,8 +1,11 @@
 //! Parses the names of shards: the first and last frame of the log with their records. The name of
-//! a rewritten shard also has the number of source rows, and how often it was rewritten. Files with
-//! other names do not belong to needle.
+//! a rewritten shard also has the number of source rows, and how often it was rewritten. That of a
+//! compound shard has a mark at its end. Files with other names do not belong to needle.
 
 use crate::wal::SeqNo;
+
+/// The end of the id of a compound shard.
+pub(crate) const COMPOUND_MARK: &str = "-c";
 
 /// The parts of a shard's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +29,7 @@ pub(crate) struct Rewrite {
 impl ShardName {
     /// Parses an id; none if it is not the name of a shard.
     pub(crate) fn parse(id: &str) -> Option<ShardName> {
+        let id = id.strip_suffix(COMPOUND_MARK).unwrap_or(id);
         let mut parts = id.splitn(3, '-');
         let mut frame = || {
             parts
@@ -46,7 +50,7 @@ impl ShardName {
         (name.id() == id).then_some(name)
     }
 
-    /// Formats the id.
+    /// Formats the id, without the mark of a compound shard.
     pub(crate) fn id(&self) -> String {
         let mark = match self.rewrite {
             None => String::new(),
@@ -67,6 +71,7 @@ mod tests {
             ["", "-m12", "-m12-2"].map(|mark| format!("0000000000000001-00000000000000ff{mark}"))
         {
             assert_eq!(ShardName::parse(&id).unwrap().id(), id);
+            assert_eq!(ShardName::parse(&format!("{id}-c")), ShardName::parse(&id));
         }
         for id in [
             "report-march",

@@ -31,8 +31,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::field_stats::FieldCounts;
 use crate::model::{
-    CanonicalId, ColumnValue, IdHash, IdTerm, RecordField, RecordsView, Severity, Signal, SpanId,
-    SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, terms_of_word,
+    CanonicalId, ColumnValue, IdHash, IdTerm, Record, RecordField, RecordsView, Severity, Signal,
+    SpanId, SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, record_batches,
+    terms_of_word,
 };
 
 pub use durations::{DurationReader, duration_keys};
@@ -112,6 +113,16 @@ impl Predicate {
     /// use [`Predicate::select`].
     pub fn matches(&self, view: &RecordsView<'_>, row: usize) -> bool {
         evaluate::holds(self, view, row)
+    }
+
+    /// Whether each of some records of one signal matches.
+    pub fn matches_each(&self, records: &[Record]) -> Vec<bool> {
+        let mut matches = vec![false; records.len()];
+        for (signal, batch) in record_batches(records) {
+            let rows = matching_rows(self, &RecordsView::new(signal, &batch), &|| false);
+            rows.into_iter().flatten().for_each(|row| matches[row as usize] = true);
+        }
+        matches
     }
 
     /// Hashes of ids of which every matching record has at least one; `None` if records without an
@@ -211,6 +222,11 @@ impl Predicate {
                 let place = |field| Predicate::Field { field, test: test.clone() };
                 Predicate::Or(places_of(keys).map(place).collect()).simplify_for(fields)
             }
+            Predicate::Field { field: Field::OfPlainLog(field), test } => {
+                let inner = Predicate::Field { field: (**field).clone(), test: test.clone() };
+                let is_absent = are_spans() || inner.simplify_for(fields).is_nothing();
+                if is_absent { Predicate::NOTHING } else { self.clone() }
+            }
             Predicate::Field { field: Field::Within(within, keys), test }
                 if !fields.may_hold_within(*within, keys, matches!(test, FieldTest::Exists)) =>
             {
@@ -218,10 +234,8 @@ impl Predicate {
             }
             Predicate::Field {
                 field: Field::Any(keys) | Field::Attribute(keys) | Field::Resource(keys),
-                ..
-            } if !has(&fields.attributes, keys) && !has(&fields.resource, keys) => {
-                Predicate::NOTHING
-            }
+                test,
+            } if !fields.may_pass(keys, test.needs_text()) => Predicate::NOTHING,
             Predicate::Field { field: Field::Any(keys), test } if !has(&fields.resource, keys) => {
                 let known = keys
                     .iter()
@@ -406,6 +420,13 @@ pub enum FieldTest {
     Regex(#[serde(with = "wire::pattern")] Regex),
     /// Tested by words.
     Text(TextTest),
+}
+
+impl FieldTest {
+    /// Whether no number passes it.
+    fn needs_text(&self) -> bool {
+        matches!(self, FieldTest::Compare(_, literal) if literal.number.is_none())
+    }
 }
 
 /// A comparison operator.

@@ -1,10 +1,13 @@
-//! Caches one value for each shard, also after the shard is closed.
+//! Caches one value for each shard or segment, also after it is closed.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use lru::LruCache;
 use parking_lot::Mutex;
+
+use crate::ownership::is_compound_file;
+use crate::shard::CacheKey;
 
 /// The maximum number of cached shards, including those without a value.
 const SHARDS_MAX: usize = 16_384;
@@ -17,8 +20,8 @@ pub(crate) struct DerivedCache<T> {
 }
 
 struct Kept<T> {
-    /// By the path of the shard; none if it is known to have no value.
-    shards: LruCache<String, Option<Arc<T>>>,
+    /// None for a shard that is known to have no value.
+    shards: LruCache<CacheKey, Option<Arc<T>>>,
     bytes: usize,
 }
 
@@ -29,16 +32,16 @@ impl<T> DerivedCache<T> {
     }
 
     /// The cached result for a shard; none if it was not read yet.
-    pub(crate) fn get(&self, path: &str) -> Option<Option<Arc<T>>> {
-        self.kept.lock().shards.get(path).cloned()
+    pub(crate) fn get(&self, key: CacheKey) -> Option<Option<Arc<T>>> {
+        self.kept.lock().shards.get(&key).cloned()
     }
 
     /// Caches the value of a shard, or that it has none.
-    pub(crate) fn put(&self, path: &str, value: Option<Arc<T>>) {
+    pub(crate) fn put(&self, key: CacheKey, value: Option<Arc<T>>) {
         let bytes = |value: &Option<Arc<T>>| value.as_deref().map_or(0, self.bytes_of);
         let mut kept = self.kept.lock();
         kept.bytes += bytes(&value);
-        if let Some((_, before)) = kept.shards.push(path.to_owned(), value) {
+        if let Some((_, before)) = kept.shards.push(key, value) {
             kept.bytes -= bytes(&before);
         }
         while kept.bytes > self.bytes_max
@@ -48,13 +51,23 @@ impl<T> DerivedCache<T> {
         }
     }
 
-    /// Removes a shard.
+    /// Removes a shard with its segments.
     pub(crate) fn forget(&self, path: &str) {
         let mut kept = self.kept.lock();
-        if let Some(Some(value)) = kept.shards.pop(path) {
+        for value in remove_file(&mut kept.shards, path).into_iter().flatten() {
             kept.bytes -= (self.bytes_of)(&value);
         }
     }
+}
+
+/// Removes the values of a shard and of its segments.
+pub(super) fn remove_file<T>(cache: &mut LruCache<CacheKey, T>, path: &str) -> Vec<T> {
+    let file = CacheKey::of_file(path);
+    let keys: Vec<CacheKey> = match is_compound_file(path) {
+        true => cache.iter().map(|(key, _)| *key).filter(|key| key.is_in_file_of(&file)).collect(),
+        false => vec![file],
+    };
+    keys.iter().filter_map(|key| cache.pop(key)).collect()
 }
 
 #[cfg(test)]
@@ -63,22 +76,22 @@ mod tests {
 
     #[test]
     fn the_least_recently_used_is_evicted_at_the_limit() {
-        let bytes = 1_000;
+        let (bytes, key) = (1_000, CacheKey::of_file);
         let cache = DerivedCache::new(2 * bytes, |bytes: &usize| *bytes);
-        cache.put("one", Some(Arc::new(bytes)));
-        cache.put("two", Some(Arc::new(bytes)));
-        cache.put("none", None);
-        assert!(cache.get("one").is_some());
-        cache.put("three", Some(Arc::new(bytes)));
+        cache.put(key("one"), Some(Arc::new(bytes)));
+        cache.put(key("two"), Some(Arc::new(bytes)));
+        cache.put(key("none"), None);
+        assert!(cache.get(key("one")).is_some());
+        cache.put(key("three"), Some(Arc::new(bytes)));
         assert!(
-            cache.get("two").is_none()
-                && matches!(cache.get("none"), Some(None))
-                && cache.get("one").is_some()
+            cache.get(key("two")).is_none()
+                && matches!(cache.get(key("none")), Some(None))
+                && cache.get(key("one")).is_some()
         );
-        cache.put("one", Some(Arc::new(bytes)));
-        assert!(cache.get("three").is_some(), "cached twice, counted once");
+        cache.put(key("one"), Some(Arc::new(bytes)));
+        assert!(cache.get(key("three")).is_some(), "cached twice, counted once");
         cache.forget("one");
-        assert!(cache.get("one").is_none());
+        assert!(cache.get(key("one")).is_none());
         assert_eq!(cache.kept.lock().bytes, bytes);
     }
 }

@@ -3,7 +3,8 @@
 /// The location of a record, valid as long as its snapshot. Queries hold millions, so it is small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordPlace {
-    /// The number of the batch or shard, and in the lowest bit whether it is a shard.
+    /// In the lowest bit whether it is in a shard. Above it the number of the batch, or those of
+    /// the segment (8 bits) and the shard.
     source: u32,
     pub(super) row: u32,
 }
@@ -17,7 +18,9 @@ impl RecordPlace {
     pub(super) fn of(source: RecordSource, row: u32) -> RecordPlace {
         let source = match source {
             RecordSource::Memory(number) => (number as u32) << 1,
-            RecordSource::Shard(number) => (number as u32) << 1 | 1,
+            RecordSource::Shard(shard, segment) => {
+                (shard as u32) << 9 | u32::from(segment) << 1 | 1
+            }
         };
         RecordPlace { source, row }
     }
@@ -27,7 +30,7 @@ impl RecordPlace {
         if self.source & 1 == 0 {
             RecordSource::Memory(number)
         } else {
-            RecordSource::Shard(number)
+            RecordSource::Shard(number >> 8, number as u8)
         }
     }
 }
@@ -36,5 +39,6 @@ impl RecordPlace {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum RecordSource {
     Memory(usize),
-    Shard(usize),
+    /// The numbers of the shard and of its segment.
+    Shard(usize, u8),
 }

@@ -9,18 +9,21 @@ use lru::LruCache;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 
-use super::derived_cache::DerivedCache;
+use super::derived_cache::{DerivedCache, remove_file};
 use super::templates::RowTemplates;
 use crate::settings::StoreSettings;
-use crate::shard::{ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary};
+use crate::shard::{
+    CacheKey, Directory, ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary,
+};
 
 pub(crate) struct ShardCache {
     objects: Arc<dyn ObjectStore>,
-    open: Mutex<LruCache<String, Arc<ShardReader>>>,
+    open: Mutex<LruCache<CacheKey, Arc<ShardReader>>>,
     read: Arc<ReadCache>,
     /// The log templates of shards that a query read completely.
     pub(crate) templates: DerivedCache<RowTemplates>,
     summaries: DerivedCache<ShardSummary>,
+    directories: DerivedCache<Directory>,
     /// The maximum size in bytes of the records in one page of a response.
     pub(crate) page_bytes_max: usize,
     saw_lacking_terms: AtomicBool,
@@ -40,6 +43,10 @@ impl ShardCache {
                 settings.block_cache_bytes_max / 2,
                 ShardSummary::memory_bytes,
             ),
+            directories: DerivedCache::new(
+                settings.block_cache_bytes_max / 2,
+                Directory::memory_bytes,
+            ),
             page_bytes_max: settings.page_bytes_max,
             saw_lacking_terms: AtomicBool::new(false),
         }
@@ -52,7 +59,8 @@ impl ShardCache {
 
     /// Closes a shard.
     pub(crate) fn close(&self, path: &str) {
-        self.open.lock().pop(path);
+        remove_file(&mut self.open.lock(), path);
+        self.directories.forget(path);
         self.templates.forget(path);
         self.summaries.forget(path);
     }
@@ -62,17 +70,36 @@ impl ShardCache {
         &self,
         meta: &ShardMeta,
     ) -> Result<Option<Arc<ShardSummary>>, ShardError> {
-        if let Some(known) = self.summaries.get(&meta.path) {
+        if let Some(known) = self.summaries.get(meta.cache_key()) {
             return Ok(known);
         }
         let summary = self.get(meta)?.summary()?.map(Arc::new);
-        self.summaries.put(&meta.path, summary.clone());
+        self.summaries.put(meta.cache_key(), summary.clone());
         Ok(summary)
     }
 
-    /// The open shard.
+    pub(crate) fn objects(&self) -> &dyn ObjectStore {
+        self.objects.as_ref()
+    }
+
+    /// Whether the directory of a compound shard needs no read.
+    pub(crate) fn has_directory(&self, shard: &ShardMeta) -> bool {
+        self.directories.get(shard.cache_key()).is_some()
+    }
+
+    /// The directory of a compound shard.
+    pub(crate) fn directory(&self, shard: &ShardMeta) -> Result<Arc<Directory>, ShardError> {
+        if let Some(known) = self.directories.get(shard.cache_key()).flatten() {
+            return Ok(known);
+        }
+        let directory = Arc::new(Directory::read(self.objects.clone(), shard)?);
+        self.directories.put(shard.cache_key(), Some(directory.clone()));
+        Ok(directory)
+    }
+
+    /// The open segment.
     pub(crate) fn get(&self, meta: &ShardMeta) -> Result<Arc<ShardReader>, ShardError> {
-        if let Some(reader) = self.open.lock().get(&meta.path) {
+        if let Some(reader) = self.open.lock().get(&meta.cache_key()) {
             return Ok(reader.clone());
         }
         // Opened outside the lock: two threads may open the same shard at once, which costs little.
@@ -82,7 +109,7 @@ impl ShardCache {
             self.read.clone(),
         )?);
         self.saw_lacking_terms.fetch_or(reader.lacks_terms(), Ordering::Relaxed);
-        self.open.lock().put(meta.path.clone(), reader.clone());
+        self.open.lock().put(meta.cache_key(), reader.clone());
         Ok(reader)
     }
 }

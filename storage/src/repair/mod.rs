@@ -3,8 +3,10 @@
 //! repeated; an intact folder is not changed.
 
 mod cluster;
+mod examine;
 mod log;
 mod plan;
+mod saved_rows;
 #[cfg(test)]
 mod tests;
 
@@ -12,28 +14,28 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use object_store::{ObjectMeta, ObjectStore};
 
 use crate::catalog::{
     CatalogCopy, Checkpoint, FlushCommit, JOURNAL_SUFFIX, RecoveredCatalog, TombstoneRow,
     with_suffix, write_catalog,
 };
-use crate::check::{list, read_whole};
+use crate::check::list;
 use crate::compaction::ShardName;
 use crate::disk::{Disk, FolderLock, LocalDisk, exists};
 use crate::id_index::{VerifiedRuns, run_file};
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
-use crate::local_object_store::{DurableLocalStore, is_lost, spell_as_known};
+use crate::local_object_store::{DurableLocalStore, spell_as_known};
 use crate::metadata::DocumentKey;
-use crate::model::{RecordId, Tenant, UnixNanos};
+use crate::model::{RecordId, UnixNanos};
 use crate::ownership::{NestedPlaces, shard_file_name, shard_name, system_name};
-use crate::shard::{FlushIdSet, ShardError, ShardMeta, VerifiedShard, verify_shard};
-use crate::side_by_side;
+use crate::read::snapshot::Summarizer;
+use crate::shard::{FlushIdSet, ShardMeta};
 use crate::store::open::{self, OpenError};
 use crate::wal::{AcceptedRequest, PostponedFolder, SeqNo};
+use examine::Examiner;
 use log::{LoggedFrames, flushed_before};
-use plan::{IntactShard, QuarantinedShard, examine_shard, without_copies};
+use plan::{IntactShard, QuarantinedShard, without_copies};
 
 pub use cluster::repair_cluster;
 
@@ -56,8 +58,13 @@ pub struct RepairReport {
     pub rows: u64,
 }
 
-/// Repairs a data folder that no process has open. With `dry_run` it only reports the steps.
-pub fn repair(folder: &Path, dry_run: bool) -> Result<RepairReport, OpenError> {
+/// Repairs a data folder that no process has open. With `dry_run` it only reports the steps. With
+/// a summarizer, a shard whose rollups do not match its records counts as damaged.
+pub fn repair(
+    folder: &Path,
+    dry_run: bool,
+    summarizer: Option<Summarizer>,
+) -> Result<RepairReport, OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(LocalDisk);
     let objects: Arc<dyn ObjectStore> =
         Arc::new(DurableLocalStore::new(disk.clone(), folder.to_owned()));
@@ -68,6 +75,7 @@ pub fn repair(folder: &Path, dry_run: bool) -> Result<RepairReport, OpenError> {
         folder,
         disk: disk.as_ref(),
         objects,
+        summarizer,
         report: RepairReport { dry_run, ..RepairReport::default() },
     };
     repair.run(&mut listed)?;
@@ -92,6 +100,7 @@ struct Repair<'a> {
     own: PathBuf,
     disk: &'a dyn Disk,
     objects: Arc<dyn ObjectStore>,
+    summarizer: Option<Summarizer>,
     report: RepairReport,
 }
 
@@ -198,7 +207,9 @@ impl Repair<'_> {
         log: &LoggedFrames,
         id_index: Option<&VerifiedRuns>,
     ) -> Result<RepairPlan, OpenError> {
-        let (sound, mut quarantined) = examine_listed(&self.objects, listed, old)?;
+        let (objects, summarizer) = (self.objects.as_ref(), self.summarizer);
+        let examiner = Examiner { objects, summarizer, dry_run: self.report.dry_run };
+        let (sound, mut quarantined) = examiner.listed(listed, old)?;
         let ignored = ignored_shards(listed, &sound, &quarantined);
         let (kept, copies) = without_copies(sound, old);
         let flushed = self.flushed(&kept, &quarantined, old, log);
@@ -390,11 +401,12 @@ impl Repair<'_> {
             "moved {} to {SYSTEM_DIR}/{place}: {}",
             quarantined.path, quarantined.why
         ));
-        if !quarantined.is_copy {
+        if let Some(lost) =
+            quarantined.rows.lost(&quarantined.path).filter(|_| !quarantined.is_copy)
+        {
             self.report.losses.push(format!(
-                "queries do not find the records of {} unless they are still in the log: \
-                     restore it from a backup",
-                quarantined.path
+                "queries do not find {lost} unless they are still in the log: restore it from a \
+                 backup"
             ));
         }
         if self.report.dry_run {
@@ -492,75 +504,6 @@ fn is_equal_to(old: &RecoveredCatalog, new: &FlushCommit) -> bool {
 fn unusable(action: &'static str, path: &Path) -> impl Fn(std::io::Error) -> OpenError {
     let path = path.to_owned();
     move |error| OpenError::Unusable { action, path: path.clone(), error }
-}
-
-/// Verifies a shard's file and returns its content or its damage. An error means that it cannot
-/// be examined; it may be intact.
-fn examine(
-    objects: &dyn ObjectStore,
-    path: &str,
-) -> Result<Result<VerifiedShard, String>, OpenError> {
-    examine_bytes(path, read_whole(objects, path))
-}
-
-fn examine_bytes(
-    path: &str,
-    read: Result<Bytes, object_store::Error>,
-) -> Result<Result<VerifiedShard, String>, OpenError> {
-    let bytes = match read {
-        Err(error) if is_lost(&error) => return Ok(Err(error.to_string())),
-        Err(error) => {
-            return Err(OpenError::Shards(format!(
-                "{error}; nothing was changed: give this user read permission"
-            )));
-        }
-        Ok(bytes) => bytes,
-    };
-    match verify_shard(path, &bytes, None) {
-        Err(error @ ShardError::Newer(_)) => {
-            Err(OpenError::Shards(format!("shard {path} was {error}")))
-        }
-        examined => Ok(examined.map_err(|error| error.to_string())),
-    }
-}
-
-/// Verifies the listed shards that are needle's own: those of the old catalog, and those that are
-/// where needle writes them. Returns the intact ones and the damaged ones.
-fn examine_listed(
-    objects: &dyn ObjectStore,
-    listed: &[ObjectMeta],
-    old: &RecoveredCatalog,
-) -> Result<(Vec<IntactShard>, Vec<QuarantinedShard>), OpenError> {
-    let (mut sound, mut quarantined) = (Vec::new(), Vec::new());
-    let known: HashSet<&str> = old.shards.iter().map(|shard| shard.path.as_str()).collect();
-    let own = listed.iter().filter_map(|object| {
-        let path = object.location.as_ref();
-        let name = if known.contains(path) { shard_file_name(path) } else { shard_name(path) };
-        Some((path, name?, object.size))
-    });
-    let own: Vec<(&str, ShardName, u64)> = own.collect();
-    let read =
-        side_by_side::read(&own, |(.., bytes)| *bytes, |(path, ..)| read_whole(objects, path));
-    for (&(path, name, _), read) in read {
-        let examined = examine_bytes(path, read)?;
-        if !known.contains(path) && examined.as_ref().is_ok_and(|shard| is_moved(&shard.meta)) {
-            continue;
-        }
-        match examine_shard(path, name, examined, old) {
-            Ok(shard) => sound.push(shard),
-            Err(damaged) => quarantined.push(damaged),
-        }
-    }
-    Ok((sound, quarantined))
-}
-
-/// Whether a shard is in the folder of another tenant or signal, as after `cp -r default old`.
-fn is_moved(shard: &ShardMeta) -> bool {
-    let mut folders = shard.path.split('/');
-    // Earlier versions put `Shop` and `shop` into one folder where the file system ignores case.
-    let is_of_tenant = |tenant: Tenant| tenant.as_str().eq_ignore_ascii_case(shard.tenant.as_str());
-    !folders.next().and_then(Tenant::of_folder).is_some_and(is_of_tenant)
-        || folders.next() != Some(shard.signal.as_str())
 }
 
 /// The files that are named like shards, and belong neither to this folder nor to a place in it.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::saved_rows::SavedRows;
 use crate::catalog::RecoveredCatalog;
 use crate::compaction::ShardName;
 use crate::shard::{FlushIdSet, ShardMeta, VerifiedShard};
@@ -15,6 +16,8 @@ pub(super) struct IntactShard {
     records: Vec<(u64, u64)>,
     /// Whether the old catalog lists it.
     listed: bool,
+    /// Whether it was a segment of a damaged shard, which had replaced it.
+    is_saved: bool,
 }
 
 /// A shard that is moved to quarantine.
@@ -26,6 +29,14 @@ pub(super) struct QuarantinedShard {
     /// Whether its records are also in other shards.
     pub(super) is_copy: bool,
     pub(super) flush_ids: FlushIdSet,
+    pub(super) rows: SavedRows,
+}
+
+impl QuarantinedShard {
+    pub(super) fn damaged(path: &str, name: ShardName, why: String) -> QuarantinedShard {
+        let (path, flush_ids) = (path.to_owned(), FlushIdSet::default());
+        QuarantinedShard { path, name, why, is_copy: false, flush_ids, rows: SavedRows::default() }
+    }
 }
 
 /// Examines the content of a shard's file. An error is the reason why it cannot stay.
@@ -34,18 +45,11 @@ pub(super) fn examine_shard(
     name: ShardName,
     examined: Result<VerifiedShard, String>,
     old: &RecoveredCatalog,
-) -> Result<IntactShard, QuarantinedShard> {
-    let leaving = |why: String| QuarantinedShard {
-        path: path.to_owned(),
-        name,
-        why,
-        is_copy: false,
-        flush_ids: FlushIdSet::default(),
-    };
+) -> Result<IntactShard, String> {
     let known = old.shards.iter().find(|shard| shard.path == path);
-    let VerifiedShard { mut meta, faults, records, .. } = examined.map_err(leaving)?;
+    let VerifiedShard { mut meta, faults, records, .. } = examined?;
     if let Some(fault) = faults.first() {
-        return Err(leaving(fault.clone()));
+        return Err(fault.clone());
     }
     if let Some(known) = known {
         // Shards of the first version do not list their flushes.
@@ -61,16 +65,17 @@ pub(super) fn examine_shard(
             ..known.clone()
         } == meta;
         if known.footer != meta.footer && !same {
-            return Err(leaving(
-                "its footer matches neither the checksum nor the values in the catalog".to_owned(),
-            ));
+            return Err(
+                "its footer matches neither the checksum nor the values in the catalog".into()
+            );
         }
     }
     let ranges = records
         .chunk_by(|one, next| one + 1 == *next)
         .map(|range| (range[0], range[range.len() - 1]))
         .collect();
-    Ok(IntactShard { meta, name, records: ranges, listed: known.is_some() && old.is_sound })
+    let listed = known.is_some() && old.is_sound;
+    Ok(IntactShard { meta, name, records: ranges, listed, is_saved: false })
 }
 
 /// Separates shards that stay from copies: sources of a merge, or the same shard in two places.
@@ -99,7 +104,7 @@ pub(super) fn without_copies(
             kept.iter().find(|other| shard.is_copy_of(other)).map(|other| other.meta.path.clone());
         let taken = shard.records.iter().filter(|range| overlaps(&numbers, **range)).count();
         let why = match newer {
-            _ if replaced.contains(shard.meta.path.as_str()) => {
+            _ if !shard.is_saved && replaced.contains(shard.meta.path.as_str()) => {
                 Some("it was replaced by others".to_owned())
             }
             Some(newer) => Some(format!("its records are in {newer}")),
@@ -114,6 +119,7 @@ pub(super) fn without_copies(
                     why,
                     is_copy: true,
                     flush_ids: shard.meta.flush_ids,
+                    rows: SavedRows::default(),
                 });
             }
             None => {
@@ -130,6 +136,10 @@ fn overlaps(numbers: &BTreeMap<u64, u64>, (first, last): (u64, u64)) -> bool {
 }
 
 impl IntactShard {
+    pub(super) fn saved(self) -> IntactShard {
+        IntactShard { is_saved: true, ..self }
+    }
+
     /// Whether its path differs from the one that it was written to.
     fn wrong_place(&self) -> bool {
         !self.meta.path.ends_with(&format!("/{}.parquet", self.meta.id))

@@ -26,12 +26,12 @@ fn shards(folder: &Path) -> Vec<String> {
 }
 
 fn assert_sound(folder: &Path, when: &str) {
-    let report = check(folder).unwrap();
+    let report = check(folder, None).unwrap();
     let damage: Vec<_> =
         report.findings.iter().filter(|finding| finding.kind == FindingKind::Damage).collect();
     assert!(damage.is_empty(), "{when}: {damage:?}");
     assert_eq!(
-        repair(folder, false).unwrap().steps,
+        repair(folder, false, None).unwrap().steps,
         Vec::<String>::new(),
         "{when}: nothing is left to do"
     );
@@ -47,7 +47,7 @@ fn remove_catalog(folder: &Path) {
 async fn an_intact_folder_is_not_changed() {
     let (folder, _) = filled().await;
     let before = files(folder.path());
-    assert_eq!(repair(folder.path(), false).unwrap().steps, Vec::<String>::new());
+    assert_eq!(repair(folder.path(), false, None).unwrap().steps, Vec::<String>::new());
     let mut after = files(folder.path());
     after.insert("_needle/lock".to_owned(), before["_needle/lock"].clone());
     assert!(after == before);
@@ -66,9 +66,9 @@ async fn a_lost_catalog_is_rebuilt_and_no_record_is_lost_or_duplicated() {
             .into_iter()
             .for_each(|bytes| std::fs::write(folder.path().join(CATALOG), bytes).unwrap());
         let before = files(folder.path());
-        let would = repair(folder.path(), true).unwrap();
+        let would = repair(folder.path(), true, None).unwrap();
         assert!(files(folder.path()) == before && !would.steps.is_empty(), "{would:?}");
-        let did = repair(folder.path(), false).unwrap();
+        let did = repair(folder.path(), false, None).unwrap();
         assert_eq!(did.losses.len(), 1, "{did:?}");
         assert_sound(folder.path(), "after a lost catalog");
         let store = open(folder.path());
@@ -91,7 +91,7 @@ async fn a_duplicate_of_a_logged_request_is_recognised_after_a_repair() {
     store.flush().await.unwrap();
     drop(store);
     remove_catalog(folder.path());
-    repair(folder.path(), false).unwrap();
+    repair(folder.path(), false, None).unwrap();
     let store = open(folder.path());
     assert_eq!(store.append(incoming("10 req-1 once")).await.unwrap().deduplicated, 1);
     assert_eq!(everything(&store), ["once"]);
@@ -106,7 +106,7 @@ async fn a_damaged_shard_is_quarantined_and_restored_from_the_log_if_possible() 
         let mut bytes = std::fs::read(&file).unwrap();
         bytes[500] ^= 1;
         std::fs::write(&file, &bytes).unwrap();
-        let report = repair(folder.path(), false).unwrap();
+        let report = repair(folder.path(), false, None).unwrap();
         assert!(report.steps.iter().any(|step| step.contains(&path)), "{report:?}");
         assert!(!file.exists());
         assert!(
@@ -133,7 +133,7 @@ async fn a_merged_shard_and_its_sources_count_once() {
     drop(reading);
     assert_eq!(shards(folder.path()).len(), 4, "the merged shards still exist");
     remove_catalog(folder.path());
-    let report = repair(folder.path(), false).unwrap();
+    let report = repair(folder.path(), false, None).unwrap();
     assert_eq!(report.shards, 1, "{report:?}");
     assert_eq!(
         files(folder.path()).keys().filter(|path| path.starts_with("_needle/copies")).count(),
@@ -162,8 +162,8 @@ async fn an_older_catalog_gets_the_later_shards() {
     std::fs::write(folder.path().join(CATALOG), catalog).unwrap();
     // Without the log, only the shards have the records.
     std::fs::remove_dir_all(folder.path().join("_needle/wal")).unwrap();
-    assert!(!check(folder.path()).unwrap().is_sound());
-    repair(folder.path(), false).unwrap();
+    assert!(!check(folder.path(), None).unwrap().is_sound());
+    repair(folder.path(), false, None).unwrap();
     assert_sound(folder.path(), "after an old backup");
     assert_eq!(everything(&open(folder.path())), expected);
 }
@@ -175,7 +175,7 @@ async fn a_repair_that_was_interrupted_between_two_catalogs_is_repeated() {
     std::fs::write(with_suffix(&path, "-wal"), "a journal of the old one").unwrap();
     std::fs::rename(&path, folder.path().join("_needle/catalog.db.1.old")).unwrap();
     std::fs::write(with_suffix(&path, ".new"), "half of a new one").unwrap();
-    repair(folder.path(), false).unwrap();
+    repair(folder.path(), false, None).unwrap();
     assert!(
         folder.path().join("_needle/catalog.db.1.old-wal").exists(),
         "no SQLite log is left for the new catalog"
@@ -219,7 +219,7 @@ async fn shards_missing_from_an_old_catalog_are_reported_until_it_is_repaired() 
         .unwrap();
     assert_eq!(stranger.coverage.failures, Vec::<String>::new(), "it is not the stranger's");
     drop(store);
-    repair(folder.path(), false).unwrap();
+    repair(folder.path(), false, None).unwrap();
     assert_sound(folder.path(), "after a repair");
     assert_eq!(everything(&open(folder.path())), expected);
 }
@@ -237,7 +237,7 @@ async fn deleted_records_are_not_restored_from_the_log() {
     drop(store);
     let shard = folder.path().join(&shards(folder.path())[0]);
     std::fs::write(&shard, "damaged").unwrap();
-    let report = repair(folder.path(), false).unwrap();
+    let report = repair(folder.path(), false, None).unwrap();
     assert!(
         report.losses.iter().any(|loss| loss.contains("restore it from a backup")),
         "{report:?}"
@@ -254,13 +254,13 @@ async fn a_catalog_of_a_newer_version_is_not_changed_and_a_damaged_format_number
     };
     change("create table later (one integer) strict; pragma user_version = 99");
     let before = files(folder.path());
-    let refusal = repair(folder.path(), false).unwrap_err().to_string();
+    let refusal = repair(folder.path(), false, None).unwrap_err().to_string();
     assert!(refusal.contains("install the newer version"), "{refusal}");
     let mut after = files(folder.path());
     after.insert("_needle/lock".to_owned(), before["_needle/lock"].clone());
     assert!(after == before);
     change("drop table later");
-    repair(folder.path(), false).unwrap();
+    repair(folder.path(), false, None).unwrap();
     assert_sound(folder.path(), "after a damaged number");
     assert_eq!(everything(&open(folder.path())), expected);
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use arrow::array::StringArray;
 use bytes::{Buf, Bytes};
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _};
+use object_store::{GetOptions, ObjectStore};
 use parquet::column::page::Page;
 use parquet::errors::ParquetError;
 use parquet::file::reader::{ChunkReader, Length};
@@ -21,7 +21,7 @@ use tantivy::directory::{
 };
 
 use super::checksums::BlockChecksums;
-use super::footer::FooterRegion;
+use super::meta::ShardMeta;
 use super::read_cache::ReadCache;
 use super::store_failure;
 use crate::model::Record;
@@ -32,6 +32,8 @@ use crate::scan_threads::wait_for;
 pub(crate) struct ShardFile {
     objects: Arc<dyn ObjectStore>,
     path: Path,
+    /// Where the shard begins in its object.
+    offset: u64,
     bytes: u64,
     tail_offset: u64,
     /// The page indexes and the footer: read once, with one request.
@@ -59,19 +61,21 @@ impl ShardFile {
     /// Reads and verifies the footer region.
     pub(super) fn open(
         objects: Arc<dyn ObjectStore>,
-        path: Path,
-        bytes: u64,
-        tail: FooterRegion,
+        meta: &ShardMeta,
         cache: Arc<ReadCache>,
     ) -> io::Result<ShardFile> {
+        let (path, bytes, tail) = (Path::from(meta.path.as_str()), meta.bytes, meta.footer);
         let offset = tail.offset.min(bytes);
         let start = (offset.div_ceil(STEP_BEFORE_TAIL_BYTES).saturating_sub(STEPS_BEFORE_TAIL))
             * STEP_BEFORE_TAIL_BYTES;
-        let mut before = wait_for(objects.get_range(&path, start..bytes))
-            .map_err(|error| store_failure::note(error, objects.as_ref(), &path, bytes))?;
+        let whole = meta.offset..meta.offset + bytes;
+        let wanted = whole.start + start..whole.end;
+        // Nobody needs all of a compound shard.
+        let within = if meta.is_compound() { wanted.clone() } else { whole };
+        let mut before = get_within(objects.as_ref(), &path, wanted, within)?;
         let read = before.split_off(before.len().min((offset - start) as usize));
         if crc32fast::hash(&read) != tail.crc32 {
-            return Err(damaged(&path, tail.offset));
+            return Err(damaged(&path, meta.offset + tail.offset));
         }
         // Copied, so that the footer does not keep the other bytes in memory.
         let read = Bytes::copy_from_slice(&read);
@@ -80,6 +84,7 @@ impl ShardFile {
         Ok(ShardFile {
             objects,
             path,
+            offset: meta.offset,
             bytes,
             tail_offset: tail.offset,
             tail: read,
@@ -186,22 +191,42 @@ impl ShardFile {
         {
             return Ok(within(found));
         }
-        let read = wait_for(self.objects.get_ranges(&self.path, std::slice::from_ref(&whole)))
-            .map_err(|error| {
-                store_failure::note(error, self.objects.as_ref(), &self.path, self.bytes)
-            })?;
+        let (stored, end) = (self.offset + whole.start..self.offset + whole.end, self.end());
+        let read = wait_for(self.objects.get_ranges(&self.path, &[stored]))
+            .map_err(|error| store_failure::note(error, self.objects.as_ref(), &self.path, end))?;
         let read = read
             .into_iter()
             .next()
             .ok_or_else(|| io::Error::other(format!("{}: the read returned nothing", self.path)))?;
         if let Some(offset) = blocks.damaged(whole.start, &read) {
-            return Err(damaged(&self.path, offset));
+            return Err(damaged(&self.path, self.offset + offset));
         }
         if cached && keep {
             self.cache.keep_blocks(self.number, blocks.block_bytes, first, &read);
         }
         Ok(within(read))
     }
+
+    fn end(&self) -> u64 {
+        self.offset + self.bytes
+    }
+}
+
+/// Tells a cache which part of an object the next reads are in, so that it reads ahead only there.
+#[derive(Clone, Debug)]
+pub(crate) struct ReadWithin(pub(crate) Range<u64>);
+
+/// Reads the first of several ranges in one part of an object.
+pub(super) fn get_within(
+    objects: &dyn ObjectStore,
+    path: &Path,
+    range: Range<u64>,
+    part: Range<u64>,
+) -> io::Result<Bytes> {
+    let (mut options, end) = (GetOptions::new().with_range(Some(range)), part.end);
+    options.extensions.insert(ReadWithin(part));
+    wait_for(async { objects.get_opts(path, options).await?.bytes().await })
+        .map_err(|error| store_failure::note(error, objects, path, end))
 }
 
 fn damaged(path: &Path, offset: u64) -> io::Error {

@@ -2,16 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::executor::block_on;
-use object_store::memory::InMemory;
-use object_store::{ObjectStore, ObjectStoreExt as _};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::file::metadata::{PageIndexPolicy, RowGroupMetaData};
 
 use super::checksums::BlockChecksums;
+use super::compound::Directory;
 use super::footer::FooterRegion;
 use super::meta::ShardMeta;
 use super::parquet_metadata::footer_entry;
@@ -22,7 +19,7 @@ use crate::disk::{Disk, LocalDisk};
 use crate::model::{RecordId, Signal, Tenant, UnixNanos};
 
 /// The content of a shard's file.
-#[derive(Clone, Debug, serde::Serialize)]
+#[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct ShardReport {
     /// The file.
     pub path: PathBuf,
@@ -49,13 +46,17 @@ pub struct ShardReport {
     /// The flushes in it.
     #[serde(rename = "origins")]
     pub flush_ids: String,
+    /// The number of shards that it contains, or 1.
+    pub segments: usize,
+    /// The files of its rollups: name and bytes.
+    pub rollups: Vec<(String, u64)>,
     /// The number of row groups.
     pub row_groups: usize,
     /// Its columns, in order.
     pub columns: Vec<ColumnReport>,
     /// The parts of its index: name and bytes.
     pub index: Vec<(String, u64)>,
-    /// Words in the index.
+    /// Words in the index of each segment.
     pub words: u64,
     /// The number of frequent words, whose rows are not stored.
     pub words_frequent: u64,
@@ -107,6 +108,89 @@ fn read_file(path: &Path) -> std::io::Result<Bytes> {
 }
 
 fn report(path: &Path, bytes: Bytes) -> Result<ShardReport, ShardError> {
+    match Directory::of_file("", &bytes)? {
+        Some((shard, directory)) => report_compound(path, shard, &directory, &bytes),
+        None => report_segment(path, bytes),
+    }
+}
+
+fn report_compound(
+    path: &Path,
+    shard: ShardMeta,
+    directory: &Directory,
+    bytes: &Bytes,
+) -> Result<ShardReport, ShardError> {
+    let mut all = ShardReport {
+        path: path.to_owned(),
+        bytes: shard.bytes,
+        format: shard.format,
+        id: shard.id,
+        tenant: shard.tenant.as_str().to_owned(),
+        signal: shard.signal.as_str().to_owned(),
+        rows: shard.rows,
+        time_min: shard.time_min.0,
+        time_max: shard.time_max.0,
+        record_min: shard.record_min.0,
+        record_max: shard.record_max.0,
+        flush_ids: shard.flush_ids.to_string(),
+        tail_bytes: shard.bytes - shard.footer.offset,
+        tail_crc32: shard.footer.crc32,
+        damaged_blocks: directory.damaged_extents(bytes),
+        ..ShardReport::default()
+    };
+    for (name, file) in directory.rollups.iter().flat_map(|rollup| &rollup.files) {
+        // The files of one kind differ in what follows a slash.
+        add_bytes(&mut all.rollups, name.split('/').next().unwrap_or(name), file.bytes);
+    }
+    for segment in &directory.segments {
+        match report_segment(path, segment.bytes_in(bytes)) {
+            Ok(report) => all.add_segment(report, segment.offset),
+            Err(_) => all.damaged_blocks.push(segment.offset + segment.footer.offset),
+        }
+    }
+    all.damaged_blocks.sort_unstable();
+    Ok(all)
+}
+
+impl ShardReport {
+    fn add_segment(&mut self, segment: ShardReport, offset: u64) {
+        self.segments += 1;
+        self.row_groups += segment.row_groups;
+        self.words += segment.words;
+        self.words_frequent += segment.words_frequent;
+        self.page_entries += segment.page_entries;
+        self.tail_bytes += segment.tail_bytes;
+        self.blocks += segment.blocks;
+        self.damaged_blocks.extend(segment.damaged_blocks.iter().map(|block| offset + block));
+        self.index_failure = self.index_failure.take().or(segment.index_failure);
+        for (name, bytes) in segment.index {
+            // The files of tantivy begin with a random id.
+            let kind = name.split_once('.').filter(|(id, _)| id.len() == 32);
+            let kind = kind.map_or(name.clone(), |(_, ending)| format!("*.{ending}"));
+            add_bytes(&mut self.index, &kind, bytes);
+        }
+        for column in segment.columns {
+            let Some(sum) = self.columns.iter_mut().find(|it| it.name == column.name) else {
+                self.columns.push(column);
+                continue;
+            };
+            sum.bytes += column.bytes;
+            sum.encoded_bytes += column.encoded_bytes;
+            sum.pages += column.pages;
+            let new = column.encodings.into_iter().filter(|it| !sum.encodings.contains(it));
+            sum.encodings.extend(new.collect::<Vec<_>>());
+        }
+    }
+}
+
+fn add_bytes(parts: &mut Vec<(String, u64)>, name: &str, bytes: u64) {
+    match parts.iter_mut().find(|(known, _)| known == name) {
+        Some((_, sum)) => *sum += bytes,
+        None => parts.push((name.to_owned(), bytes)),
+    }
+}
+
+fn report_segment(path: &Path, bytes: Bytes) -> Result<ShardReport, ShardError> {
     let options = ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Required);
     let parquet = ArrowReaderMetadata::load(&bytes, options)?;
     let description: ShardDescription = footer_entry(&parquet, SHARD_KEY)?;
@@ -126,6 +210,8 @@ fn report(path: &Path, bytes: Bytes) -> Result<ShardReport, ShardError> {
         path: path.to_owned(),
         bytes: bytes.len() as u64,
         format: description.format,
+        segments: 1,
+        rollups: Vec::new(),
         row_groups: parquet.metadata().num_row_groups(),
         columns: columns(&parquet),
         index: parts.map(|file| (file.name.display().to_string(), file.bytes)).collect(),
@@ -162,9 +248,7 @@ pub(super) fn open(
         bytes.len() as u64,
         FooterRegion { offset: blocks.bytes, crc32: tail_crc32 },
     )?;
-    let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-    block_on(objects.put(&object_store::path::Path::from(meta.path.as_str()), bytes.into()))?;
-    ShardReader::open(objects, meta)
+    ShardReader::of_bytes(&meta, bytes)
 }
 
 /// The catalog's row of a shard, from its footer.
@@ -184,6 +268,7 @@ pub(super) fn read_meta(
             .find(|signal| signal.as_str() == description.signal)
             .ok_or_else(unknown)?,
         path: path.to_owned(),
+        offset: 0,
         time_min: UnixNanos(description.time_min),
         time_max: UnixNanos(description.time_max),
         record_min: RecordId(description.record_min),

@@ -3,9 +3,11 @@
 //!
 //! The file has the row groups first, then the files of one tantivy segment, then Parquet's footer,
 //! whose key-value metadata locates the index. In the index, the doc id is the row number.
+//! A [`compound`] shard contains several such files.
 
 mod checksums;
 mod column_layout;
+mod compound;
 mod dictionary_filter;
 mod file;
 mod fingerprint_index;
@@ -36,10 +38,15 @@ mod word_terms;
 mod write;
 
 pub(crate) use column_layout::{AgreeOnTypes, ColumnType};
+pub(crate) use compound::{
+    ColumnUnion, CompoundWriter, Directory, RollupEntry, RollupFiles, SEGMENTS_MAX,
+    intact_segments, pack, unpack,
+};
+pub(crate) use file::ReadWithin;
 pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
 pub use inspect::{ColumnReport, ShardReport};
-pub(crate) use meta::ShardMeta;
+pub(crate) use meta::{CacheKey, ShardMeta};
 pub(crate) use outliers::OutlierRows;
 pub(crate) use parquet_metadata::Page;
 pub(crate) use read::{Projection, RowVisitor, ShardReader};
@@ -47,7 +54,7 @@ pub(crate) use read_cache::ReadCache;
 pub(crate) use row_ranges::RowRanges;
 pub(crate) use store_failure::{ReadFault, classify_read};
 pub(crate) use summary::{SUMMARY_COLUMNS, ShardSummary};
-pub(crate) use verify::{VerifiedShard, verify_checksums, verify_shard};
+pub(crate) use verify::{VerifiedShard, read_verified, verify_checksums, verify_shard};
 pub(crate) use write::{build, build_with};
 
 /// The version of the shard format.

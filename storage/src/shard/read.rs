@@ -6,8 +6,10 @@ use std::sync::{Arc, OnceLock};
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{FieldRef, Schema};
-use object_store::ObjectStore;
-use object_store::path::Path;
+use bytes::Bytes;
+use futures::executor::block_on;
+use object_store::memory::InMemory;
+use object_store::{ObjectStore, ObjectStoreExt as _};
 use parquet::arrow::arrow_reader::{
     ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReader, RowGroups as _, RowSelection,
 };
@@ -60,7 +62,7 @@ const KEPT_ROWS_MAX: u64 = 32_768;
 /// instead of all texts of a shard whose index lacks terms.
 const UNSEARCHED_OF: u64 = 8;
 
-/// An open shard.
+/// An open shard that is not compound, or an open segment.
 pub(crate) struct ShardReader {
     pub(crate) meta: ShardMeta,
     file: ShardFile,
@@ -117,19 +119,20 @@ impl ShardReader {
         ShardReader::open_with(objects, meta, Arc::new(ReadCache::new(0)))
     }
 
+    /// Opens a shard whose bytes are in memory.
+    pub(crate) fn of_bytes(meta: &ShardMeta, bytes: Bytes) -> Result<ShardReader, ShardError> {
+        let objects = Arc::new(InMemory::new());
+        block_on(objects.put(&meta.path.as_str().into(), bytes.into()))?;
+        ShardReader::open(objects, ShardMeta { offset: 0, ..meta.clone() })
+    }
+
     /// Opens a shard with a cache that it shares with others.
     pub(crate) fn open_with(
         objects: Arc<dyn ObjectStore>,
         meta: ShardMeta,
         cache: Arc<ReadCache>,
     ) -> Result<ShardReader, ShardError> {
-        let mut file = ShardFile::open(
-            objects,
-            Path::from(meta.path.as_str()),
-            meta.bytes,
-            meta.footer,
-            cache,
-        )?;
+        let mut file = ShardFile::open(objects, &meta, cache)?;
         let options = ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Required);
         let parquet = ArrowReaderMetadata::load(&file, options)?;
         file.cover(footer_entry(&parquet, BLOCKS_KEY)?);

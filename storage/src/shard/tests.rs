@@ -47,6 +47,7 @@ pub(super) fn stored(signal: Signal, records: RecordBatch) -> (ShardMeta, Vec<u8
         tenant: Tenant::default(),
         signal,
         path: "shard.parquet".to_owned(),
+        offset: 0,
         time_min: built.time_min,
         time_max: built.time_max,
         record_min: built.record_min,

@@ -5,10 +5,14 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
+use object_store::ObjectStore;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::checksums::BlockChecksums;
+use super::compound::Directory;
+use super::file::get_within;
+use super::flush_ids::FlushIdSet;
 use super::footer::FooterRegion;
 use super::index::Candidates;
 use super::index_coverage::{
@@ -39,8 +43,8 @@ pub(crate) struct VerifiedShard {
     pub(crate) faults: Vec<String>,
     /// The ids of its records, ascending.
     pub(crate) records: Vec<u64>,
-    /// The hashes of all its ids, ascending and unique.
-    pub(crate) keys: Vec<IdHash>,
+    /// For each segment its flushes, and the hashes of all its ids, ascending and unique.
+    pub(crate) keys: Vec<(FlushIdSet, Vec<IdHash>)>,
 }
 
 /// Verifies a whole shard file. `known` is the footer region in the catalog; without it the footer
@@ -65,17 +69,65 @@ pub(crate) fn verify_shard(
         }
     }
     // Damaged bytes may make a decoder panic.
-    let examined = catch_unwind(AssertUnwindSafe(|| examine_parts(path, bytes)));
-    examined
+    let examining = || match Directory::of_file(path, bytes)? {
+        Some((meta, directory)) => Ok(examine_compound(meta, &directory, bytes)),
+        None => examine_parts(path, bytes),
+    };
+    catch_unwind(AssertUnwindSafe(examining))
         .unwrap_or_else(|_| Err(ShardError::Form("its bytes make the decoder panic".to_owned())))
 }
 
+fn examine_compound(meta: ShardMeta, directory: &Directory, bytes: &Bytes) -> VerifiedShard {
+    let mut all = VerifiedShard { meta, faults: Vec::new(), records: Vec::new(), keys: Vec::new() };
+    for listed in &directory.segments {
+        let faults = match verify_shard(&listed.path, &listed.bytes_in(bytes), Some(listed.footer))
+        {
+            Ok(VerifiedShard { meta, mut faults, records, keys }) => {
+                // Shards of the first version do not list their flushes.
+                let flush_ids = listed.flush_ids.clone();
+                if **listed != (ShardMeta { offset: listed.offset, flush_ids, ..meta }) {
+                    faults.push("it differs from its entry in the directory".to_owned());
+                }
+                all.records.extend(records);
+                all.keys.extend(keys.into_iter().map(|(_, it)| (listed.flush_ids.clone(), it)));
+                faults
+            }
+            Err(error) => vec![error.to_string()],
+        };
+        let located = |fault| format!("the segment that begins at byte {}: {fault}", listed.offset);
+        all.faults.extend(faults.into_iter().map(located));
+    }
+    let damaged = directory.damaged_extents(bytes);
+    if !damaged.is_empty() {
+        all.faults.push(format!("its records are followed by damaged parts, at bytes {damaged:?}"));
+    }
+    all.records.sort_unstable();
+    all
+}
+
+/// Reads a whole shard that is not compound, or a segment, and verifies its checksums.
+pub(crate) fn read_verified(
+    objects: &dyn ObjectStore,
+    shard: &ShardMeta,
+) -> Result<Bytes, ShardError> {
+    let whole = shard.offset..shard.offset + shard.bytes;
+    let bytes = get_within(objects, &shard.path.as_str().into(), whole.clone(), whole)?;
+    verify_checksums(&bytes, shard).map(|()| bytes)
+}
+
 /// Verifies the checksums of a whole shard file, and decodes no row.
-pub(crate) fn verify_checksums(bytes: &Bytes, footer: FooterRegion) -> Result<(), ShardError> {
-    let damaged = |offset| ShardError::Form(format!("it is damaged at byte {offset}"));
+pub(crate) fn verify_checksums(bytes: &Bytes, shard: &ShardMeta) -> Result<(), ShardError> {
+    let damaged =
+        |at: u64| ShardError::Form(format!("it is damaged at byte {}", shard.offset + at));
+    let footer = shard.footer;
     let parts = bytes.split_at_checked(footer.offset as usize);
     let parts = parts.filter(|(_, tail)| crc32fast::hash(tail) == footer.crc32);
     let (before, _) = parts.ok_or_else(|| damaged(footer.offset))?;
+    if let Some((_, directory)) = Directory::of_file("", bytes)? {
+        let mut segments = directory.segments.iter();
+        segments.try_for_each(|segment| verify_checksums(&segment.bytes_in(bytes), segment))?;
+        return directory.damaged_extents(bytes).first().map_or(Ok(()), |at| Err(damaged(*at)));
+    }
     let parquet = ArrowReaderMetadata::load(bytes, ArrowReaderOptions::new())?;
     let blocks: BlockChecksums = footer_entry(&parquet, BLOCKS_KEY)?;
     blocks.damaged(0, before).map_or(Ok(()), |offset| Err(damaged(offset)))
@@ -152,9 +204,9 @@ fn examine_rows(reader: &ShardReader, examined: &mut VerifiedShard) -> Result<()
     if examined.records.windows(2).any(|pair| pair[0] == pair[1]) {
         examined.faults.push("two of its rows have the same record id".to_owned());
     }
-    examined.keys = walk.keys;
-    examined.keys.sort_unstable();
-    examined.keys.dedup();
+    walk.keys.sort_unstable();
+    walk.keys.dedup();
+    examined.keys = vec![(examined.meta.flush_ids.clone(), walk.keys)];
     Ok(())
 }
 

@@ -21,6 +21,7 @@ use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
 use super::line_templates::{LineDescription, TemplateWriter};
+use super::meta::ShardMeta;
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
     BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer, sort_order,
@@ -45,7 +46,7 @@ const CHUNK_ROWS: usize = 4 * PAGE_ROWS;
 /// Further values are written without it.
 const DICTIONARY_BYTES_MAX: usize = 128 << 10;
 /// The footer counts fields and lists keys if there are at most this many.
-const KEYS_MAX: usize = 1_000;
+pub(super) const KEYS_MAX: usize = 1_000;
 
 /// A shard in memory that can be written to the object store.
 #[derive(Debug)]
@@ -62,7 +63,7 @@ pub(crate) struct BuiltShard {
 }
 
 /// The footer's description of the shard, from which the catalog can be rebuilt.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct ShardDescription {
     pub(super) format: u32,
     pub(super) id: String,
@@ -92,6 +93,29 @@ pub(super) struct ShardDescription {
     /// Whether the footer region has its own checksum.
     #[serde(default)]
     pub(super) tail_sum: bool,
+    /// Where the directory of a compound shard begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) directory: Option<u64>,
+}
+
+impl ShardDescription {
+    pub(super) fn of_compound(shard: &ShardMeta, directory: u64) -> ShardDescription {
+        ShardDescription {
+            format: shard.format,
+            id: shard.id.clone(),
+            tenant: shard.tenant.as_str().to_owned(),
+            signal: shard.signal.as_str().to_owned(),
+            rows: shard.rows,
+            time_min: shard.time_min.0,
+            time_max: shard.time_max.0,
+            record_min: shard.record_min.0,
+            record_max: shard.record_max.0,
+            flush_ids: shard.flush_ids.clone(),
+            tail_sum: true,
+            directory: Some(directory),
+            ..ShardDescription::default()
+        }
+    }
 }
 
 /// The location and the coverage of the index.
@@ -276,15 +300,12 @@ fn describe(
         record_min,
         record_max,
         flush_ids: flush_ids.clone(),
-        empty_columns: BTreeSet::new(),
-        request_keys: BTreeSet::new(),
-        general_keys: None,
-        lines: None,
         tail_sum: true,
+        ..ShardDescription::default()
     }
 }
 
-fn entry(key: &str, value: &impl Serialize) -> KeyValue {
+pub(super) fn entry(key: &str, value: &impl Serialize) -> KeyValue {
     KeyValue::new(
         key.to_owned(),
         serde_json::to_string(value).expect("the description has string keys only"),

@@ -19,7 +19,7 @@ use crate::metadata::{FolderMetadata, MetadataStore};
 use crate::metrics::Metrics;
 use crate::model::{IdTerm, RecordId, Tenant};
 use crate::read::ShardCache;
-use crate::read::snapshot::{Snapshot, SnapshotPart};
+use crate::read::snapshot::{Snapshot, SnapshotPart, Summarizer};
 use crate::settings::StoreSettings;
 use crate::wal::{RawRequest, SharedDecoder};
 use accounting::{AccountLabels, RecordAccounting};
@@ -95,7 +95,7 @@ impl std::fmt::Debug for Store {
 
 impl Store {
     /// Opens a data folder on the local disk with the system clock, and replays the records that
-    /// are not flushed.
+    /// are not flushed. Its rollups get no files.
     pub fn open(
         settings: &StoreSettings,
         decode: SharedDecoder,
@@ -106,16 +106,18 @@ impl Store {
             decode,
             Arc::new(LocalDisk),
             Arc::new(SystemClock::default()),
+            None,
             metrics,
         )
     }
 
-    /// Opens a data folder with the caller's disk and clock.
+    /// Opens a data folder with the caller's disk, clock and summarizer.
     pub fn open_with(
         settings: &StoreSettings,
         decode: SharedDecoder,
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
+        summarizer: Option<Summarizer>,
         metrics: &mut Registry,
     ) -> Result<Arc<Store>, OpenError> {
         settings.check().map_err(OpenError::Settings)?;
@@ -123,7 +125,7 @@ impl Store {
         let accounting = RecordAccounting::default();
         metrics.register_collector(Box::new(accounting.clone()));
         let metrics = Metrics::register(metrics);
-        let opened = open::recover(settings, &decode, &disk, clock, &metrics)?;
+        let opened = open::recover(settings, &decode, &disk, clock, summarizer, &metrics)?;
         let replay_bytes = opened.replay.as_ref().map_or(0, Replay::bytes);
         let is_short = replay_bytes <= settings.blocking_replay_bytes_max;
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
@@ -140,6 +142,7 @@ impl Store {
         cluster: &ClusterSettings,
         peers: &PeerSettings,
         decode: SharedDecoder,
+        summarizer: Summarizer,
         registry: &mut Registry,
     ) -> Result<Arc<Store>, OpenError> {
         settings.check().map_err(OpenError::Settings)?;
@@ -151,7 +154,7 @@ impl Store {
         let node = Node::join(cluster, peers, &cache, decode, registry);
         let node = Arc::new(node?);
         let clock = Arc::new(SystemClock::default());
-        let opened = cluster::open(&node, settings, lock, &disk, clock, &metrics)?;
+        let opened = cluster::open(&node, settings, lock, &disk, clock, summarizer, &metrics)?;
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
         let threads = start_threads(&shared)?;
         Ok(Arc::new(Store { shared, node: Some(node), threads: Mutex::new(threads) }))

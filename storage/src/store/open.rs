@@ -27,6 +27,7 @@ use crate::memtable::{DataGap, StoreState};
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::ownership::{UnfinishedCopy, shard_name};
+use crate::read::snapshot::Summarizer;
 use crate::settings::{Durability, StoreSettings};
 use crate::shard::ShardMeta;
 use crate::store::local::OneMachine;
@@ -189,6 +190,7 @@ pub(crate) fn recover(
     decode: &SharedDecoder,
     disk: &Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
+    summarizer: Option<Summarizer>,
     metrics: &Metrics,
 ) -> Result<OpenedStore, OpenError> {
     let own = settings.data.join(SYSTEM_DIR);
@@ -215,6 +217,7 @@ pub(crate) fn recover(
         merge_bytes_max: settings.merge_bytes_max as u64,
         numbers: Arc::new(LocalNumbers::new(next_flush_id)),
         id_index,
+        summarizer,
     };
 
     let shards = catalog.shards()?;

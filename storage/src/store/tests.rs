@@ -622,6 +622,7 @@ async fn tenants_whose_names_differ_only_in_case_are_separate_on_every_file_syst
             Arc::new(decode),
             disk,
             clock,
+            None,
             &mut Registry::default(),
         )
         .unwrap()

@@ -118,6 +118,7 @@ impl Servers {
             decode,
             disk.clone(),
             Arc::new(SystemClock::default()),
+            None,
             &mut registry,
         )
         .unwrap();

@@ -24,6 +24,22 @@ impl Pipeline<'_> {
         stacker::grow(STEPS_STACK_BYTES, || Planner::new(self, inputs).table())
     }
 
+    /// What the first step computes, if the caller could do that without reading records.
+    pub fn wanted_totals(&self, inputs: Inputs<'_>) -> Option<WantedTotals> {
+        Planner::new(self, inputs).wanted_totals()
+    }
+
+    /// The same as [`Pipeline::table`], from the rows for [`Pipeline::wanted_totals`].
+    pub fn table_of_totals(
+        &self,
+        inputs: Inputs<'_>,
+        totals: Vec<TotalsRow>,
+    ) -> Result<(Rows, Vec<String>), SqlError> {
+        let mut planner = Planner::new(self, inputs);
+        planner.totals = Some(totals);
+        stacker::grow(STEPS_STACK_BYTES, || planner.table())
+    }
+
     /// Passes the result of steps that end in records to `take`, and returns notes on it.
     pub fn records(
         &self,

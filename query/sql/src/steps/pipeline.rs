@@ -1,6 +1,7 @@
 //! Defines what steps run on, and what they return.
 
 use jiff::tz::TimeZone;
+use needle_storage::TimeBuckets;
 use needle_storage::model::{RecordId, UnixNanos, Value};
 use needle_storage::predicate::Predicate;
 
@@ -34,6 +35,41 @@ pub struct Inputs<'a> {
     pub executor: &'a Executor,
     /// The journeys of the records.
     pub journeys: &'a dyn JourneySource,
+}
+
+/// An aggregation of the number of records and of percentiles of their durations.
+#[derive(Clone, Debug)]
+pub struct WantedTotals {
+    /// What it groups by.
+    pub by: TotalsBy,
+    /// Its groups by time.
+    pub buckets: TimeBuckets,
+    /// Its percentiles, each from 0 to 1.
+    pub shares: Vec<f64>,
+}
+
+/// The field that records are grouped by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TotalsBy {
+    /// None.
+    Nothing,
+    /// The service.
+    Service,
+    /// The name of a span. That of a log is another field.
+    Operation,
+}
+
+/// The records of one group and one bucket.
+#[derive(Clone, Debug)]
+pub struct TotalsRow {
+    /// The value of the field.
+    pub value: String,
+    /// The number of the bucket.
+    pub bucket: usize,
+    /// The number of records.
+    pub count: u64,
+    /// The percentile for each share; none without durations.
+    pub percentiles_ns: Vec<Option<f64>>,
 }
 
 /// Which records of a result are wanted.

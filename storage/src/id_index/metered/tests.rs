@@ -122,6 +122,7 @@ impl TestStore {
                 Arc::new(decode),
                 disk,
                 clock,
+                None,
                 &mut Registry::default(),
             )
             .unwrap(),

@@ -234,7 +234,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The column of levels as the sources wrote them.
-    pub(crate) fn severity_texts(&self) -> Option<DictionaryView<'a>> {
+    pub fn severity_texts(&self) -> Option<DictionaryView<'a>> {
         self.severity_text
     }
 
@@ -264,7 +264,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// The keys of attributes that are stored only in the column of request ids.
-    pub(crate) fn request_keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn request_keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.request_id_key.into_iter().flat_map(|keys| keys.values().iter().flatten())
     }
 
@@ -279,7 +279,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// Whether a row may have an attribute with this key, other than its first request id.
-    pub(crate) fn has_attribute(&self, key: &str) -> bool {
+    pub fn has_attribute(&self, key: &str) -> bool {
         let is_in = |map: GeneralColumn<'_>| {
             memchr::memmem::find(map.keys.value_data(), key.as_bytes()).is_some()
         };

@@ -6,6 +6,7 @@ use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
 
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use super::segments::Segment;
 use super::top_k::PendingHit;
 use super::{Coverage, PLACE_COLUMNS, ReadError, Snapshot};
 use crate::read::record_place::RecordSource;
@@ -152,18 +153,12 @@ impl Snapshot {
     ) -> Result<(), ReadError> {
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
-        for (number, shard) in
-            self.shards.iter().enumerate().filter(|(_, shard)| shard.record_max >= from)
-        {
-            coverage.note(
-                shard,
-                scan.shard(
-                    &self.cache,
-                    shard,
-                    &mut SinceCollector { from, source: RecordSource::Shard(number), hits },
-                    &|| false,
-                ),
-            )?;
+        let mut candidates = self.candidates(None);
+        candidates.shards.retain(|shard| self.shards[*shard].record_max >= from);
+        let segments = self.segments(&candidates, coverage)?;
+        for Segment { source, meta } in segments.iter().filter(|it| it.meta.record_max >= from) {
+            let mut sink = SinceCollector { from, source: *source, hits };
+            coverage.note(meta, scan.shard(&self.cache, meta, &mut sink, &|| false))?;
         }
         Ok(())
     }

@@ -16,9 +16,12 @@ use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, matching_among, without,
 };
 
+use super::field_values::{
+    ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
+};
 use super::scan::{RowNumbers, RowSink};
 use super::sweep::Total;
-use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
+use super::{ReadError, Snapshot, TIME_COLUMNS, overlaps};
 
 /// Two sets of records to compare.
 #[derive(Clone, Debug)]
@@ -33,87 +36,6 @@ pub struct RecordSets {
     pub end: Option<UnixNanos>,
 }
 
-/// The number of selected records, and of those in the baseline.
-pub type SelectedAndBaseline = [u64; 2];
-
-/// The values of all fields.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FieldComparison {
-    /// Every field that occurs in a record.
-    pub fields: BTreeMap<ComparedPlace, ComparedField>,
-    /// The number of all records.
-    pub records: SelectedAndBaseline,
-    /// Whether there were more fields than the limit.
-    pub more: bool,
-    /// What was read.
-    pub coverage: Coverage,
-}
-
-impl FieldComparison {
-    /// The comparison of the selected records of two comparisons that have no baseline.
-    pub fn of_both(mut selected: FieldComparison, baseline: FieldComparison) -> FieldComparison {
-        selected.records[1] = baseline.records[0];
-        selected.more |= baseline.more;
-        selected.coverage.add_failures(baseline.coverage.failures);
-        for (place, other) in baseline.fields {
-            let field = selected.fields.entry(place).or_default();
-            field.present[1] = other.present[0];
-            field.skip_reason = field.skip_reason.max(other.skip_reason);
-            field.bytes += other.bytes;
-            for (value, [count, _]) in other.values {
-                field.values.entry(value).or_default()[1] = count;
-            }
-            if field.skip_reason.is_some() {
-                field.values.clear();
-            }
-        }
-        selected
-    }
-}
-
-/// The location of a field.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ComparedPlace {
-    /// The signal: log or span.
-    Signal,
-    /// A column.
-    Column(&'static str),
-    /// An attribute of the record, with this key.
-    Attribute(String),
-    /// An attribute of the resource.
-    Resource(String),
-}
-
-/// The values of one field.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ComparedField {
-    /// Records that have the field.
-    pub present: SelectedAndBaseline,
-    /// The number of records for each value; empty if the field was skipped.
-    pub values: HashMap<String, SelectedAndBaseline, ahash::RandomState>,
-    /// Why the field was skipped, if it was.
-    pub skip_reason: Option<SkipReason>,
-    /// Length of all values, in bytes.
-    pub bytes: usize,
-}
-
-/// Why the values of a field are not counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SkipReason {
-    /// There are too many, or they are too long.
-    TooMany,
-    /// They are request ids.
-    Ids,
-}
-
-/// A field with more values than this is skipped: it is a measurement, or nearly unique.
-pub(super) const VALUES_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
-/// A field whose values take more bytes is skipped, too.
-const VALUES_BYTES_MAX: usize = 64 << 10;
-/// The limit for the values of all fields together; a field that exceeds it is skipped.
-const ALL_VALUES_MAX: usize = 256 << 10;
-/// The maximum number of fields.
-const FIELDS_MAX: usize = 2_000;
 const PENDING_RESOURCES_MAX: usize = 8_192;
 /// The set of the lengths that an integer may have as text.
 const INTEGER_LENGTHS: u64 = (2 << "-9223372036854775808".len()) - 2;
@@ -155,20 +77,18 @@ impl Snapshot {
         let columns = columns.with(&field_columns()).without(&unread);
         let mut sink = ComparisonCollector::new(comparison, needs_time);
         let coverage = self.sweep(&either, columns, cancelled, &mut sink)?;
-        sink.add_resources();
-        Ok(FieldComparison { coverage, ..sink.compared })
+        Ok(FieldComparison { coverage, ..sink.finish() })
     }
 }
 
 /// Counts the rows of a scan.
 #[derive(Clone)]
-struct ComparisonCollector<'c> {
+pub(super) struct ComparisonCollector<'c> {
     comparison: &'c RecordSets,
     /// Whether the set of a record depends on its time. Then the time of each row is read.
     needs_time: bool,
     facets: Vec<(&'static str, Facet)>,
-    all_values: usize,
-    compared: FieldComparison,
+    counts: ValueCounts,
     /// The lengths of the request ids in the current batch. Values of other lengths are no ids.
     id_lengths: u64,
     /// Records by resource, which are not in `compared` yet. Most batches have the same resources.
@@ -176,35 +96,25 @@ struct ComparisonCollector<'c> {
 }
 
 impl<'c> ComparisonCollector<'c> {
-    fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
+    pub(super) fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
         ComparisonCollector {
             comparison,
             needs_time,
             facets: compared_fields(),
-            all_values: 0,
-            compared: FieldComparison::default(),
+            counts: ValueCounts::default(),
             id_lengths: 0,
             resources: IndexMap::default(),
         }
     }
 
+    pub(super) fn finish(mut self) -> FieldComparison {
+        self.add_resources();
+        self.counts.finish()
+    }
+
     /// Adds the counts of other records.
     fn add_part(&mut self, part: ComparisonCollector<'_>) {
-        for side in 0..2 {
-            self.compared.records[side] += part.compared.records[side];
-        }
-        for (place, field) in part.compared.fields {
-            field.skip_reason.into_iter().for_each(|why| self.leave_out(&place, why));
-            for side in 0..2 {
-                match field.skip_reason {
-                    Some(_) => self.add(place.clone(), "", side, field.present[side]),
-                    None => {
-                        let values = field.values.iter().map(|(value, it)| (value, it[side]));
-                        self.add_all(place.clone(), values, side);
-                    }
-                }
-            }
-        }
+        self.counts.add_counts(&part.counts.compared);
         for (json, counts) in part.resources {
             let known = self.resources.entry(json).or_default();
             (0..2).for_each(|side| known[side] += counts[side]);
@@ -220,7 +130,7 @@ impl<'c> ComparisonCollector<'c> {
     }
 
     /// Counts the rows within the time range, for each set that they are in.
-    fn count(&mut self, view: &RecordsView<'_>, rows: Vec<u32>) {
+    pub(super) fn count(&mut self, view: &RecordsView<'_>, rows: Vec<u32>) {
         self.id_lengths = view
             .array(column::REQUEST_ID)
             .map_or(0, |ids| lengths_in(ids.as_string()) & !length_bit(0));
@@ -234,8 +144,13 @@ impl<'c> ComparisonCollector<'c> {
         for (side, rows) in
             [selected, baseline].iter().enumerate().filter(|(_, rows)| !rows.is_empty())
         {
-            self.compared.records[side] += rows.len() as u64;
-            self.add(ComparedPlace::Signal, view.signal.of_record(), side, rows.len() as u64);
+            self.counts.compared.records[side] += rows.len() as u64;
+            self.counts.add(
+                ComparedPlace::Signal,
+                view.signal.of_record(),
+                side,
+                rows.len() as u64,
+            );
             self.count_columns(view, rows, side);
             let set = RowSet::of(rows, view.len());
             view.attribute_columns().iter().for_each(|own| self.count_own(own, view, &set, side));
@@ -270,7 +185,7 @@ impl<'c> ComparisonCollector<'c> {
             FacetValues::of(Some(facet), view).count(rows, &mut number_of, &mut add);
             let count_of = |number: u32| counts.get(number as usize).copied().unwrap_or(0);
             let values = numbers.into_iter().map(|(value, number)| (value, count_of(number)));
-            self.add_all(ComparedPlace::Column(name), values, side);
+            self.counts.add_all(ComparedPlace::Column(name), values, side);
         }
     }
 
@@ -292,16 +207,16 @@ impl<'c> ComparisonCollector<'c> {
         };
         let is_id = |row| own.get(row).is_some_and(|value| is_request_id(value, view, row));
         if lengths & self.id_lengths != 0 && present.set_indices().any(is_id) {
-            self.leave_out(&place, SkipReason::Ids);
+            self.counts.leave_out(&place, SkipReason::Ids);
         }
-        if self.is_left_out(&place) {
-            return self.add(place, "", side, present.count_set_bits() as u64);
+        if self.counts.is_left_out(&place) {
+            return self.counts.add(place, "", side, present.count_set_bits() as u64);
         }
         let counts = match own.values {
             AttributeValues::Dictionary(texts) => {
                 let is_value = |text| !ColumnValue::Text(ValueKind::String, text).is_null();
                 let values = rows.count_texts(texts).filter(|(text, _)| is_value(*text));
-                return self.add_all(place, values, side);
+                return self.counts.add_all(place, values, side);
             }
             AttributeValues::Text(texts) => count_equal(&present, |row| texts.value(row)),
             AttributeValues::Int(numbers) => count_equal(&present, |row| numbers.value(row)),
@@ -313,7 +228,7 @@ impl<'c> ComparisonCollector<'c> {
         let values = counts.into_iter().filter_map(|(row, count)| {
             Some((own.get(row).filter(|value| !value.is_null())?.text(), count))
         });
-        self.add_all(place, values, side);
+        self.counts.add_all(place, values, side);
     }
 
     /// Counts the attributes whose values are stored as request ids.
@@ -322,8 +237,8 @@ impl<'c> ComparisonCollector<'c> {
             view.request_id_keys().into_iter().flat_map(|keys| rows.count_texts(keys))
         {
             let place = ComparedPlace::Attribute(key.to_owned());
-            self.leave_out(&place, SkipReason::Ids);
-            self.add(place, "", side, count);
+            self.counts.leave_out(&place, SkipReason::Ids);
+            self.counts.add(place, "", side, count);
         }
     }
 
@@ -338,15 +253,10 @@ impl<'c> ComparisonCollector<'c> {
         for (key, values) in by_key {
             let place = ComparedPlace::Attribute(key.to_owned());
             if values.iter().any(|(row, value)| is_request_id(*value, view, *row)) {
-                self.leave_out(&place, SkipReason::Ids);
+                self.counts.leave_out(&place, SkipReason::Ids);
             }
-            self.add_all(place, values.iter().map(|(_, value)| (value.text(), 1)), side);
+            self.counts.add_all(place, values.iter().map(|(_, value)| (value.text(), 1)), side);
         }
-    }
-
-    /// Whether only the records with this field are counted, and not its values.
-    fn is_left_out(&self, place: &ComparedPlace) -> bool {
-        self.compared.fields.get(place).is_some_and(|field| field.skip_reason.is_some())
     }
 
     /// Each resource is parsed once, however many rows have it.
@@ -373,58 +283,15 @@ impl<'c> ComparisonCollector<'c> {
                     continue;
                 }
                 for (side, count) in counts.into_iter().enumerate() {
-                    self.add(ComparedPlace::Resource(key.clone()), &value.text(), side, count);
+                    self.counts.add(
+                        ComparedPlace::Resource(key.clone()),
+                        &value.text(),
+                        side,
+                        count,
+                    );
                 }
             }
         }
-    }
-
-    fn leave_out(&mut self, place: &ComparedPlace, why: SkipReason) {
-        let Some(field) = self.field(place.clone()) else { return };
-        let given_back = field.leave_out(why);
-        self.all_values -= given_back;
-    }
-
-    fn field(&mut self, place: ComparedPlace) -> Option<&mut ComparedField> {
-        if self.compared.fields.len() >= FIELDS_MAX && !self.compared.fields.contains_key(&place) {
-            self.compared.more = true;
-            return None;
-        }
-        Some(self.compared.fields.entry(place).or_default())
-    }
-
-    fn add(&mut self, place: ComparedPlace, value: &str, side: usize, count: u64) {
-        self.add_all(place, [(value, count)].into_iter(), side);
-    }
-
-    /// Adds values of one field, each with its number of records.
-    fn add_all(
-        &mut self,
-        place: ComparedPlace,
-        values: impl Iterator<Item = (impl AsRef<str>, u64)>,
-        side: usize,
-    ) {
-        let mut values = values.filter(|(_, count)| *count > 0).peekable();
-        let mut all_values = self.all_values;
-        let Some(field) = values.peek().and_then(|_| self.field(place)) else { return };
-        for (value, count) in values {
-            let value = value.as_ref();
-            field.present[side] += count;
-            if let Some(counts) = field.values.get_mut(value) {
-                counts[side] += count;
-            } else if field.skip_reason.is_none()
-                && all_values < ALL_VALUES_MAX
-                && field.values.len() < VALUES_MAX
-                && field.bytes + value.len() <= VALUES_BYTES_MAX
-            {
-                field.bytes += value.len();
-                field.values.entry(value.to_owned()).or_default()[side] = count;
-                all_values += 1;
-            } else {
-                all_values -= field.leave_out(SkipReason::TooMany);
-            }
-        }
-        self.all_values = all_values;
     }
 }
 
@@ -485,16 +352,6 @@ fn length_bit(bytes: usize) -> u64 {
     1 << bytes.min(63)
 }
 
-impl ComparedField {
-    /// Stops counting the values of a field; returns how many it had. The reason `Ids` takes
-    /// precedence over `TooMany`, because it is more precise.
-    fn leave_out(&mut self, why: SkipReason) -> usize {
-        self.skip_reason = self.skip_reason.max(Some(why));
-        self.bytes = 0;
-        std::mem::take(&mut self.values).len()
-    }
-}
-
 impl<'c> Total for ComparisonCollector<'c> {
     type Part = ComparisonCollector<'c>;
 
@@ -505,17 +362,17 @@ impl<'c> Total for ComparisonCollector<'c> {
     fn empty_part(&self) -> Self::Part {
         let mut part = ComparisonCollector::new(self.comparison, self.needs_time);
         // The values of these fields need not be counted again.
-        for (place, field) in &self.compared.fields {
-            field.skip_reason.into_iter().for_each(|why| part.leave_out(place, why));
+        for (place, field) in &self.counts.compared.fields {
+            field.skip_reason.into_iter().for_each(|why| part.counts.leave_out(place, why));
         }
         part
     }
 
     fn bytes_of(part: &Self::Part) -> Option<usize> {
         const VALUE_BYTES: usize = 64;
-        let values = part.compared.fields.values().map(|field| field.bytes);
+        let values = part.counts.compared.fields.values().map(|field| field.bytes);
         let texts: usize = values.chain(part.resources.keys().map(String::len)).sum();
-        (!part.compared.more).then_some(texts + part.all_values * VALUE_BYTES)
+        (!part.counts.compared.more).then_some(texts + part.counts.all_values * VALUE_BYTES)
     }
 
     fn merge(&mut self, part: Self::Part) {

@@ -1,5 +1,7 @@
 //! Tells what a scan has read, and what it has not.
 
+use std::collections::BTreeSet;
+
 use super::ReadError;
 use super::scan::ScanError;
 use crate::model::UnixNanos;
@@ -31,7 +33,9 @@ pub enum CoveredTime {
 impl Coverage {
     /// The number of unreadable shards. (Other failures concern the log.)
     pub fn shards_failed(&self) -> usize {
-        self.failures.iter().filter(|failure| failure.starts_with(SHARD_FAILURE)).count()
+        let shards = self.failures.iter().filter_map(|failure| failure.strip_prefix(SHARD_FAILURE));
+        // Each damaged segment of a shard has its own failure.
+        shards.filter_map(|failure| failure.split(' ').next()).collect::<BTreeSet<_>>().len()
     }
 
     /// Adds the coverage of another scan of the same shards.

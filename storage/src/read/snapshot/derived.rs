@@ -141,7 +141,7 @@ impl Snapshot {
         columns: &RequiredColumns,
         read: &mut dyn FnMut(&[DerivedRow]) -> Result<Coverage, ReadError>,
     ) -> Result<Coverage, ReadError> {
-        let mut coverage = self.without_searching(&[]);
+        let mut coverage = self.coverage_of_parts();
         let mut read_chunk = |mut chunk: Vec<DerivedRow>| {
             chunk.sort_by_key(|row| row.record_id);
             coverage.add_failures(read(&chunk)?.failures);

@@ -2,7 +2,7 @@
 
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordsView, UnixNanos};
-use crate::shard::ShardReader;
+use crate::shard::{ShardMeta, ShardReader};
 
 use super::overlaps;
 use super::scan::{RowNumbers, RowSink};
@@ -24,6 +24,14 @@ impl Total for Fields {
 
     fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.wants(time_min, time_max)
+    }
+
+    fn take_compound(&mut self, shard: &ShardMeta, fields: &FieldCounts) -> bool {
+        let is_taken = self.bounds_suffice(shard.time_min, shard.time_max);
+        if is_taken {
+            self.counts.add_all(fields.clone());
+        }
+        is_taken
     }
 
     fn empty_part(&self) -> Self::Part {

@@ -106,7 +106,7 @@ impl TimeBuckets {
         TimeBuckets { first: UnixNanos::MIN, width_ns: u64::MAX, count: 1 };
 
     /// The bucket of a time.
-    pub(super) fn of(&self, time: UnixNanos) -> usize {
+    pub fn of(&self, time: UnixNanos) -> usize {
         let at = time.0.saturating_sub(self.first.0) / self.width_ns;
         usize::try_from(at).unwrap_or(usize::MAX).min(self.count - 1)
     }

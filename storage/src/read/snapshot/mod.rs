@@ -5,12 +5,16 @@ mod column_scan;
 mod compare;
 mod coverage;
 mod derived;
+mod field_profiles;
+mod field_values;
 mod fields;
 mod histogram;
 mod parts;
 mod places;
 mod recording;
+mod rollups;
 mod scan;
+mod segments;
 mod staged_filter;
 mod sweep;
 mod table;
@@ -30,24 +34,29 @@ use super::shard_cache::ShardCache;
 use crate::id_index::{MeteredIdIndex, keys_of};
 use crate::memtable::{MemBatch, ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
-use crate::model::{IdHash, IdTerm, Record, RecordId, Signal, Tenant, UnixNanos, column};
+use crate::model::{IdTerm, Record, RecordId, Signal, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
 use column_scan::{RowVisitor, TimeBounded};
-pub use compare::{
-    ComparedField, ComparedPlace, FieldComparison, RecordSets, SelectedAndBaseline, SkipReason,
-};
+pub use compare::RecordSets;
 pub use coverage::{Coverage, CoveredTime};
 pub use derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
+pub use field_profiles::{FieldProfile, GroupsOfRows};
+pub use field_values::{
+    ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
+};
 use fields::Fields;
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
 pub use places::{IdScan, PlacedRowVisitor};
+pub(crate) use rollups::summarize;
+pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::{Scan, ScanOrder};
+use segments::Segment;
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
 
@@ -308,17 +317,10 @@ impl Snapshot {
     ) -> Result<(Vec<PendingHit>, bool, Coverage), ReadError> {
         let (mut nearest, mut coverage) = (TopK::new(search), self.coverage_of_parts());
         // The earlier the result is full, the fewer sources are read.
-        let mut sources = self.sources_of(&search.predicate);
-        let order = if search.ascending {
-            sources.sort_by_key(|source| self.bounds_of(*source).0);
-            ScanOrder::Oldest
-        } else {
-            sources.sort_by_key(|source| std::cmp::Reverse(self.bounds_of(*source).1));
-            ScanOrder::Newest
-        };
+        let order = if search.ascending { ScanOrder::Oldest } else { ScanOrder::Newest };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
         let scan = Scan::new(&search.predicate, columns, &self.tombstones, order);
-        self.scan_sources(&scan, &sources, cancelled, &mut nearest, &mut coverage)?;
+        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, &mut nearest, &mut coverage)?;
         let (hits, more) = nearest.finish();
         Ok((hits, more, coverage))
     }
@@ -378,8 +380,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         take: &mut dyn FnMut(Record, Option<RecordPlace>),
     ) -> Result<Coverage, ReadError> {
-        let searched = self.shards_with(&keys_of(terms));
-        let mut coverage = self.without_searching(&searched);
+        let mut coverage = self.coverage_of_parts();
         let mut left = outline.whole_max as u64;
         for (number, batch) in self.batches.iter().enumerate() {
             let mut rows: Vec<usize> = self.memory_rows_with(batch, terms).collect();
@@ -400,11 +401,11 @@ impl Snapshot {
                 take(reader.record(row), (!whole).then_some(place));
             }
         }
-        for number in searched {
+        let searched = self.candidates(Some(&keys_of(terms)));
+        for Segment { source, meta: shard } in &self.segments(&searched, &mut coverage)? {
             if cancelled() {
                 return Err(ReadError::Cancelled);
             }
-            let shard = &self.shards[number];
             let attributes = outline.attributes(shard.signal);
             let columns = RequiredColumns::of_outline(attributes);
             let read = scan::guarded(&self.cache, shard, &mut |reader| {
@@ -417,14 +418,13 @@ impl Snapshot {
                     let mut records =
                         if whole { view.reader() } else { view.outline_reader(attributes) };
                     for (local, row) in numbers.iter().enumerate() {
-                        let place = RecordPlace::of(RecordSource::Shard(number), *row);
+                        let place = RecordPlace::of(*source, *row);
                         take(records.record(local), (!whole).then_some(place));
                     }
                     Ok(!cancelled())
                 })
             });
             coverage.note(shard, read)?;
-            coverage.shards_searched += 1;
         }
         Ok(coverage)
     }
@@ -449,10 +449,9 @@ impl Snapshot {
             let rows = self.memory_rows_with(batch, terms);
             count += rows.filter(|row| !is_later(view.record_id(*row))).count() as u64;
         }
-        let mut coverage = Coverage { shards_searched: self.shards.len(), ..self.coverage() };
-        for shard in
-            self.shards_with(&keys_of(terms)).into_iter().map(|number| &self.shards[number])
-        {
+        let mut coverage = self.coverage_of_parts();
+        let searched = self.segments(&self.candidates(Some(&keys_of(terms))), &mut coverage);
+        for Segment { meta: shard, .. } in &searched.expect("nothing cancels it") {
             let later = if is_later(shard.record_max) {
                 ExcludedRecords::of(&is_later)
             } else {
@@ -465,27 +464,6 @@ impl Snapshot {
             coverage.note(shard, read).expect("nothing cancels it");
         }
         (count, coverage)
-    }
-
-    /// The shards that may have one of the keys, by latest time.
-    fn shards_with(&self, keys: &[IdHash]) -> Vec<usize> {
-        if self.shards.is_empty() {
-            Vec::new()
-        } else {
-            self.shards.not_ruled_out(&self.id_index.find(keys))
-        }
-    }
-
-    /// The shards with records that may match, judging by ids, by latest time.
-    fn shards_that_may_match(&self, predicate: &Predicate) -> Vec<usize> {
-        predicate
-            .required_keys()
-            .map_or_else(|| (0..self.shards.len()).collect(), |keys| self.shards_with(&keys))
-    }
-
-    /// The coverage when all shards except these are ruled out.
-    fn without_searching(&self, searched: &[usize]) -> Coverage {
-        Coverage { shards_searched: self.shards.len() - searched.len(), ..self.coverage() }
     }
 
     /// Rows of a batch in memory that have one of the ids and are not deleted, ascending.
@@ -608,17 +586,15 @@ impl Snapshot {
                         .into_iter()
                         .for_each(|(row, at)| records[at] = Some(reader.record(row as usize)));
                 }
-                RecordSource::Shard(number) => {
+                RecordSource::Shard(shard, segment) => {
                     wanted.sort_unstable();
                     let rows = RowRanges::of_rows(wanted.iter().map(|(row, _)| *row).collect());
-                    let shard = &self.shards[number];
-                    let read = scan::guarded(&self.cache, shard, &mut |reader| {
+                    self.read_segment((shard, segment), coverage, &mut |reader| {
                         reader.records(&rows, &mut |row, record| {
                             let at = wanted.partition_point(|(other, _)| *other < row);
                             records[wanted[at].1] = Some(record);
                         })
-                    });
-                    coverage.note(shard, read)?;
+                    })?;
                 }
             }
         }

@@ -1,9 +1,10 @@
 //! Splits the shards of a snapshot between the query nodes of a cluster.
 //!
-//! The *owner* of a shard is the node with the highest hash of shard and node (rendezvous hashing).
-//! So a node reads the same shards for every query and has them in its cache, and a new node takes
-//! over only its share.
+//! The *owner* of a segment is the node with the highest hash of segment and node (rendezvous
+//! hashing). So a node reads the same segments for every query and has them in its cache, and a new
+//! node takes over only its share.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -31,18 +32,18 @@ impl Snapshot {
 
     /// The number of records in the shards that a scan may read.
     pub fn scanned_rows(&self, scan: &TableScan) -> u64 {
-        self.scanned(scan).map(|shard| shard.rows).sum()
+        self.scanned(scan).iter().map(|segment| segment.rows).sum()
     }
 
-    /// For each node, the shards of a scan that it owns.
+    /// For each node, the segments of a scan that it owns.
     pub fn split(&self, scan: &TableScan, nodes: &[&str]) -> Vec<SnapshotPart> {
         let tombstones = self.tombstones.iter().cloned().collect();
         let mut parts = vec![SnapshotPart { shards: Vec::new(), tombstones }; nodes.len()];
         for shard in self.scanned(scan) {
-            let seed = XxHash3_64::oneshot(shard.path.as_bytes());
+            let seed = XxHash3_64::oneshot_with_seed(shard.offset, shard.path.as_bytes());
             let rank = |node: &usize| XxHash3_64::oneshot_with_seed(seed, nodes[*node].as_bytes());
             let owner = (0..nodes.len()).max_by_key(rank).expect("there is a node");
-            parts[owner].shards.push(shard.clone());
+            parts[owner].shards.push(shard);
         }
         parts
     }
@@ -60,14 +61,27 @@ impl Snapshot {
 
     /// The coverage when all parts were read.
     pub fn coverage_of_parts(&self) -> Coverage {
-        self.without_searching(&[])
+        Coverage { shards_searched: self.shards.len(), ..self.coverage() }
     }
 
-    fn scanned(&self, scan: &TableScan) -> impl Iterator<Item = &Arc<ShardMeta>> {
+    /// The segments that a scan may read. A shard whose directory cannot be read is listed whole,
+    /// so that its scan reports it.
+    fn scanned(&self, scan: &TableScan) -> Vec<Arc<ShardMeta>> {
         let (start, end) = (scan.start.unwrap_or(UnixNanos::MIN), scan.end);
-        let shards = self.shards_that_may_match(&scan.predicate).into_iter();
-        shards
-            .map(|number| &self.shards[number])
-            .filter(move |shard| overlaps((shard.time_min, shard.time_max), start, end))
+        let is_wanted = |shard: &ShardMeta| overlaps((shard.time_min, shard.time_max), start, end);
+        let mut candidates = self.candidates(scan.predicate.required_keys().as_deref());
+        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
+        let mut whole: BTreeSet<usize> = candidates.shards.iter().copied().collect();
+        let (mut segments, unread) = (Vec::new(), &mut Coverage::default());
+        let listed =
+            self.for_each_directory(&candidates.shards, &|| false, unread, &mut |at, it| {
+                if let Some(directory) = it {
+                    whole.remove(&at);
+                    segments.extend(candidates.within(at, directory).into_iter().map(|it| it.meta));
+                }
+            });
+        listed.expect("nothing cancels it");
+        segments.retain(|segment| is_wanted(segment));
+        whole.into_iter().map(|shard| self.shards[shard].clone()).chain(segments).collect()
     }
 }

@@ -6,13 +6,14 @@ use std::ops::Range;
 use super::column_scan::ColumnScan;
 use super::recording::Recording;
 use super::scan::{self, RowNumbers, RowSink};
+use super::segments::{Candidates, Segment};
 use super::sweep::Total;
 use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::id_index::keys_of;
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
 use crate::predicate::{RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
-use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
+use crate::shard::{Projection, RowRanges, ShardError, ShardMeta, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
 const ROWS_PER_LOOKUP: u64 = 32;
@@ -143,15 +144,15 @@ impl Snapshot {
             .with(&TIME_COLUMNS)
             .with(look.columns)
             .with_attributes(look.attributes);
-        let searched = self.shards_for(look);
-        let mut coverage = Coverage { shards_searched: self.shards.len(), ..self.coverage() };
-        for number in searched {
-            let shard = &self.shards[number];
+        let mut coverage = self.coverage_of_parts();
+        let mut searched = self.segments(&self.shards_for(look), &mut coverage)?;
+        searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
+        for Segment { source, meta: shard } in &searched {
             let read = scan::guarded(&self.cache, shard, &mut |reader| {
                 let rows = self.candidates_for(look, reader)?;
                 reader.read(&rows, Projection::Columns(&columns), &mut |view, numbers| {
                     let rows = (0..view.len() as u32).filter(|row| is_wanted(view, *row));
-                    let places = (RecordSource::Shard(number), RowNumbers::Of(numbers));
+                    let places = (*source, RowNumbers::Of(numbers));
                     pass(view, &rows.collect::<Vec<_>>(), places, visit);
                     Ok(!cancelled())
                 })
@@ -164,16 +165,13 @@ impl Snapshot {
         Ok(coverage)
     }
 
-    fn shards_for(&self, look: &IdScan<'_>) -> Vec<usize> {
-        let is_wanted = |number: &usize| {
-            let shard = &self.shards[*number];
-            look.wants(shard.time_min, shard.time_max)
-        };
-        let all: Vec<usize> = (0..self.shards.len()).filter(is_wanted).collect();
-        if !look.prefers_index(all.iter().map(|number| self.shards[*number].rows).sum()) {
-            return all;
-        }
-        self.shards_with(&keys_of(look.terms)).into_iter().filter(is_wanted).collect()
+    fn shards_for(&self, look: &IdScan<'_>) -> Candidates {
+        let is_wanted = |shard: &ShardMeta| look.wants(shard.time_min, shard.time_max);
+        let rows = self.shards.iter().filter(|shard| is_wanted(shard)).map(|shard| shard.rows);
+        let keys = look.prefers_index(rows.sum()).then(|| keys_of(look.terms));
+        let mut candidates = self.candidates(keys.as_deref());
+        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
+        candidates
     }
 
     fn candidates_for(
@@ -210,21 +208,19 @@ impl Snapshot {
                         take(at, reader.record(place.row as usize));
                     }
                 }
-                RecordSource::Shard(number) => {
-                    let shard = &self.shards[number];
-                    let attributes = outline.attributes(shard.signal);
+                RecordSource::Shard(shard, segment) => {
+                    let attributes = outline.attributes(self.shards[shard].signal);
                     let columns = RequiredColumns::of_outline(attributes);
                     let rows = RowRanges::of_rows(run.iter().map(|place| place.row).collect());
                     let mut at = first;
-                    let read = scan::guarded(&self.cache, shard, &mut |reader| {
+                    self.read_segment((shard, segment), &mut coverage, &mut |reader| {
                         reader.read(&rows, Projection::Columns(&columns), &mut |view, _| {
                             let mut reader = view.outline_reader(attributes);
                             (0..view.len()).for_each(|row| take(at + row, reader.record(row)));
                             at += view.len();
                             Ok(!cancelled())
                         })
-                    });
-                    coverage.note(shard, read)?;
+                    })?;
                 }
             }
             first += run.len();

@@ -345,8 +345,15 @@ pub(super) fn guarded(
         }
         read(&reader)
     }));
+    unreadable_if_failed(attempt)
+}
+
+/// The outcome of a read that may have panicked.
+pub(super) fn unreadable_if_failed<T>(
+    attempt: std::thread::Result<Result<T, ShardError>>,
+) -> Result<T, ScanError> {
     match attempt {
-        Ok(Ok(())) => Ok(()),
+        Ok(Ok(read)) => Ok(read),
         Ok(Err(error)) => Err(ScanError::Unreadable(error.to_string())),
         Err(_) => Err(ScanError::Unreadable("its bytes make the decoder panic".to_owned())),
     }

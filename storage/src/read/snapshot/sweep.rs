@@ -1,21 +1,32 @@
-//! Reads the batches and shards of a scan on several threads.
+//! Reads the *sources* of a scan, which are batches and segments, on several threads.
 //!
 //! The result of a scan is a *total*. Another thread reads a source into a *part*, which is merged
 //! into the total in the order of the sources.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::scan::{RowSink, Scan, ScanError, ScanOrder, live};
+use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
+use super::segments::{Candidates, Segment};
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
+use crate::memtable::MemBatch;
 use crate::model::UnixNanos;
+use crate::model::field_stats::FieldCounts;
 use crate::predicate::{Predicate, RequiredColumns};
 use crate::read::record_place::RecordSource;
+use crate::read::table::ScanPartition;
 use crate::scan_threads;
+use crate::shard::ShardMeta;
 
 /// A scan reads so long by itself before it starts threads, which most scans do not need.
 const ALONE_MAX: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_millis(2) };
+/// A scan reads the directories of at most so many compound shards at a time. One that may stop
+/// early begins with one, and goes on in steps of this factor.
+const WAVE_COMPOUNDS_MAX: usize = if cfg!(test) { 2 } else { 64 };
+const WAVE_GROWTH: usize = 4;
 
 /// The result of a scan so far.
 pub(super) trait Total {
@@ -24,6 +35,11 @@ pub(super) trait Total {
 
     /// Whether a source with records between two times is needed. Once false, it stays so.
     fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool;
+    /// Accepts all records of a compound shard by the counts of their fields. False if its segments
+    /// must be read.
+    fn take_compound(&mut self, _shard: &ShardMeta, _fields: &FieldCounts) -> bool {
+        false
+    }
     fn empty_part(&self) -> Self::Part;
     /// The approximate memory of a part; none if it has reached a limit and cannot be merged.
     fn bytes_of(part: &Self::Part) -> Option<usize>;
@@ -31,8 +47,66 @@ pub(super) trait Total {
 }
 
 /// Reads a source into a total or a part, until the last argument cancels it.
-type Read<'a, T> =
-    dyn Fn(RecordSource, &mut T, &dyn Fn() -> bool) -> Result<(), ScanError> + Sync + 'a;
+type Read<'a, T> = dyn Fn(&Source, &mut T, &dyn Fn() -> bool) -> Result<(), ScanError> + Sync + 'a;
+
+/// Records that one thread reads. Until its directory is read, a compound shard is one segment.
+#[derive(Clone)]
+pub(super) enum Source {
+    Memory(usize, Arc<MemBatch>),
+    Segment(Segment),
+}
+
+impl Source {
+    /// Its earliest and its latest time.
+    pub(super) fn bounds(&self) -> (UnixNanos, UnixNanos) {
+        match self {
+            Source::Memory(_, batch) => (batch.time_min, batch.time_max),
+            Source::Segment(Segment { meta, .. }) => (meta.time_min, meta.time_max),
+        }
+    }
+
+    fn place(&self) -> RecordSource {
+        match self {
+            Source::Memory(at, _) => RecordSource::Memory(*at),
+            Source::Segment(segment) => segment.source,
+        }
+    }
+
+    fn shard(&self) -> Option<usize> {
+        match self.place() {
+            RecordSource::Memory(_) => None,
+            RecordSource::Shard(shard, _) => Some(shard),
+        }
+    }
+
+    fn is_compound(&self) -> bool {
+        matches!(self, Source::Segment(segment) if segment.meta.is_compound())
+    }
+
+    fn is_needed(&self, total: &mut impl Total) -> bool {
+        let (time_min, time_max) = self.bounds();
+        total.needs(time_min, time_max)
+    }
+}
+
+/// Which sources a scan reads.
+pub(super) struct Sources<'a> {
+    pub(super) predicate: &'a Predicate,
+    pub(super) candidates: Candidates,
+    pub(super) with_memory: bool,
+    pub(super) share: ScanPartition,
+    pub(super) order: ScanOrder,
+}
+
+impl Sources<'_> {
+    fn is_in_share(&self, source: &Source) -> bool {
+        let number = match source.place() {
+            RecordSource::Memory(at) => at,
+            RecordSource::Shard(shard, segment) => shard + usize::from(segment),
+        };
+        number % self.share.of == self.share.number
+    }
+}
 
 impl Snapshot {
     /// The same records, which scans read on the caller's thread only. They then call `cancelled`
@@ -70,7 +144,7 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
-        self.scan_sources(&scan, &self.sources_of(predicate), cancelled, total, &mut coverage)?;
+        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, total, &mut coverage)?;
         Ok(coverage)
     }
 
@@ -84,36 +158,35 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
-        for source in self.sources_of(predicate) {
-            self.note(&mut coverage, source, self.scan_source(&scan, source, sink, cancelled))?;
+        let mut candidates = self.candidates(predicate.required_keys().as_deref());
+        candidates.shards.retain(|shard| may_match(predicate, &self.shards[*shard]));
+        let segments = self.segments(&candidates, &mut coverage)?.into_iter().map(Source::Segment);
+        for source in self.memory_sources().chain(segments) {
+            note(&mut coverage, &source, self.scan_source(&scan, &source, sink, cancelled))?;
         }
         Ok(coverage)
     }
 
     /// The batches in memory, and the shards with records that may match.
-    pub(super) fn sources_of(&self, predicate: &Predicate) -> Vec<RecordSource> {
-        let shards = self.shards_that_may_match(predicate).into_iter().map(RecordSource::Shard);
-        let mut all: Vec<_> =
-            (0..self.batches.len()).map(RecordSource::Memory).chain(shards).collect();
-        if self.deadline.is_some() {
-            all.sort_by_key(|source| Reverse(self.bounds_of(*source).1));
-        }
-        all
+    pub(super) fn sources<'a>(&self, predicate: &'a Predicate, order: ScanOrder) -> Sources<'a> {
+        let candidates = self.candidates(predicate.required_keys().as_deref());
+        let share = ScanPartition { number: 0, of: 1 };
+        Sources { predicate, candidates, with_memory: true, share, order }
     }
 
-    /// The earliest and the latest time of a source.
-    pub(super) fn bounds_of(&self, source: RecordSource) -> (UnixNanos, UnixNanos) {
-        match source {
-            RecordSource::Memory(at) => (self.batches[at].time_min, self.batches[at].time_max),
-            RecordSource::Shard(at) => (self.shards[at].time_min, self.shards[at].time_max),
-        }
+    pub(super) fn sources_of<'a>(&self, scan: &Scan<'a>) -> Sources<'a> {
+        self.sources(scan.predicate, scan.sweep)
+    }
+
+    fn memory_sources(&self) -> impl Iterator<Item = Source> {
+        self.batches.iter().enumerate().map(|(at, batch)| Source::Memory(at, batch.clone()))
     }
 
     /// Passes the matching rows of some sources to a sink. Their failures go into the coverage.
     pub(super) fn scan_sources<T: Total<Part: RowSink> + RowSink>(
         &self,
         scan: &Scan<'_>,
-        sources: &[RecordSource],
+        sources: &Sources<'_>,
         cancelled: &dyn Fn() -> bool,
         total: &mut T,
         coverage: &mut Coverage,
@@ -122,80 +195,135 @@ impl Snapshot {
             &|source, total, cancelled| self.scan_source(scan, source, total, cancelled),
             &|source, part, cancelled| self.scan_source(scan, source, part, cancelled),
         );
-        self.read_sources((sources, scan.sweep), reads, cancelled, total, coverage)
+        self.read_sources(sources, reads, cancelled, total, coverage)
     }
 
     fn scan_source(
         &self,
         scan: &Scan<'_>,
-        source: RecordSource,
+        source: &Source,
         sink: &mut dyn RowSink,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
-        let (time_min, time_max) = self.bounds_of(source);
+        let (time_min, time_max) = source.bounds();
         if cancelled() {
             return Err(ScanError::Cancelled);
         } else if !sink.wants(time_min, time_max) {
             return Ok(());
         }
-        sink.begin(source);
+        sink.begin(source.place());
         match source {
-            RecordSource::Memory(at) => {
-                live(&self.batches[at], &self.tombstones, scan.predicate, cancelled, sink)
+            Source::Memory(_, batch) => {
+                live(batch, &self.tombstones, scan.predicate, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }
-            RecordSource::Shard(at) => scan.shard(&self.cache, &self.shards[at], sink, cancelled),
+            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
         }
     }
 
-    /// Reads some sources into a total, up to the deadline. They are in the order of the scan.
+    /// Reads some sources into a total, up to the deadline. It reads them in *waves*, each of which
+    /// begins with the directories of its compound shards.
     pub(super) fn read_sources<T: Total>(
         &self,
-        (sources, order): (&[RecordSource], ScanOrder),
+        sources: &Sources<'_>,
         reads: (&Read<'_, T>, &Read<'_, T::Part>),
         cancelled: &dyn Fn() -> bool,
         total: &mut T,
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
-        let sources = self.needed(sources, total);
-        let (current, is_late) = (Cell::new(0), Cell::new(false));
+        let mut rest = self.listed(sources, total).into_iter();
+        let (has_read, is_late) = (Cell::new(false), Cell::new(false));
         let stops = || {
-            let deadline = self.deadline.filter(|_| current.get() > 0);
+            let deadline = self.deadline.filter(|_| has_read.get());
             is_late.set(deadline.is_some_and(|deadline| Instant::now() >= deadline));
             cancelled() || is_late.get()
         };
-        let read = self.read_each(&sources, reads, &stops, total, &mut |at, outcome| {
-            self.note(coverage, sources[at], outcome)?;
-            current.set(at + 1);
-            Ok(())
-        });
-        if read.is_ok() || !is_late.get() || cancelled() {
-            return read;
+        let mut compounds = if sources.order == ScanOrder::Whole { WAVE_COMPOUNDS_MAX } else { 1 };
+        while rest.len() > 0 {
+            let wave = next_wave(&mut rest, compounds, total);
+            let wave = self.with_segments(wave, sources, cancelled, total, coverage)?;
+            let mut finished = 0;
+            let read = self.read_each(&wave, reads, &stops, total, &mut |at, outcome| {
+                note(coverage, &wave[at], outcome)?;
+                finished = at + 1;
+                has_read.set(true);
+                Ok(())
+            });
+            if read.is_err() && is_late.get() && !cancelled() {
+                let unread = wave[finished..].iter().chain(rest.as_slice());
+                note_unread(unread.filter(|it| it.is_needed(total)), sources.order, coverage);
+                return Ok(());
+            }
+            read?;
+            compounds = (compounds * WAVE_GROWTH).min(WAVE_COMPOUNDS_MAX);
         }
-        let unread = self.needed(&sources[current.get()..], total);
-        coverage.shards_searched = coverage.shards_searched.saturating_sub(
-            unread.iter().filter(|it| matches!(it, RecordSource::Shard(_))).count(),
-        );
-        coverage.covered = unread.first().map(|next| match (order, self.bounds_of(*next)) {
-            (ScanOrder::Oldest, (time_min, _)) => CoveredTime::Until(time_min),
-            (_, (_, time_max)) => CoveredTime::From(time_max.saturating_add_signed(1)),
-        });
         Ok(())
     }
 
-    fn needed(&self, sources: &[RecordSource], total: &mut impl Total) -> Vec<RecordSource> {
-        sources.iter().copied().filter(|source| self.is_needed(*source, total)).collect()
+    /// The needed batches and shards, in the order of the scan.
+    fn listed(&self, sources: &Sources<'_>, total: &mut impl Total) -> Vec<Source> {
+        let mut all: Vec<Source> = self.memory_sources().filter(|_| sources.with_memory).collect();
+        for at in sources.candidates.shards.iter().copied() {
+            let shard = &self.shards[at];
+            if total.needs(shard.time_min, shard.time_max) && may_match(sources.predicate, shard) {
+                all.push(Source::Segment(self.only_segment(at)));
+            }
+        }
+        self.sort(&mut all, sources.order);
+        all
     }
 
-    fn is_needed(&self, source: RecordSource, total: &mut impl Total) -> bool {
-        let (time_min, time_max) = self.bounds_of(source);
-        total.needs(time_min, time_max)
+    fn sort(&self, sources: &mut [Source], order: ScanOrder) {
+        match order {
+            ScanOrder::Oldest => sources.sort_by_key(|source| source.bounds().0),
+            ScanOrder::Whole if self.deadline.is_none() => {}
+            _ => sources.sort_by_key(|source| Reverse(source.bounds().1)),
+        }
+    }
+
+    /// Replaces the compound shards among some sources by those of their segments that are needed.
+    fn with_segments(
+        &self,
+        wave: Vec<Source>,
+        sources: &Sources<'_>,
+        cancelled: &dyn Fn() -> bool,
+        total: &mut impl Total,
+        coverage: &mut Coverage,
+    ) -> Result<Vec<Source>, ReadError> {
+        let (compounds, mut others): (Vec<_>, Vec<_>) =
+            wave.into_iter().partition(Source::is_compound);
+        let compounds: Vec<usize> = compounds.iter().filter_map(Source::shard).collect();
+        let (mut all, mut by_keys) = (Vec::new(), HashMap::<Vec<_>, _>::new());
+        self.for_each_directory(&compounds, cancelled, coverage, &mut |at, directory| {
+            let (shard, Some(directory)) = (&self.shards[at], directory) else { return };
+            let is_whole = sources.share.of == 1
+                && self.tombstones.is_empty()
+                && matches_all(sources.predicate, shard.signal);
+            let mut candidates = &sources.candidates;
+            if let Some(fields) = &directory.fields {
+                let predicate = sources.predicate.simplify_for(fields);
+                if predicate.is_nothing() || (is_whole && total.take_compound(shard, fields)) {
+                    return;
+                }
+                // `id:x` needs the id only where no record has an attribute of that name.
+                if let Some(keys) = predicate.required_keys().filter(|_| !candidates.has_keys()) {
+                    candidates =
+                        by_keys.entry(keys).or_insert_with_key(|it| self.candidates(Some(it)));
+                }
+            }
+            all.extend(candidates.within(at, directory).into_iter().map(Source::Segment));
+        })?;
+        // Compound shards have the older records.
+        all.append(&mut others);
+        all.retain(|source| sources.is_in_share(source) && source.is_needed(total));
+        self.sort(&mut all, sources.order);
+        Ok(all)
     }
 
     /// Reads each source directly or through a part, and passes its place and outcome to `done`.
     fn read_each<T: Total>(
         &self,
-        sources: &[RecordSource],
+        sources: &[Source],
         (read, read_part): (&Read<'_, T>, &Read<'_, T::Part>),
         cancelled: &dyn Fn() -> bool,
         total: &mut T,
@@ -204,21 +332,21 @@ impl Snapshot {
         let (began, mut rest) = (Instant::now(), 0..sources.len());
         while self.is_on_one_thread || began.elapsed() < ALONE_MAX {
             let Some(at) = rest.next() else { return Ok(()) };
-            done(at, read(sources[at], total, cancelled))?;
+            done(at, read(&sources[at], total, cancelled))?;
         }
-        let rest: Vec<usize> = rest.filter(|at| self.is_needed(sources[*at], total)).collect();
+        let rest: Vec<usize> = rest.filter(|at| sources[*at].is_needed(total)).collect();
         let empty = total.empty_part();
         let prepare = |job: usize, has_ended: &dyn Fn() -> bool| {
             let mut part = empty.clone();
-            let outcome = read_part(sources[rest[job]], &mut part, has_ended);
+            let outcome = read_part(&sources[rest[job]], &mut part, has_ended);
             T::bytes_of(&part).map(|bytes| ((part, outcome), bytes))
         };
         scan_threads::in_order(rest.len(), cancelled, &prepare, &mut |job, prepared| {
-            let source = sources[rest[job]];
+            let source = &sources[rest[job]];
             let outcome = match prepared {
                 _ if cancelled() => Err(ScanError::Cancelled),
                 // One thread would not have read it, nor seen that it is damaged.
-                _ if !self.is_needed(source, total) => Ok(()),
+                _ if !source.is_needed(total) => Ok(()),
                 Some((part, outcome)) => {
                     total.merge(part);
                     outcome
@@ -228,16 +356,57 @@ impl Snapshot {
             done(rest[job], outcome)
         })
     }
+}
 
-    fn note(
-        &self,
-        coverage: &mut Coverage,
-        source: RecordSource,
-        outcome: Result<(), ScanError>,
-    ) -> Result<(), ReadError> {
-        match source {
-            RecordSource::Shard(at) => coverage.note(&self.shards[at], outcome),
-            RecordSource::Memory(_) => outcome.map_err(|_| ReadError::Cancelled),
+fn may_match(predicate: &Predicate, shard: &ShardMeta) -> bool {
+    predicate.may_match_between(shard.time_min, shard.time_max)
+        && !predicate.excludes_signal(shard.signal)
+}
+
+/// The next needed sources, with at most so many compound shards among them.
+fn next_wave(
+    rest: &mut std::vec::IntoIter<Source>,
+    mut compounds: usize,
+    total: &mut impl Total,
+) -> Vec<Source> {
+    let mut wave = Vec::new();
+    while compounds > 0
+        && let Some(source) = rest.next()
+    {
+        if source.is_needed(total) {
+            compounds -= usize::from(source.is_compound());
+            wave.push(source);
         }
     }
+    wave
+}
+
+fn note(
+    coverage: &mut Coverage,
+    source: &Source,
+    outcome: Result<(), ScanError>,
+) -> Result<(), ReadError> {
+    match source {
+        Source::Segment(segment) => coverage.note(&segment.meta, outcome),
+        Source::Memory(..) => outcome.map_err(|_| ReadError::Cancelled),
+    }
+}
+
+/// Notes the time that a scan has covered without some sources.
+fn note_unread<'s>(
+    unread: impl Iterator<Item = &'s Source>,
+    order: ScanOrder,
+    coverage: &mut Coverage,
+) {
+    let unread: Vec<&Source> = unread.collect();
+    let shards: BTreeSet<usize> = unread.iter().filter_map(|source| source.shard()).collect();
+    coverage.shards_searched = coverage.shards_searched.saturating_sub(shards.len());
+    let bounds = unread.iter().map(|source| source.bounds());
+    coverage.covered = match order {
+        ScanOrder::Oldest => bounds.map(|(time_min, _)| time_min).min().map(CoveredTime::Until),
+        _ => {
+            let latest = bounds.map(|(_, time_max)| time_max).max();
+            latest.map(|time| CoveredTime::From(time.saturating_add_signed(1)))
+        }
+    };
 }

@@ -9,13 +9,13 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 use super::fields::Fields;
 use super::recording::Recording;
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
-use super::sweep::Total;
+use super::sweep::{Sources, Total};
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns};
-use crate::read::record_place::RecordSource;
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
+use crate::settings::SEGMENT_ROWS_MAX;
 
 /// Receives a batch; returns false to end the scan.
 type Take<'a> = dyn FnMut(RecordBatch) -> bool + 'a;
@@ -38,18 +38,12 @@ impl Snapshot {
             enough: &enough,
             take,
         };
-        let shards = self.shards_that_may_match(&wanted.predicate);
-        // Shards that are ruled out, and data that was unreadable at the start, are reported by one
-        // partition only.
+        // One partition reports the shards, and data that was unreadable at the start.
         let mut coverage =
-            if share.number == 0 { self.without_searching(&shards) } else { Coverage::default() };
-        let shards = shards.into_iter().skip(share.number).step_by(share.of);
-        coverage.shards_searched += shards.len();
-        let batches = (share.number..self.batches.len()).step_by(share.of);
-        let sources: Vec<RecordSource> =
-            batches.map(RecordSource::Memory).chain(shards.map(RecordSource::Shard)).collect();
+            if share.number == 0 { self.coverage_of_parts() } else { Coverage::default() };
         let scan =
             Scan::new(&wanted.predicate, columns(wanted), &self.tombstones, ScanOrder::Whole);
+        let sources = Sources { share, ..self.sources_of(&scan) };
         let stopped = || enough.get() || cancelled();
         match self.scan_sources(&scan, &sources, &stopped, &mut sink, &mut coverage) {
             Err(error) if !enough.get() => Err(error),
@@ -57,9 +51,10 @@ impl Snapshot {
         }
     }
 
-    /// The number of batches and shards, at least 1: more partitions than this are useless.
+    /// About the number of batches and segments, at least 1: more partitions are useless.
     pub fn parts(&self) -> usize {
-        (self.batches.len() + self.shards.len()).max(1)
+        let segments = self.shards.iter().map(|shard| shard.rows.div_ceil(SEGMENT_ROWS_MAX));
+        (self.batches.len() + segments.sum::<u64>() as usize).max(1)
     }
 
     /// The fields of all records and the types of their values, from the metadata of batches in
@@ -77,7 +72,7 @@ impl Snapshot {
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let predicate = Predicate::All;
         let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
-        let shards: Vec<RecordSource> = (0..self.shards.len()).map(RecordSource::Shard).collect();
+        let shards = Sources { with_memory: false, ..self.sources_of(&scan) };
         self.scan_sources(&scan, &shards, cancelled, &mut sink, &mut coverage)?;
         Ok((sink.counts, coverage))
     }

@@ -12,7 +12,8 @@ use crate::read::templates::{
 use crate::shard::{Projection, ShardMeta};
 
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
-use super::sweep::Total;
+use super::segments::Segment;
+use super::sweep::{Source, Total};
 use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
@@ -93,7 +94,7 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let mut coverage = self.coverage_of_parts();
         self.read_sources(
-            (&self.sources_of(&counting.wanted.predicate), ScanOrder::Whole),
+            &self.sources(&counting.wanted.predicate, ScanOrder::Whole),
             (
                 &|source, total, cancelled| self.templates_of(source, total, cancelled),
                 &|source, part, cancelled| self.templates_of(source, part, cancelled),
@@ -107,32 +108,32 @@ impl Snapshot {
 
     fn templates_of(
         &self,
-        source: RecordSource,
+        source: &Source,
         counting: &mut TemplateCollector<'_, impl Gathered>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
-        let (time_min, time_max) = self.bounds_of(source);
+        let (time_min, time_max) = source.bounds();
         match source {
             _ if cancelled() => Err(ScanError::Cancelled),
             _ if !counting.overlaps(time_min, time_max) => Ok(()),
-            RecordSource::Memory(at) => counting
-                .add_batch(&self.batches[at], at, &self.tombstones, cancelled)
+            Source::Memory(at, batch) => counting
+                .add_batch(batch, *at, &self.tombstones, cancelled)
                 .map_err(|ReadError::Cancelled| ScanError::Cancelled),
-            RecordSource::Shard(at) if self.shards[at].signal == Signal::Spans => Ok(()),
-            RecordSource::Shard(at) => self.templates_of_shard(at, counting, cancelled),
+            Source::Segment(segment) if segment.meta.signal == Signal::Spans => Ok(()),
+            Source::Segment(segment) => self.templates_of_shard(segment, counting, cancelled),
         }
     }
 
     fn templates_of_shard(
         &self,
-        number: usize,
+        Segment { source, meta: shard }: &Segment,
         counting: &mut TemplateCollector<'_, impl Gathered>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
-        let (shard, predicate) = (&self.shards[number], &counting.wanted.predicate);
+        let predicate = &counting.wanted.predicate;
         let whole = scan::matches_all(predicate, Signal::Logs)
             && counting.wanted.contains(shard.time_min, shard.time_max);
-        let known = match self.cache.templates.get(&shard.path) {
+        let known = match self.cache.templates.get(shard.cache_key()) {
             Some(known) => known,
             None if whole => self.read_templates(shard, cancelled)?,
             None => None,
@@ -140,7 +141,7 @@ impl Snapshot {
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS).with(&TEMPLATE_COLUMNS);
         let columns = if known.is_some() { columns } else { columns.with(&[column::BODY]) };
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
-        let mut sink = SourceTemplateCollector::new(counting, RecordSource::Shard(number), known);
+        let mut sink = SourceTemplateCollector::new(counting, *source, known);
         scan.shard(&self.cache, shard, &mut sink, cancelled)?;
         sink.finish();
         Ok(())
@@ -169,7 +170,7 @@ impl Snapshot {
             return Err(ScanError::Cancelled);
         }
         let rows = few.then(|| Arc::new(rows));
-        self.cache.templates.put(&shard.path, rows.clone());
+        self.cache.templates.put(shard.cache_key(), rows.clone());
         Ok(rows)
     }
 }

@@ -408,6 +408,8 @@ fn check(rows: Vec<Row>, predicates: &[(Predicate, usize)], split: usize, delete
     let settings = StoreSettings {
         data: folder.path().to_owned(),
         wal_segment_bytes: 64 << 10,
+        // With little memory, a merge writes compound shards.
+        merge_bytes_max: if split.is_multiple_of(2) { 100_000 } else { 1 << 30 },
         ..StoreSettings::default()
     };
     let rows = Arc::new(rows);

@@ -2,16 +2,19 @@
 
 use std::sync::{Arc, LazyLock};
 
-use object_store::ObjectStore;
+use bytes::Bytes;
+use futures::executor::block_on;
 use object_store::memory::InMemory;
+use object_store::{ObjectStore, ObjectStoreExt as _};
 
 use super::Snapshot;
 use crate::id_index::MeteredIdIndex;
-use crate::memtable::MemBatch;
+use crate::memtable::{MemBatch, ShardList};
 use crate::metrics::Metrics;
 use crate::model::{Record, RecordId};
 use crate::read::shard_cache::ShardCache;
 use crate::settings::StoreSettings;
+use crate::shard::ShardMeta;
 
 /// Has neither records nor shards, so that its cache and its index stay empty.
 static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
@@ -47,6 +50,26 @@ impl Snapshot {
         Snapshot {
             batches: batches.map(Arc::new).collect(),
             next_record: RecordId(last.map_or(0, |last| last.saturating_add(1))),
+            ..EMPTY.clone()
+        }
+    }
+
+    /// A snapshot of segments in memory. Its scans are on one thread, and have small caches.
+    pub(super) fn of_segments(segments: &[(ShardMeta, Bytes)]) -> Snapshot {
+        let objects = Arc::new(InMemory::new());
+        let store = |(number, (segment, bytes)): (usize, &(ShardMeta, Bytes))| {
+            let path = number.to_string();
+            let stored = block_on(objects.put(&path.as_str().into(), bytes.clone().into()));
+            stored.expect("memory can be written to");
+            Arc::new(ShardMeta { path, offset: 0, ..segment.clone() })
+        };
+        let shards = Arc::new(ShardList::new(segments.iter().enumerate().map(store).collect()));
+        let settings = StoreSettings { block_cache_bytes_max: 1 << 20, ..StoreSettings::default() };
+        Snapshot {
+            shards,
+            next_record: RecordId(u64::MAX),
+            cache: Arc::new(ShardCache::new(objects, &settings)),
+            is_on_one_thread: true,
             ..EMPTY.clone()
         }
     }

@@ -26,6 +26,8 @@ const NEWEST_MAX: usize = 3;
 pub struct LogTemplate {
     /// The text, in which each variable is one character.
     pub text: String,
+    /// The numbers of the tokens that stand for too many different words.
+    pub merged_tokens: Vec<u32>,
     /// The counts.
     pub counts: TemplateStats,
 }
@@ -54,7 +56,7 @@ pub type RecentRecord = (UnixNanos, RecordId, RecordPlace);
 
 impl TemplateStats {
     /// Counts a record.
-    pub(crate) fn add_record(
+    pub fn add_record(
         &mut self,
         newest: RecentRecord,
         bucket: usize,
@@ -114,7 +116,7 @@ impl TemplateStats {
 
 /// Templates, grouped by their separators.
 #[derive(Default)]
-pub(crate) struct TemplateCounts {
+pub struct TemplateCounts {
     groups: HashMap<String, Group, ahash::RandomState>,
     hash: Option<ahash::RandomState>,
     bytes: usize,
@@ -139,7 +141,12 @@ enum PositionWords {
 
 impl TemplateCounts {
     /// Adds the counts of a template.
-    pub(crate) fn add(&mut self, template: &str, counts: TemplateStats) {
+    pub fn add(&mut self, template: &str, counts: TemplateStats) {
+        self.add_merged(template, &[], counts);
+    }
+
+    /// Adds a template of other counts, with the effect of all that were merged into it.
+    pub fn add_merged(&mut self, template: &str, merged_tokens: &[u32], counts: TemplateStats) {
         let (tokens, separators) = split(template);
         // No text has this character.
         let skeleton = separators.join("\u{0}");
@@ -155,10 +162,10 @@ impl TemplateCounts {
         });
         group.places.resize_with(tokens.len(), || PositionWords::Few(HashSet::default()));
         let mut widened = false;
-        for (place, token) in group.places.iter_mut().zip(&tokens) {
+        for ((place, token), number) in group.places.iter_mut().zip(&tokens).zip(0..) {
             let PositionWords::Few(words) = place else { continue };
             self.bytes += if words.insert(hash.hash_one(token)) { WORD_BYTES } else { 0 };
-            if words.len() > WORDS_MAX {
+            if words.len() > WORDS_MAX || merged_tokens.contains(&number) {
                 self.bytes = self.bytes.saturating_sub(words.len() * WORD_BYTES);
                 *place = PositionWords::Many;
                 widened = true;
@@ -180,10 +187,15 @@ impl TemplateCounts {
     }
 
     /// The templates, sorted by text, and the number of records above the memory limit.
-    pub(crate) fn finish(self) -> (Vec<LogTemplate>, u64) {
-        let templates = self.groups.into_values().flat_map(|group| group.templates);
-        let mut templates: Vec<LogTemplate> =
-            templates.map(|(text, counts)| LogTemplate { text, counts }).collect();
+    pub fn finish(self) -> (Vec<LogTemplate>, u64) {
+        let mut templates = Vec::new();
+        for Group { places, templates: own } in self.groups.into_values() {
+            let many = (0..).zip(&places).filter(|(_, words)| matches!(words, PositionWords::Many));
+            let merged: Vec<u32> = many.map(|(number, _)| number).collect();
+            let template =
+                |(text, counts)| LogTemplate { text, merged_tokens: merged.clone(), counts };
+            templates.extend(own.into_iter().map(template));
+        }
         templates.sort_unstable_by(|one, other| one.text.cmp(&other.text));
         (templates, self.overflow)
     }
@@ -282,6 +294,13 @@ mod tests {
                 let mut counted: HashMap<&str, TemplateStats> = HashMap::new();
                 part.iter().for_each(|(text, time)| counted.entry(text).or_default().add(counts(*time)));
                 counted.into_iter().for_each(|(text, counts)| whole.add(text, counts));
+            }
+            prop_assert_eq!(sorted(whole.finish().0), expected.clone());
+
+            // Merged in two parts first, as with rollups.
+            let mut whole = TemplateCounts::default();
+            for merged in [other, one].into_iter().flat_map(|part| gathered(part).finish().0) {
+                whole.add_merged(&merged.text, &merged.merged_tokens, merged.counts);
             }
             prop_assert_eq!(sorted(whole.finish().0), expected);
         }

@@ -18,7 +18,7 @@ const RUN_MAX: usize = 3;
 const HEX_BYTES_MIN: usize = 6;
 
 /// Writes the template of a text.
-pub(crate) fn mask(text: &str, template: &mut String) {
+pub fn mask(text: &str, template: &mut String) {
     template.clear();
     let mut masker = Masker { template };
     let mut tokens = 0;

@@ -10,9 +10,8 @@ mod aggregate;
 mod mask;
 mod rows;
 
-pub(crate) use aggregate::TemplateCounts;
-pub use aggregate::{LogTemplate, RecentRecord, TemplateStats};
-pub(crate) use mask::mask;
+pub use aggregate::{LogTemplate, RecentRecord, TemplateCounts, TemplateStats};
+pub use mask::mask;
 pub(crate) use rows::{RowTemplates, TemplateTable};
 
 /// The kind of a masked value. In a template each is one control character, which is removed from

@@ -3,17 +3,22 @@
 
 mod rebuild;
 
+use std::collections::HashSet;
+
 use futures::executor::block_on;
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 
-use super::{COPIES_FOLDER, DAMAGED_FOLDER, RepairReport, examine};
+use super::examine::Examiner;
+use super::saved_rows::SavedRows;
+use super::{COPIES_FOLDER, DAMAGED_FOLDER, RepairReport};
 use crate::catalog::Catalog;
 use crate::check::{UnlistedShard, read_log_object, read_whole, unlisted_shards};
 use crate::id_index::{RunRegistry, VerifiedRuns};
 use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
 use crate::ownership::shard_name;
+use crate::read::snapshot::Summarizer;
 use crate::shard::ShardMeta;
 use crate::side_by_side;
 use crate::store::cluster::{
@@ -27,10 +32,13 @@ const IS_COPY: &str = "its record ids are those of other objects or of another h
 pub fn repair_cluster(
     settings: &ClusterSettings,
     dry_run: bool,
+    summarizer: Summarizer,
 ) -> Result<RepairReport, OpenError> {
     let cluster = ClusterAdmin::connect(settings)?;
     let report = RepairReport { dry_run, ..RepairReport::default() };
-    let mut repair = ClusterRepair { cluster: &cluster, report };
+    let examiner = Examiner { objects: &cluster.objects, summarizer: Some(summarizer), dry_run };
+    let mut repair =
+        ClusterRepair { cluster: &cluster, examiner, relisted: HashSet::new(), report };
     if cluster.catalog_loss()?.is_some() {
         let has_read_all = repair.rebuild()?;
         if has_read_all || dry_run {
@@ -49,6 +57,9 @@ pub fn repair_cluster(
 
 struct ClusterRepair<'a> {
     cluster: &'a ClusterAdmin,
+    examiner: Examiner<'a>,
+    /// The paths of the shards that this repair has added to the catalog.
+    relisted: HashSet<String>,
     report: RepairReport,
 }
 
@@ -56,7 +67,8 @@ impl ClusterRepair<'_> {
     fn remove_damaged(&mut self, state: &Changes) -> Result<(), OpenError> {
         let ClusterAdmin { catalog, objects, .. } = self.cluster;
         let changes = !self.report.dry_run;
-        let examining = |shard: &ShardMeta| examine(objects, &shard.path);
+        let examiner = self.examiner;
+        let examining = |shard: &ShardMeta| examiner.shard(&shard.path);
         for (shard, examined) in side_by_side::read(&state.shards, |shard| shard.bytes, examining) {
             let damage = match examined? {
                 Ok(found) if found.meta.footer != shard.footer => {
@@ -70,15 +82,7 @@ impl ClusterRepair<'_> {
                 self.report.rows += shard.rows;
                 continue;
             };
-            self.quarantine(&shard.path, DAMAGED_FOLDER, &damage)?;
-            if changes {
-                Catalog::replace(catalog.as_ref(), None, &[shard])?;
-                // Now, because an index node would later delete a file that was restored meanwhile.
-                if shard_name(&shard.path).is_some() {
-                    delete_all(objects, vec![Path::from(shard.path.as_str())])?;
-                    catalog.forget_replaced(&[&shard.path])?;
-                }
-            }
+            self.remove_shard(shard, &damage, state)?;
         }
         for object in &state.log_objects {
             let Err(damage) = read_log_object(objects, object)? else { continue };
@@ -93,6 +97,39 @@ impl ClusterRepair<'_> {
             if changes {
                 RunRegistry::replace(catalog.as_ref(), &[run], None).map_err(OpenError::Catalog)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Takes a damaged shard out, and lists its intact segments.
+    fn remove_shard(
+        &mut self,
+        shard: &ShardMeta,
+        damage: &str,
+        state: &Changes,
+    ) -> Result<(), OpenError> {
+        let ClusterAdmin { catalog, objects, .. } = self.cluster;
+        let mut saved = self.examiner.save_segments(&shard.path)?;
+        let rows = saved.iter().map(|segment| segment.meta.rows).sum();
+        let rows = SavedRows { saved: rows, of: Some(shard.rows) };
+        self.quarantine_shard(&shard.path, DAMAGED_FOLDER, damage, rows)?;
+        // An interrupted repair has saved them, and this one has listed them.
+        saved.retain(|segment| !self.relisted.contains(&segment.meta.path));
+        saved.retain(|segment| state.shards.iter().all(|it| it.path != segment.meta.path));
+        self.report.shards += saved.len();
+        self.report.rows += saved.iter().map(|segment| segment.meta.rows).sum::<u64>();
+        if self.report.dry_run {
+            return Ok(());
+        }
+        Catalog::replace(catalog.as_ref(), None, &[shard])?;
+        for segment in saved {
+            catalog.forget_replaced(&[&segment.meta.path])?;
+            catalog.relist(&segment.meta)?;
+        }
+        // Now, because an index node would later delete a file that was restored meanwhile.
+        if shard_name(&shard.path).is_some() {
+            delete_all(objects, vec![Path::from(shard.path.as_str())])?;
+            catalog.forget_replaced(&[&shard.path])?;
         }
         Ok(())
     }
@@ -126,6 +163,7 @@ impl ClusterRepair<'_> {
                     (self.report.shards, self.report.rows) =
                         (self.report.shards + 1, self.report.rows + shard.rows);
                     changes.then(|| catalog.relist(&shard)).transpose()?;
+                    self.relisted.insert(path);
                     continue;
                 }
                 UnlistedShard::Copy => self.quarantine(&path, COPIES_FOLDER, IS_COPY)?,
@@ -155,6 +193,16 @@ impl ClusterRepair<'_> {
 
     /// Copies an object aside. The original is deleted once it is not listed.
     fn quarantine(&mut self, path: &str, folder: &str, why: &str) -> Result<(), OpenError> {
+        self.quarantine_shard(path, folder, why, SavedRows::default())
+    }
+
+    fn quarantine_shard(
+        &mut self,
+        path: &str,
+        folder: &str,
+        why: &str,
+        rows: SavedRows,
+    ) -> Result<(), OpenError> {
         let is_missing = matches!(
             block_on(self.cluster.objects.head(&Path::from(path))),
             Err(object_store::Error::NotFound { .. })
@@ -163,8 +211,8 @@ impl ClusterRepair<'_> {
             true => format!("removed {path} from the catalog: it is missing"),
             false => format!("moved {path} to {SYSTEM_DIR}/{folder}: {why}"),
         });
-        if folder == DAMAGED_FOLDER {
-            self.report.losses.push(format!("queries do not find the records of {path}"));
+        if let Some(lost) = rows.lost(path).filter(|_| folder == DAMAGED_FOLDER) {
+            self.report.losses.push(format!("queries do not find {lost}"));
         }
         if self.report.dry_run {
             return Ok(());

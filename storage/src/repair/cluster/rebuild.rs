@@ -14,7 +14,7 @@ use crate::check::read_whole;
 use crate::model::RecordId;
 use crate::ownership::shard_name;
 use crate::repair::plan::without_copies;
-use crate::repair::{COPIES_FOLDER, DAMAGED_FOLDER, examine_listed};
+use crate::repair::{COPIES_FOLDER, DAMAGED_FOLDER};
 use crate::store::cluster::flush_note::{self, FlushNote};
 use crate::store::cluster::{JournalError, JournalState, NewContents, access, log_object, run_of};
 use crate::store::open::OpenError;
@@ -152,12 +152,12 @@ impl ClusterRepair<'_> {
         new.kept_log_objects = kept;
         let old =
             RecoveredCatalog { replaced: obsolete.into_iter().collect(), ..Default::default() };
-        let (sound, damaged) = examine_listed(&self.cluster.objects, listed, &old)?;
+        let (sound, damaged) = self.examiner.listed(listed, &old)?;
         let (kept, copies) = without_copies(sound, &old);
         new.shards = kept.into_iter().map(|shard| shard.meta).collect();
         for shard in damaged.into_iter().chain(copies) {
             let folder = if shard.is_copy { COPIES_FOLDER } else { DAMAGED_FOLDER };
-            self.quarantine(&shard.path, folder, &shard.why)?;
+            self.quarantine_shard(&shard.path, folder, &shard.why, shard.rows)?;
             new.garbage.push(shard.path);
         }
         Ok(new)

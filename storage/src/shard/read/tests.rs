@@ -124,7 +124,7 @@ fn shard_of(signal: Signal, batch: RecordBatch) -> ShardReader {
 fn shard_with(signal: Signal, batch: RecordBatch, cache: Arc<ReadCache>) -> ShardReader {
     let (meta, bytes) = stored(signal, batch);
     let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-    block_on(objects.put(&Path::from(meta.path.as_str()), bytes.into())).unwrap();
+    block_on(objects.put(&meta.path.as_str().into(), bytes.into())).unwrap();
     ShardReader::open_with(objects, meta, cache).unwrap()
 }
 

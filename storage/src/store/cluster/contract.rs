@@ -76,6 +76,7 @@ fn shard(id: &str, numbers: &dyn ShardNumbers) -> Outcome<ShardMeta> {
         tenant: Tenant::default(),
         signal: Signal::Logs,
         path,
+        offset: 0,
         time_min: UnixNanos(1),
         time_max: UnixNanos(flush_id.into()),
         record_min: RecordId(3),
@@ -166,8 +167,26 @@ fn race_for_names(store: &dyn ObjectStore) -> Outcome {
     Ok(())
 }
 
+/// An object is visible only when all its parts are there.
+async fn upload_in_parts(store: &dyn ObjectStore) -> Outcome {
+    /// The least that S3 accepts.
+    const PART_BYTES: u64 = 5 << 20;
+    let path = "parts/a".into();
+    for is_completed in [false, true] {
+        let mut upload = store.put_multipart(&path).await?;
+        upload.put_part(vec![b'a'; PART_BYTES as usize].into()).await?;
+        upload.put_part("end".into()).await?;
+        assert!(matches!(store.head(&path).await, Err(object_store::Error::NotFound { .. })));
+        if is_completed { upload.complete().await.map(drop) } else { upload.abort().await }?;
+    }
+    assert_eq!(store.get_range(&path, PART_BYTES - 1..PART_BYTES + 3).await?, "aend");
+    store.delete(&path).await?;
+    Ok(())
+}
+
 fn objects(store: &dyn ObjectStore) -> Outcome {
     race_for_names(store)?;
+    block_on(upload_in_parts(store))?;
     block_on(async {
         let (folder, path) = ("a".into(), "a/b/c".into());
         let create =

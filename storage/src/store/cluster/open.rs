@@ -11,6 +11,7 @@ use crate::id_index::MeteredIdIndex;
 use crate::layout::{CATALOG_FILE, RESERVE_FILE, SYSTEM_DIR};
 use crate::memtable::StoreState;
 use crate::metrics::Metrics;
+use crate::read::snapshot::Summarizer;
 use crate::settings::StoreSettings;
 use crate::store::dedup::DedupWindow;
 use crate::store::maintenance::{DiskReserve, RetentionGuard};
@@ -43,6 +44,7 @@ pub(crate) fn open(
     lock: FolderLock,
     disk: &Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
+    summarizer: Summarizer,
     metrics: &Metrics,
 ) -> Result<OpenedStore, OpenError> {
     let (objects, catalog) = (node.objects.clone(), node.catalog.clone());
@@ -72,6 +74,7 @@ pub(crate) fn open(
             merge_bytes_max: settings.merge_bytes_max as u64,
             numbers: catalog,
             id_index: Arc::new(id_index),
+            summarizer: Some(summarizer),
         },
         state: StoreState::default(),
         mode: node.clone(),

@@ -151,7 +151,7 @@ impl StoreInner {
                 }
                 Rest::Everything => kept_longest.push(shard),
                 Rest::Without(bytes) => {
-                    if self.rewrite(maintenance, vec![shard], &leaving)? {
+                    if self.rewrite(maintenance, shard, &leaving)? {
                         (freed, has_rewritten) = (freed + bytes, true);
                     } else {
                         postponed += bytes;
@@ -200,7 +200,7 @@ impl StoreInner {
             return Ok(Rest::Everything);
         }
         let began = Instant::now();
-        Ok(match self.read_shard(shard, |reader| leaving.past(reader)) {
+        Ok(match self.expired_rows(shard, leaving) {
             Ok(0) => {
                 maintenance.kept_longest.insert(shard.path.clone());
                 Rest::Everything

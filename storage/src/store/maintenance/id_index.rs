@@ -1,7 +1,6 @@
 //! Maintains the id index: adds shards that it does not cover, and merges its runs.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -11,7 +10,7 @@ use crate::id_index::{IdIndexError, ShardKeys};
 use crate::model::IdHash;
 use crate::model::id_terms::for_each_id_hash;
 use crate::predicate::RequiredColumns;
-use crate::shard::{Projection, ShardError, ShardMeta, ShardReader};
+use crate::shard::{FlushIdSet, Projection, ShardError, ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
 /// The approximate number of hashes that are added at once: 8 MiB of them. More shards at once
@@ -32,6 +31,8 @@ impl StoreInner {
         let known = self.shard_writer.id_index.covered();
         let shards = self.state.read().shards.clone();
         let shard_of = |origin| match shards.of_flush(origin) {
+            // Its segments stay apart, so that a lookup opens only one of them.
+            Some(shard) if shards[shard].is_compound() => Some(origin),
             Some(shard) => shards[shard].flush_ids.iter().next(),
             None => Some(origin).filter(|origin| !known.contains(*origin)),
         };
@@ -42,8 +43,9 @@ impl StoreInner {
         Ok(merged || added.map_err(|error| IdIndexError::Shard(error.to_string()))?)
     }
 
-    /// The hashes of a shard belong to all its flushes. They are added under those flushes that are
-    /// not covered yet, as one group: each of them leads to this shard, and its columns decide.
+    /// The hashes of a segment belong to all its flushes. They are added under those flushes that
+    /// are not covered yet, as one group: each of them leads to this segment, and its columns
+    /// decide.
     fn read_uncovered(
         &self,
         maintenance: &mut MaintenanceState,
@@ -60,10 +62,10 @@ impl StoreInner {
                 continue;
             }
             let began = Instant::now();
-            match self.keys_of(shard) {
+            match self.keys_of(shard, &uncovered, ADDED_KEYS_MAX - count) {
                 Ok(keys) => {
-                    count += keys.len();
-                    added.push((shard.flush_ids.clone(), keys));
+                    count += keys.iter().map(|(_, keys)| keys.len()).sum::<usize>();
+                    added.extend(keys);
                 }
                 Err(error) => self.skip(maintenance, &shard.path, error, began)?,
             }
@@ -71,9 +73,28 @@ impl StoreInner {
         Ok(!added.is_empty())
     }
 
-    fn keys_of(&self, shard: &Arc<ShardMeta>) -> Result<Vec<IdHash>, FlushError> {
+    /// The hashes of the segments with uncovered flushes, until there are `keys_max` of them.
+    fn keys_of(
+        &self,
+        shard: &ShardMeta,
+        uncovered: &FlushIdSet,
+        keys_max: usize,
+    ) -> Result<Vec<ShardKeys>, FlushError> {
         reading(shard, || {
-            id_keys(&ShardReader::open(self.shard_writer.objects.clone(), shard.as_ref().clone())?)
+            let mut segments = self.shard_writer.segments_of(shard)?;
+            // The flushes of segments that a purge has dropped are covered with the first one.
+            let others = FlushIdSet::union(segments[1..].iter().map(|it| &it.flush_ids));
+            segments[0].flush_ids = shard.flush_ids.without(&others);
+            let (mut all, mut count) = (Vec::new(), 0);
+            for segment in segments {
+                if count < keys_max && segment.flush_ids.iter().any(|it| uncovered.contains(it)) {
+                    let reader = ShardReader::open(self.shard_writer.objects.clone(), segment)?;
+                    let keys = id_keys(&reader)?;
+                    count += keys.len();
+                    all.push((reader.meta.flush_ids, keys));
+                }
+            }
+            Ok(all)
         })
     }
 }

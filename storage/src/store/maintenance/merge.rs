@@ -1,4 +1,5 @@
-//! Merges small shards into large ones, and rewrites shards of older formats.
+//! Merges small shards into large ones and those into compound shards, and rewrites shards of older
+//! formats.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -6,7 +7,8 @@ use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::compaction::{
-    FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_shards, reading,
+    CompoundLimits, FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_compound,
+    choose_shards, is_mature, reading,
 };
 use crate::model::{Signal, Tenant, UnixNanos};
 use crate::shard::{ShardMeta, ShardReader};
@@ -16,6 +18,18 @@ use crate::store::StoreInner;
 /// times as much in memory, so fewer than three such shards would fit. A full flush of records
 /// with many fields has this size, though it has few rows.
 const MATURE_BYTES_SHARE: u64 = 40;
+/// A compound shard covers at most a day, and at most this fraction (one tenth) of the retention.
+const PERIOD_NS_MAX: u64 = 86_400_000_000_000;
+const PERIOD_SHARE: u64 = 10;
+
+/// How the remaining records of some shards become one shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Method {
+    /// They are sorted and indexed again.
+    Rebuild,
+    /// Their segments are copied into a compound shard.
+    Concatenate,
+}
 
 impl StoreInner {
     /// Merges the next shards that the policy selects. Returns whether there were any. Fails if
@@ -32,16 +46,18 @@ impl StoreInner {
         effort: MergeMode,
     ) -> Result<bool, FlushError> {
         while !self.is_closing() {
-            let chosen = match self.choose_merge(maintenance, effort) {
-                Some(chosen) => chosen,
-                None => match self.of_older_format(maintenance)? {
-                    Some(shard) => vec![shard],
-                    None => break,
-                },
+            let (chosen, method) = if let Some(small) = self.choose_merge(maintenance, effort) {
+                (small, Method::Rebuild)
+            } else if let Some(older) = self.of_older_format(maintenance)? {
+                (vec![older], Method::Rebuild)
+            } else if let Some(large) = self.choose_compound(maintenance, effort) {
+                (large, Method::Concatenate)
+            } else {
+                break;
             };
             let now = self.trusted_now(maintenance);
             let leaving = self.purge_filter(maintenance, &chosen[0].tenant, now);
-            if self.rewrite(maintenance, chosen, &leaving)? {
+            if self.replace(maintenance, chosen, method, &leaving)? {
                 return Ok(true);
             }
         }
@@ -80,9 +96,11 @@ impl StoreInner {
         if !self.mode.is_shared() && !self.cache.saw_lacking_terms() {
             return Ok(None);
         }
+        // The segments of compound shards have the current format.
+        let plain = shards.iter().filter(|shard| !shard.is_compound());
         let unexamined = maintenance
             .unexamined
-            .get_or_insert_with(|| shards.iter().map(|shard| shard.path.clone()).collect());
+            .get_or_insert_with(|| plain.map(|shard| shard.path.clone()).collect());
         if unexamined.is_empty() {
             return Ok(None);
         }
@@ -112,26 +130,48 @@ impl StoreInner {
         effort: MergeMode,
     ) -> Option<Vec<Arc<ShardMeta>>> {
         let shards = self.state.read().published();
-        let left_alone = |shard: &ShardMeta| {
-            shard.bytes * MATURE_BYTES_SHARE >= self.settings.merge_bytes_max as u64
-                || maintenance.too_large.contains(&shard.path)
-                || maintenance.skipped.contains(&shard.path)
-        };
-        let mut groups: BTreeMap<(&Tenant, Signal), Vec<&Arc<ShardMeta>>> = BTreeMap::new();
-        for shard in shards.iter().filter(|shard| !left_alone(shard)) {
-            groups.entry((&shard.tenant, shard.signal)).or_default().push(shard);
-        }
-        groups.into_values().find_map(|mut group| {
+        let (rows_max, bytes_max) = self.settings.segment_limits();
+        let is_small = |shard: &ShardMeta| !self.is_large(maintenance, shard);
+        groups(maintenance, &shards, is_small).find_map(|mut group| {
             group.sort_by_key(|shard| (shard.time_min, shard.record_min));
             let metas: Vec<&ShardMeta> = group.iter().map(|shard| shard.as_ref()).collect();
-            let settings = &self.settings;
-            let run = choose_shards(
-                &metas,
-                effort,
-                settings.merge_rows_max,
-                settings.merged_bytes_max(),
-            )?;
+            let run = choose_shards(&metas, effort, rows_max, bytes_max)?;
             Some(group[run].iter().map(|shard| Arc::clone(shard)).collect())
+        })
+    }
+
+    /// Whether a merge has too little memory to rebuild it together with others.
+    fn is_large(&self, maintenance: &MaintenanceState, shard: &ShardMeta) -> bool {
+        shard.is_compound()
+            || shard.bytes * MATURE_BYTES_SHARE >= self.settings.merge_bytes_max as u64
+            || maintenance.too_large.contains(&shard.path)
+    }
+
+    fn choose_compound(
+        &self,
+        maintenance: &MaintenanceState,
+        effort: MergeMode,
+    ) -> Option<Vec<Arc<ShardMeta>>> {
+        let shards = self.state.read().published();
+        let (segment_rows_max, _) = self.settings.segment_limits();
+        let is_candidate = |shard: &ShardMeta| {
+            (self.is_large(maintenance, shard) || is_mature(shard.rows, segment_rows_max))
+                && shard.format == crate::shard::FORMAT
+                && !shard.flush_ids.is_empty()
+        };
+        groups(maintenance, &shards, is_candidate).find_map(|mut group| {
+            group.sort_by_key(|shard| shard.record_min);
+            let metas: Vec<&ShardMeta> = group.iter().map(|shard| shard.as_ref()).collect();
+            let kept = maintenance.retention.in_force().end_of_any(metas[0].signal, UnixNanos::MIN);
+            let limits = CompoundLimits {
+                rows_max: self.settings.merge_rows_max,
+                bytes_max: self.settings.merged_bytes_max(),
+                period_ns_max: PERIOD_NS_MAX.min(kept.0 / PERIOD_SHARE),
+            };
+            let is_misfit = |shard: &ShardMeta| maintenance.misfits.contains(&shard.path);
+            let run = choose_compound(&metas, effort, limits, &is_misfit)?;
+            let is_chosen = |shard: &&Arc<ShardMeta>| run.iter().any(|it| it.path == shard.path);
+            Some(group.iter().copied().filter(is_chosen).cloned().collect())
         })
     }
 
@@ -149,19 +189,42 @@ impl StoreInner {
         }
     }
 
-    /// Rewrites shards as one, without expired and deleted records. Returns false if that failed,
-    /// and one of them is skipped from now on.
+    /// Rewrites a shard without expired and deleted records. Returns false if that failed.
     pub(super) fn rewrite(
         &self,
         maintenance: &mut MaintenanceState,
+        shard: Arc<ShardMeta>,
+        leaving: &PurgeFilter,
+    ) -> Result<bool, FlushError> {
+        let method = if shard.is_compound() { Method::Concatenate } else { Method::Rebuild };
+        self.replace(maintenance, vec![shard], method, leaving)
+    }
+
+    /// Replaces shards by one, without expired and deleted records. Returns false if the store
+    /// closes, or if that failed and one of them is skipped from now on.
+    fn replace(
+        &self,
+        maintenance: &mut MaintenanceState,
         chosen: Vec<Arc<ShardMeta>>,
+        method: Method,
         leaving: &PurgeFilter,
     ) -> Result<bool, FlushError> {
         let metas: Vec<&ShardMeta> = chosen.iter().map(Arc::as_ref).collect();
         let began = Instant::now();
-        let written = match self.shard_writer.rewrite(&metas, leaving) {
+        let outcome = match method {
+            Method::Rebuild => self.shard_writer.rewrite(&metas, leaving),
+            Method::Concatenate => {
+                self.shard_writer.concatenate(&metas, leaving, &|| self.is_closing())
+            }
+        };
+        let written = match outcome {
             Ok(RewriteOutcome::Shard(written)) => Some(written),
             Ok(RewriteOutcome::Nothing) => None,
+            Ok(RewriteOutcome::Stopped) => return Ok(false),
+            Ok(RewriteOutcome::Misfit(number)) => {
+                maintenance.misfits.insert(chosen[number].path.clone());
+                return Ok(true);
+            }
             Ok(RewriteOutcome::TooLarge) => {
                 let largest = chosen
                     .iter()
@@ -190,4 +253,18 @@ impl StoreInner {
         self.end(maintenance, written, chosen);
         Ok(true)
     }
+}
+
+/// The wanted shards that are not skipped, by tenant and signal.
+fn groups<'s>(
+    maintenance: &MaintenanceState,
+    shards: &'s [Arc<ShardMeta>],
+    is_wanted: impl Fn(&ShardMeta) -> bool,
+) -> impl Iterator<Item = Vec<&'s Arc<ShardMeta>>> {
+    let mut groups: BTreeMap<(&Tenant, Signal), Vec<&Arc<ShardMeta>>> = BTreeMap::new();
+    for shard in shards.iter().filter(|it| is_wanted(it) && !maintenance.skipped.contains(&it.path))
+    {
+        groups.entry((&shard.tenant, shard.signal)).or_default().push(shard);
+    }
+    groups.into_values()
 }

@@ -53,6 +53,8 @@ pub(crate) struct MaintenanceState {
     obsolete_files: Vec<ObsoleteFile>,
     /// Shards that need too much memory to be merged.
     too_large: HashSet<String>,
+    /// Shards that cannot share a file with the one before them.
+    misfits: HashSet<String>,
     skipped: SkippedShards,
     /// Shards whose index may lack terms, the newest last; none until they are listed.
     unexamined: Option<Vec<String>>,
@@ -76,6 +78,7 @@ impl MaintenanceState {
         MaintenanceState {
             obsolete_files,
             too_large: HashSet::new(),
+            misfits: HashSet::new(),
             skipped: SkippedShards::default(),
             unexamined: None,
             kept_longest: HashSet::new(),
@@ -93,11 +96,13 @@ impl MaintenanceState {
 
     /// Removes the state of shards that no longer exist.
     fn keep_only(&mut self, shards: &[Arc<ShardMeta>]) {
-        let known = self.purge_states.len() + self.too_large.len() + self.kept_longest.len();
-        if known > 2 * shards.len() {
+        let sets = [&self.too_large, &self.misfits, &self.kept_longest];
+        if self.purge_states.len() + sets.map(HashSet::len).iter().sum::<usize>() > 2 * shards.len()
+        {
             let there: HashSet<&str> = shards.iter().map(|shard| shard.path.as_str()).collect();
             self.purge_states.retain(|path, _| there.contains(path.as_str()));
             self.too_large.retain(|path| there.contains(path.as_str()));
+            self.misfits.retain(|path| there.contains(path.as_str()));
             self.kept_longest.retain(|path| there.contains(path.as_str()));
         }
     }

@@ -8,9 +8,10 @@ use super::MaintenanceState;
 use super::gc::ObsoleteFile;
 use crate::catalog::Tombstone;
 use crate::compaction::{FlushError, PurgeFilter, reading};
+use crate::id_index::keys_of;
 use crate::memtable::StoreState;
 use crate::model::{IdTerm, RecordId, UnixNanos};
-use crate::shard::{ShardMeta, ShardReader};
+use crate::shard::{ShardError, ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
 /// What earlier rounds found in a shard.
@@ -70,7 +71,7 @@ impl StoreInner {
                 Ok(false) => continue,
                 Ok(true) if maintenance.skipped.contains(&shard.path) => {}
                 Ok(true) => {
-                    if self.rewrite(maintenance, vec![shard.clone()], &leaving)? {
+                    if self.rewrite(maintenance, shard.clone(), &leaving)? {
                         return Ok(true);
                     }
                 }
@@ -136,12 +137,14 @@ impl StoreInner {
         let newer = leaving.tombstones.since(looked.clean);
         let concerned = newer.iter().filter(|tombstone| shard.record_min < tombstone.before);
         let terms: Vec<IdTerm> = concerned.map(|tombstone| tombstone.term.clone()).collect();
-        if !terms.is_empty()
-            && self.shard_writer.id_index.may_hold(&shard.flush_ids, &terms)
-            && (is_skipped
-                || !self.read_shard(shard, |reader| newer.rows_of_shard(reader))?.is_empty())
-        {
-            return Ok(true);
+        let hits = (!terms.is_empty()).then(|| self.shard_writer.id_index.find(&keys_of(&terms)));
+        if let Some(hits) = hits.filter(|hits| hits.may_be_in(shard)) {
+            let has_deleted = |reader: &ShardReader| Ok(!newer.rows_of_shard(reader)?.is_empty());
+            if is_skipped
+                || self.read_segments(shard, |it| hits.may_be_in(it), has_deleted)?.contains(&true)
+            {
+                return Ok(true);
+            }
         }
         looked.clean = leaving.tombstones.newest().max(looked.clean);
         if !leaving.partly_expired(shard) {
@@ -150,18 +153,37 @@ impl StoreInner {
         let due = match looked.due {
             Some(due) => due,
             None if is_skipped => return Ok(true),
-            None => self.read_shard(shard, |reader| leaving.next_purge(reader))?,
+            None => {
+                let ends = self.read_segments(shard, |_| true, |it| leaving.sampled_ends(it))?;
+                PurgeFilter::next_purge(ends.concat())
+            }
         };
         looked.due = Some(due);
         Ok(leaving.now.is_some_and(|now| due <= now))
     }
 
-    pub(super) fn read_shard<T>(
+    /// Reads the wanted segments of a shard.
+    pub(super) fn read_segments<T>(
         &self,
         shard: &ShardMeta,
-        read: impl FnOnce(&ShardReader) -> Result<T, crate::shard::ShardError>,
-    ) -> Result<T, FlushError> {
-        reading(shard, || read(self.cache.get(shard)?.as_ref()))
+        is_wanted: impl Fn(&ShardMeta) -> bool,
+        mut read: impl FnMut(&ShardReader) -> Result<T, ShardError>,
+    ) -> Result<Vec<T>, FlushError> {
+        reading(shard, || {
+            let segments = self.shard_writer.segments_of(shard)?;
+            let wanted = segments.iter().filter(|segment| is_wanted(segment));
+            wanted.map(|segment| read(self.cache.get(segment)?.as_ref())).collect()
+        })
+    }
+
+    /// How many records of a shard are expired.
+    pub(super) fn expired_rows(
+        &self,
+        shard: &ShardMeta,
+        leaving: &PurgeFilter,
+    ) -> Result<u64, FlushError> {
+        let rows = self.read_segments(shard, |it| !leaving.none_expired(it), |it| leaving.past(it));
+        Ok(rows?.into_iter().sum())
     }
 
     /// Replaces shards by a new one, or by none, for queries. The files of the old ones become

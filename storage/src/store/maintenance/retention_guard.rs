@@ -132,7 +132,7 @@ impl StoreInner {
         if leaving.all_expired(shard) {
             return Ok(shard.rows);
         }
-        match self.read_shard(shard, |reader| leaving.past(reader)) {
+        match self.expired_rows(shard, leaving) {
             Err(FlushError::Read { fault: ReadFault::Damage, .. }) => Ok(0),
             past => past,
         }

@@ -1,6 +1,7 @@
 //! Tests retention, deletion and the removal of files, with a simulated clock and a restart at each
 //! step.
 
+mod compound;
 mod failing_reads;
 
 use std::path::{Path, PathBuf};
@@ -17,7 +18,7 @@ use crate::model::{
     LogRow, LogsBuilder, Record, RecordId, RowIds, Severity, Signal, Tenant, UnixNanos, ValueKind,
 };
 use crate::predicate::{IdKind, IdTest, Predicate};
-use crate::read::snapshot::{ColumnScan, ExcludedRecords, Search};
+use crate::read::snapshot::{ColumnScan, ExcludedRecords, Search, Summarizer};
 use crate::retention::{Retention, ServiceRetention};
 use crate::settings::StoreSettings;
 use crate::shard::ShardMeta;
@@ -85,6 +86,7 @@ struct TestStore {
     folder: tempfile::TempDir,
     clock: Arc<TestClock>,
     settings: StoreSettings,
+    summarizer: Option<Summarizer>,
     store: Option<Arc<Store>>,
 }
 
@@ -97,7 +99,8 @@ impl TestStore {
             ..StoreSettings::default()
         };
         change(&mut settings);
-        let mut test_store = TestStore { folder, clock: TestClock::new(), settings, store: None };
+        let clock = TestClock::new();
+        let mut test_store = TestStore { folder, clock, settings, summarizer: None, store: None };
         test_store.crash();
         test_store
     }
@@ -110,6 +113,7 @@ impl TestStore {
             Arc::new(decode),
             Arc::new(LocalDisk),
             self.clock.clone(),
+            self.summarizer,
             &mut Registry::default(),
         );
         self.store = Some(opened.unwrap());

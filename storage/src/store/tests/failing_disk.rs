@@ -111,6 +111,7 @@ fn open_on(folder: &Path, disk: FailingDisk) -> Arc<Store> {
         Arc::new(decode),
         Arc::new(disk),
         Arc::new(SystemClock::default()),
+        None,
         &mut Registry::default(),
     )
     .unwrap()

@@ -6,7 +6,9 @@ use axum::response::Response;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, time_range};
+use super::parameters::{
+    CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, non_empty, time_range,
+};
 use super::table::{self, ResponseFormat, TableAnswer};
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
@@ -26,6 +28,10 @@ pub(crate) struct AggregateParameters {
     /// The zone in which the buckets of `every` without `in` begin: a name such as `Europe/Berlin`,
     /// or an offset such as `+01:00`. UTC by default.
     timezone: Option<String>,
+    /// Whether the percentiles of a large time range may come from precomputed sketches. That is
+    /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
+    #[param(value_type = Option<bool>)]
+    approximate: Option<String>,
 }
 
 /// Aggregates matching records: counts, rates, sums, averages and percentiles, by fields and over
@@ -69,7 +75,10 @@ pub(crate) async fn aggregate(
     let zone = non_empty(parameters.timezone).map(|value| {
         query::zone_of(&value).map_err(|hint| ApiError::Parameter { name: "timezone", value, hint })
     });
-    let request = query::AggregateRequest { query, start, end, zone: zone.transpose()? };
-    let answer = web.within(timeout, web.engine().aggregate(&tenant, request)).await?;
+    let (zone, approximate) =
+        (zone.transpose()?, boolean("approximate", parameters.approximate, false)?);
+    let request = query::AggregateRequest { query, start, end, zone, approximate };
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.aggregate(&tenant, request)).await?;
     table::answer(answer, form).await
 }

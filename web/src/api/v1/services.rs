@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::completeness::Completeness;
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, time_range};
+use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, time_range};
 use super::response;
 use super::time::Rfc3339Time;
 use crate::error::{ApiError, ErrorBody};
@@ -24,6 +24,10 @@ pub(crate) struct ServicesParameters {
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
     end: Option<String>,
+    /// Whether the percentiles of a large time range may come from precomputed sketches. That is
+    /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
+    #[param(value_type = Option<bool>)]
+    approximate: Option<String>,
 }
 
 /// The services with matching records in the time range.
@@ -128,8 +132,10 @@ pub(crate) async fn services(
 ) -> Result<Response, ApiError> {
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let query = query::Query::parse(&parameters.q.unwrap_or_default())?;
-    let request = query::ServicesRequest { query, start, end };
-    let answer = web.within(timeout, web.engine().services(&tenant, request)).await?;
+    let approximate = boolean("approximate", parameters.approximate, false)?;
+    let request = query::ServicesRequest { query, start, end, approximate };
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.services(&tenant, request)).await?;
     Ok(response::json(move || ServicesAnswer::from(answer)).await)
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::completeness::Completeness;
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, time_range};
+use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, time_range};
 use super::response;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
@@ -25,6 +25,10 @@ pub(crate) struct GraphParameters {
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
     end: Option<String>,
+    /// Whether the percentiles of a large time range may come from precomputed sketches. That is
+    /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
+    #[param(value_type = Option<bool>)]
+    approximate: Option<String>,
 }
 
 /// The services and their calls.
@@ -121,7 +125,8 @@ pub(crate) struct InferredFrom {
     ids: u64,
     /// Number of ids that the sample was taken from.
     of: u64,
-    /// Whether there are more ids than `of`, because counting stopped there.
+    /// Whether there are more ids than `of`, because counting stopped there or read only a part of
+    /// a large time range.
     more: bool,
 }
 
@@ -144,8 +149,10 @@ pub(crate) async fn graph(
 ) -> Result<Response, ApiError> {
     let query = web.parse("graph", parameters.q.as_deref()).await?;
     let (start, end) = time_range(parameters.start, parameters.end)?;
-    let request = query::GraphRequest { query, start, end };
-    let answer = web.within(timeout, web.engine().graph(&tenant, request)).await?;
+    let approximate = boolean("approximate", parameters.approximate, false)?;
+    let request = query::GraphRequest { query, start, end, approximate };
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.graph(&tenant, request)).await?;
     Ok(response::json(move || GraphAnswer::from(answer)).await)
 }
 

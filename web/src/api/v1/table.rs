@@ -22,6 +22,9 @@ pub(crate) struct TableAnswer {
     rows: Rows,
     /// Which data was searched.
     completeness: Completeness,
+    /// False if `approximate` let its percentiles come from sketches. Absent if they are exact.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    percentiles_exact: Option<bool>,
     /// Warnings, for example that no record has one of the fields.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
@@ -132,7 +135,9 @@ impl From<query::Table> for TableAnswer {
             .iter()
             .map(|column| TableColumn { name: column.name.clone(), r#type: column.kind.clone() });
         let (completeness, notes) = (table.completeness.clone().into(), table.notes.clone());
-        TableAnswer { columns: columns.collect(), completeness, notes, rows: Rows(table) }
+        let (columns, percentiles_exact) =
+            (columns.collect(), (!table.percentiles_exact).then_some(false));
+        TableAnswer { columns, completeness, percentiles_exact, notes, rows: Rows(table) }
     }
 }
 

@@ -85,7 +85,8 @@ pub(crate) async fn time_spent(
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let limit = number("limit", parameters.limit, JOURNEYS_MAX)?;
     let request = query::TimeSpentRequest { query, start, end, limit };
-    let answer = web.within(timeout, web.engine().time_spent(&tenant, request)).await?;
+    let engine = web.engine_within(timeout);
+    let answer = web.within(timeout, engine.time_spent(&tenant, request)).await?;
     Ok(response::json(move || TimeSpentAnswer::from(answer)).await)
 }
 

@@ -67,7 +67,7 @@ export interface AggregateParameters extends Scoped {
 
 export function aggregate(p: AggregateParameters, signal?: AbortSignal): Promise<TableAnswer> {
   const { q, start, end, timezone } = p;
-  return get("/api/v1/aggregate", { q, start, end, timezone }, signal);
+  return get("/api/v1/aggregate", { q, start, end, timezone, approximate: true }, signal);
 }
 
 export function aggregateAddress({ q, start, end, timezone }: AggregateParameters): string {

@@ -9,10 +9,13 @@ export type GraphNode = Schemas["GraphNode"];
 export type GraphEdge = Schemas["GraphEdge"];
 export type GraphAnswer = Schemas["GraphAnswer"];
 
+/** Percentiles of a large range are then off by at most 0.4 %. */
+const fast = ({ q, start, end }: Scoped) => ({ q, start, end, approximate: true });
+
 export function services(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswer> {
-  return get("/api/v1/services", { q: p.q, start: p.start, end: p.end }, signal);
+  return get("/api/v1/services", fast(p), signal);
 }
 
 export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnswer> {
-  return get("/api/v1/services/graph", { q: p.q, start: p.start, end: p.end }, signal);
+  return get("/api/v1/services/graph", fast(p), signal);
 }

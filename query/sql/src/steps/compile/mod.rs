@@ -15,5 +15,6 @@ mod result;
 mod same;
 mod step;
 mod summary;
+mod totals;
 
 pub(super) use planner::Planner;

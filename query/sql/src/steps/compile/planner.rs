@@ -19,7 +19,7 @@ use crate::rows::Rows;
 use crate::session;
 use crate::steps::compute::Values;
 use crate::steps::journeys::Seeds;
-use crate::steps::pipeline::{Inputs, Pipeline};
+use crate::steps::pipeline::{Inputs, Pipeline, TotalsRow};
 
 pub(super) type Planned<T> = Result<T, SqlError>;
 
@@ -31,6 +31,8 @@ pub(in crate::steps) struct Planner<'a> {
     pub(super) memory: MemoryReservation,
     pub(super) doubts: RefCell<Doubts>,
     known_fields: OnceCell<FieldCounts>,
+    /// The rows of the first step, if the caller has computed them.
+    pub(in crate::steps) totals: Option<Vec<TotalsRow>>,
 }
 
 /// How many values of relations are less certain than the others.
@@ -51,6 +53,7 @@ impl<'a> Planner<'a> {
             memory,
             doubts: RefCell::default(),
             known_fields: OnceCell::new(),
+            totals: None,
         }
     }
 

@@ -65,7 +65,7 @@ impl Planner<'_> {
         Ok(self.notes())
     }
 
-    fn range(&self) -> TimeRange {
+    pub(super) fn range(&self) -> TimeRange {
         TimeRange { start: self.pipeline.start, end: self.pipeline.end }
     }
 

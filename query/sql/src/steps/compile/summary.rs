@@ -23,11 +23,34 @@ use crate::steps::tree::{
 
 /// The records in one time bucket and with one value.
 #[derive(Default)]
-struct Cell<'g> {
+pub(super) struct Cell<'g> {
     time: UnixNanos,
     value: Option<&'g str>,
     count: u64,
-    integers: Option<&'g IntegerStats>,
+    measures: Measures<'g>,
+}
+
+/// What is known of their numbers.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Measures<'g> {
+    #[default]
+    None,
+    Integers(&'g IntegerStats),
+    /// Some shares, and the percentile for each.
+    Percentiles(&'g [f64], &'g [Option<f64>]),
+}
+
+impl<'g> Cell<'g> {
+    pub(super) fn of(
+        buckets: TimeBuckets,
+        bucket: usize,
+        value: Option<&'g str>,
+        count: u64,
+        measures: Measures<'g>,
+    ) -> Cell<'g> {
+        let time = UnixNanos(buckets.first.0 + buckets.width_ns.saturating_mul(bucket as u64));
+        Cell { time, value, count, measures }
+    }
 }
 
 impl Planner<'_> {
@@ -38,6 +61,9 @@ impl Planner<'_> {
         aggregation: &Aggregation,
         range: TimeRange,
     ) -> Planned<Option<RecordBatch>> {
+        if let Some(batch) = self.of_totals(aggregation) {
+            return Ok(Some(batch));
+        }
         let (Some(by), Some(field)) = (facet(aggregation), numbers(aggregation)) else {
             return Ok(None);
         };
@@ -56,13 +82,9 @@ impl Planner<'_> {
         if !counts.overflow.is_empty() {
             return Ok(None);
         }
-        let mut cells: Vec<Cell<'_>> =
-            counts.groups.iter().flat_map(|group| cells(group, buckets)).collect();
-        if cells.is_empty() && aggregation.buckets.is_none() && aggregation.groups.is_empty() {
-            cells.push(Cell::default());
-        }
+        let cells = counts.groups.iter().flat_map(|group| cells(group, buckets)).collect();
         source.note(counts.coverage.clone());
-        Ok(Some(batch(aggregation, &cells)))
+        Ok(Some(batch(aggregation, cells)))
     }
 
     /// The plan that goes on from the result of [`Planner::summarized`].
@@ -125,7 +147,11 @@ impl Planner<'_> {
     }
 
     /// The time buckets; none if there are too many, or if they differ in width.
-    fn even_buckets(&self, aggregation: &Aggregation, range: TimeRange) -> Option<TimeBuckets> {
+    pub(super) fn even_buckets(
+        &self,
+        aggregation: &Aggregation,
+        range: TimeRange,
+    ) -> Option<TimeBuckets> {
         if aggregation.buckets.is_none() {
             return Some(TimeBuckets::ONE);
         }
@@ -203,7 +229,7 @@ fn numbers(aggregation: &Aggregation) -> Option<Option<&StoredField>> {
 }
 
 /// The field that records are grouped by, if any. `None` if the groups are not supported here.
-fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
+pub(super) fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
     match aggregation.groups.as_slice() {
         [] => Some(None),
         [Output { value: Expression::Stored(field), .. }] if field.groups_as_text() => {
@@ -217,16 +243,18 @@ fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
 /// The buckets of a group that have records.
 fn cells(group: &Group, buckets: TimeBuckets) -> impl Iterator<Item = Cell<'_>> {
     let counted = group.counts.iter().enumerate().filter(|(_, count)| **count > 0);
-    counted.map(move |(bucket, count)| Cell {
-        time: UnixNanos(buckets.first.0 + buckets.width_ns.saturating_mul(bucket as u64)),
-        value: group.value.as_deref(),
-        count: *count,
-        integers: group.integers.get(bucket).filter(|integers| integers.count > 0),
+    counted.map(move |(bucket, count)| {
+        let integers = group.integers.get(bucket).filter(|integers| integers.count > 0);
+        let measures = integers.map_or(Measures::None, Measures::Integers);
+        Cell::of(buckets, bucket, group.value.as_deref(), *count, measures)
     })
 }
 
 /// Each column has the number of its id as its name.
-fn batch(aggregation: &Aggregation, cells: &[Cell<'_>]) -> RecordBatch {
+pub(super) fn batch(aggregation: &Aggregation, mut cells: Vec<Cell<'_>>) -> RecordBatch {
+    if cells.is_empty() && aggregation.buckets.is_none() && aggregation.groups.is_empty() {
+        cells.push(Cell::default());
+    }
     let mut columns: Vec<(ColumnId, ArrayRef)> = Vec::new();
     if let Some(buckets) = &aggregation.buckets {
         let times = cells.iter().map(|cell| cell.time.saturating_i64());
@@ -243,7 +271,7 @@ fn batch(aggregation: &Aggregation, cells: &[Cell<'_>]) -> RecordBatch {
         let mut values = ScalarBuilder::default();
         let with_unit =
             if kind(call) == Kind::Duration { Scalar::Duration } else { Scalar::Number };
-        for cell in cells {
+        for cell in &cells {
             values.append(&measured(call.function, cell).map(with_unit).unwrap_or_default());
         }
         columns.push((*column, values.finish()));
@@ -257,7 +285,14 @@ fn measured(function: AggregateFunction, cell: &Cell<'_>) -> Option<Number> {
     if function == AggregateFunction::Count {
         return cell.count.try_into().ok().map(Number::Int);
     }
-    let IntegerStats { count, sum, min, max } = *cell.integers?;
+    let IntegerStats { count, sum, min, max } = match cell.measures {
+        Measures::None => return None,
+        Measures::Integers(integers) => *integers,
+        Measures::Percentiles(shares, values) => {
+            let at = shares.iter().position(|it| function == AggregateFunction::Percentile(*it))?;
+            return values[at].map(Number::Double);
+        }
+    };
     Some(match function {
         AggregateFunction::Sum => sum.try_into().map_or(Number::Double(sum as f64), Number::Int),
         AggregateFunction::Average => Number::Double(sum as f64 / count as f64),

@@ -7,6 +7,7 @@ use needle_storage::model::{Number, Scalar};
 
 use super::arithmetic::{Unit, identity, quantity};
 use super::column::{parts, wide, write_part};
+use super::packed_values::PackedValues;
 use crate::steps::tree::AggregateFunction;
 
 /// One row for a fold.
@@ -43,7 +44,7 @@ enum State {
     /// The values, and their bytes.
     Distinct(HashSet<Box<str>, ahash::RandomState>, usize),
     /// The values of weight 1, and the others with their weights.
-    Values(Vec<f64>, Vec<(f64, f64)>),
+    Values(PackedValues, Vec<(f64, f64)>),
 }
 
 /// A sum that is exact for integers.
@@ -87,7 +88,7 @@ impl Fold {
             Least | Greatest => State::Extreme(None),
             First | Last => State::Edge(None),
             Distinct => State::Distinct(HashSet::default(), 0),
-            Percentile(_) => State::Values(Vec::new(), Vec::new()),
+            Percentile(_) => State::Values(PackedValues::default(), Vec::new()),
         };
         Fold { function, unit: Unit::None, state }
     }
@@ -157,7 +158,7 @@ impl Fold {
             }
             (State::Moments(moments), State::Moments(more)) => join_moments(moments, *more),
             (State::Values(values, weighted), State::Values(more, more_weighted)) => {
-                values.extend(more);
+                values.add_all(more);
                 weighted.extend(more_weighted);
             }
             (_, State::Extreme(Some(number))) => {
@@ -203,7 +204,7 @@ impl Fold {
         match &self.state {
             State::Edge(Some((_, Scalar::Text(text) | Scalar::Json(text)))) => text.len(),
             State::Distinct(values, bytes) => values.capacity() * size_of::<Box<str>>() + bytes,
-            State::Values(values, weighted) => 8 * values.capacity() + 16 * weighted.capacity(),
+            State::Values(values, weighted) => values.heap_bytes() + 16 * weighted.capacity(),
             _ => 0,
         }
     }
@@ -236,11 +237,12 @@ impl Fold {
                 }
             }
             State::Values(values, weighted) => {
-                doubles(&mut out, &mut values.iter().copied());
+                doubles(&mut out, &mut values.recent().iter().copied());
                 doubles(
                     &mut out,
                     &mut weighted.iter().flat_map(|(value, weight)| [*value, *weight]),
                 );
+                values.runs().for_each(|run| write_part(&mut out, |out| out.extend(run)));
             }
         }
         out
@@ -257,7 +259,7 @@ impl Fold {
         };
         let mut parts = parts(bytes);
         let (unit, _) = quantity(&Scalar::decode(parts.next()?))?;
-        let state = match self.state {
+        let state = match &mut self.state {
             State::Sum(..) => {
                 let numbers = doubles(parts.next()?);
                 let integers = i128::from_le_bytes(parts.next()?.try_into().ok()?);
@@ -273,8 +275,11 @@ impl Fold {
                 parts.for_each(|part| self.add(&Sample::of(Scalar::decode(part))));
                 return Some(());
             }
-            State::Values(..) => {
-                let (values, pairs) = (doubles(parts.next()?), doubles(parts.next()?));
+            State::Values(own, _) => {
+                let mut values = PackedValues::default();
+                doubles(parts.next()?).into_iter().for_each(|value| values.push(value));
+                let pairs = doubles(parts.next()?);
+                parts.for_each(|run| own.push_run(run));
                 State::Values(values, pairs.as_chunks().0.iter().map(|[a, b]| (*a, *b)).collect())
             }
         };
@@ -296,14 +301,18 @@ fn join_moments([weight, mean, squares]: &mut [f64; 3], [more, more_mean, more_s
 
 /// Interpolates between the two nearest ranks, as `percentile_cont` of SQL does. A value of weight
 /// 3 has three ranks.
-fn percentile(values: &mut Vec<f64>, weighted: &mut Vec<(f64, f64)>, share: f64) -> Option<f64> {
+fn percentile(
+    values: &mut PackedValues,
+    weighted: &mut Vec<(f64, f64)>,
+    share: f64,
+) -> Option<f64> {
     let between = |low: f64, high: f64, rank: f64| low + (high - low) * rank.fract();
     if weighted.is_empty() {
         let rank = share * values.len().checked_sub(1)? as f64;
-        let (_, low, above) = values.select_nth_unstable_by(rank as usize, f64::total_cmp);
-        return Some(between(*low, above.iter().copied().reduce(f64::min).unwrap_or(*low), rank));
+        let (low, high) = values.at(rank as usize);
+        return Some(between(low, high, rank));
     }
-    weighted.extend(values.drain(..).map(|value| (value, 1.0)));
+    weighted.extend(std::mem::take(values).iter().map(|value| (value, 1.0)));
     weighted.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
     let rank = share * (weighted.iter().map(|(_, weight)| weight).sum::<f64>() - 1.0).max(0.0);
     let at = |wanted: f64| {

@@ -7,6 +7,7 @@ mod fold;
 mod fold_function;
 mod operation;
 mod operation_function;
+mod packed_values;
 mod text_format;
 mod text_functions;
 

@@ -58,7 +58,7 @@ pub(super) fn assert_templates(snapshot: &Snapshot, predicate: &Predicate, in_ra
     let wanted = TemplateScan { predicate: predicate.clone(), start, end, buckets: BUCKETS };
     let found = snapshot.count_templates(&wanted, &|| false).unwrap();
     assert_eq!((found.coverage.failures.len(), found.overflow), (0, 0));
-    let of_shape = |LogTemplate { text, counts }: &LogTemplate| {
+    let of_shape = |LogTemplate { text, counts, .. }: &LogTemplate| {
         let services = counts
             .services
             .iter()

@@ -3,7 +3,8 @@
 //! was cut by a crash or damaged by the disk is read from the object store again.
 //!
 //! A request to an object store costs as much time as some megabytes do. So after the footer and
-//! the index of a shard, the next miss reads ahead, and the columns need no further request.
+//! the index of a shard, the next miss reads ahead, and the columns need no further request. In a
+//! compound shard that holds for each segment.
 //!
 //! Only shards and runs of the id index that the catalog lists are on disk, so deleted records
 //! leave it with their shard. Queries that still read a removed shard keep its pieces in memory.
@@ -33,6 +34,7 @@ use tokio::sync::OnceCell;
 use super::postgres::changes::Changes;
 use crate::disk::{Disk, Entry, read_all};
 use crate::id_index::run_of;
+use crate::shard::ReadWithin;
 
 const PIECE_BYTES: u64 = 256 << 10;
 const CHECKSUM_BYTES: usize = 4;
@@ -57,14 +59,21 @@ pub(super) struct CachedStore {
     folder: PathBuf,
     /// The cluster: another one has other objects under the same names.
     lineage: String,
-    /// How often pieces of an object were missing.
-    misses: Mutex<LruCache<Path, u32>>,
+    /// For each object, the parts in which pieces were missing.
+    misses: Mutex<LruCache<Path, Vec<Misses>>>,
     /// The requests that are not answered yet, by object and missing pieces.
     in_flight: Mutex<HashMap<(Path, Range<u64>), SharedRead>>,
     /// The pieces on disk, with their length.
     pieces: Mutex<Pieces>,
     bytes_max: u64,
     counts: CacheCounts,
+}
+
+/// How often pieces of one part of an object were missing.
+#[derive(Debug)]
+struct Misses {
+    pieces: Range<u64>,
+    count: u32,
 }
 
 /// Consecutive pieces, with the number of the first.
@@ -318,15 +327,32 @@ impl CachedStore {
     /// The pieces to read for these missing ones.
     fn with_read_ahead(&self, location: &Path, missing: Range<u64>) -> Range<u64> {
         let mut misses = self.misses.lock();
-        let count = misses.get_or_insert_mut_ref(location, || 0);
+        let parts = misses.get_or_insert_mut_ref(location, Vec::new);
+        let has_all =
+            |it: &Misses| it.pieces.start <= missing.start && missing.end <= it.pieces.end;
+        // The part that was named last comes first, and the whole object last.
+        let at = parts.iter().position(has_all).unwrap_or_else(|| {
+            parts.push(Misses { pieces: 0..u64::MAX, count: 0 });
+            parts.len() - 1
+        });
+        let Misses { pieces: part, count } = &mut parts[at];
         *count = count.saturating_add(1);
         // Every lookup reads somewhere in each run of the id index.
         let is_worth_it = *count >= READ_AHEAD_MISS || location.extension() == Some("ids");
         if !is_worth_it || self.bytes_max < 2 * READ_AHEAD_PIECES * PIECE_BYTES {
             return missing;
         }
-        missing.start - missing.start % READ_AHEAD_PIECES
-            ..missing.end.next_multiple_of(READ_AHEAD_PIECES)
+        let end = part.start + (missing.end - part.start).next_multiple_of(READ_AHEAD_PIECES);
+        missing.start - (missing.start - part.start) % READ_AHEAD_PIECES..end.min(part.end)
+    }
+
+    /// Notes a part of an object, in which misses are counted separately.
+    fn note_part(&self, location: &Path, ReadWithin(part): &ReadWithin) {
+        let (mut misses, pieces) = (self.misses.lock(), touched(part));
+        let parts = misses.get_or_insert_mut_ref(location, Vec::new);
+        let known = parts.iter().position(|known| known.pieces == pieces);
+        let part = known.map_or(Misses { pieces, count: 0 }, |at| parts.remove(at));
+        parts.insert(0, part);
     }
 }
 
@@ -369,6 +395,7 @@ impl ObjectStore for CachedStore {
         let Some(GetRange::Bounded(range)) = options.range.clone().filter(|_| is_plain) else {
             return self.store.get_opts(location, options).await;
         };
+        options.extensions.get().into_iter().for_each(|part| self.note_part(location, part));
         let bytes = self.get_ranges(location, std::slice::from_ref(&range)).await?.remove(0);
         let range = range.start..range.start + bytes.len() as u64;
         Ok(GetResult {

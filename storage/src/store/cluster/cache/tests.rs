@@ -57,6 +57,24 @@ fn the_third_miss_reads_the_rest_of_a_shard() {
     assert_eq!(cache.counts.misses.get(), 3);
 }
 
+#[test]
+fn misses_in_one_segment_read_ahead_only_there() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), u64::MAX);
+    let path = Path::from("a.parquet");
+    block_on(store.put(&path, vec![1; 40 * PIECE_BYTES as usize].into())).unwrap();
+    for (segment, misses) in [(10..20, 3), (30..40, 6)] {
+        let bytes = segment.start * PIECE_BYTES..segment.end * PIECE_BYTES;
+        for at in segment.rev().map(|piece| piece * PIECE_BYTES) {
+            let mut options = GetOptions::new().with_range(Some(at..at + 1));
+            options.extensions.insert(ReadWithin(bytes.clone()));
+            block_on(cache.get_opts(&path, options)).unwrap();
+        }
+        assert_eq!(cache.counts.misses.get(), misses);
+    }
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 20);
+}
+
 #[tokio::test]
 async fn equal_reads_at_the_same_time_share_one_request() {
     let (folder, watched) = (tempfile::tempdir().unwrap(), Arc::new(Watched::new()));

@@ -4,6 +4,7 @@
 
 mod create;
 pub(super) mod deletion;
+mod multipart;
 mod store_address;
 #[cfg(test)]
 mod tests;
@@ -68,7 +69,7 @@ pub(super) fn write_wait(wait: Duration, bytes: usize) -> Duration {
 }
 
 /// An object store whose requests run on the network threads.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct RemoteStore {
     store: Arc<dyn ObjectStore>,
     network: Handle,
@@ -245,9 +246,7 @@ impl ObjectStore for RemoteStore {
         location: &Path,
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let (store, location) = (self.store.clone(), location.clone());
-        let starting = async move { store.put_multipart_opts(&location, options).await };
-        self.run(&self.requests.writes, within(WRITE_TIMEOUT, starting)).await
+        Ok(Box::new(multipart::RemoteUpload::begin(self.clone(), location.clone(), options).await?))
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {

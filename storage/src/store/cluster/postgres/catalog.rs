@@ -513,6 +513,7 @@ pub(crate) fn shard(row: &Row) -> Result<ShardMeta, CallError> {
     };
     Ok(ShardMeta {
         path: row.get(0),
+        offset: 0,
         id: row.get(1),
         tenant: tenant(row, 2)?,
         signal: Signal::ALL

@@ -15,7 +15,7 @@ use crate::compaction::{FlushError, FlushOutput};
 use crate::memtable::{ImmutableMemtable, MemBatch};
 use crate::model::column;
 use crate::predicate::RequiredColumns;
-use crate::shard::Projection;
+use crate::shard::{Projection, ShardMeta};
 use crate::store::StoreInner;
 use crate::wal::{Frame, PostponedFrame, SeqNo};
 
@@ -148,11 +148,10 @@ impl StoreInner {
         let columns = RequiredColumns::default().with(&[column::RECORD_ID]);
         let shards = self.state.read().shards.clone();
         let mut found = false;
-        for shard in shards
-            .iter()
-            .filter(|shard| shard.record_min < records.end && shard.record_max >= records.start)
-        {
-            self.read_shard(shard, |reader| {
+        let overlaps =
+            |shard: &ShardMeta| shard.record_min < records.end && shard.record_max >= records.start;
+        for shard in shards.iter().filter(|shard| overlaps(shard)) {
+            self.read_segments(shard, overlaps, |reader| {
                 let columns = Projection::Columns(&columns);
                 reader.read_once(&reader.all(), columns, &mut |view, _| {
                     found |= (0..view.len()).any(|row| records.contains(&view.record_id(row)));

@@ -119,7 +119,7 @@ async fn a_request_that_ends_two_starts_is_postponed_until_there_is_more_memory(
         assert_eq!(postponed_files(folder.path()), Vec::<PathBuf>::new());
         store.merge().await.unwrap();
     }
-    assert!(crate::check::check(folder.path()).unwrap().is_sound());
+    assert!(crate::check::check(folder.path(), None).unwrap().is_sound());
 }
 
 #[tokio::test]
@@ -196,10 +196,13 @@ async fn a_repair_lets_the_next_start_replay_a_postponed_request() {
     let store = open(folder.path(), 256);
     store.flush().await.unwrap();
     drop(store);
-    let found = crate::check::check(folder.path()).unwrap().findings;
+    let found = crate::check::check(folder.path(), None).unwrap().findings;
     assert!(found[0].found.contains("frame 2 of the log"), "{found:?}");
-    let steps = crate::repair::repair(folder.path(), false).unwrap().steps;
+    let steps = crate::repair::repair(folder.path(), false, None).unwrap().steps;
     assert!(steps[0].contains("the next start replays it"), "{steps:?}");
-    assert_eq!(crate::repair::repair(folder.path(), false).unwrap().steps, Vec::<String>::new());
+    assert_eq!(
+        crate::repair::repair(folder.path(), false, None).unwrap().steps,
+        Vec::<String>::new()
+    );
     assert_eq!(numbers(&open(folder.path(), 256)), [1, 2, 3]);
 }

@@ -1,0 +1,215 @@
+//! Gives queries the rollups of compound shards, and the records that these do not answer for.
+//!
+//! The store computes the files of a rollup with a [`Summarizer`], and does not know their content.
+
+use std::collections::{BTreeMap, HashSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+
+use super::{Coverage, ReadError, Snapshot, overlaps};
+use crate::id_index::keys_of;
+use crate::memtable::ShardList;
+use crate::model::{IdTerm, Signal, UnixNanos};
+use crate::predicate::Predicate;
+use crate::scan_threads;
+use crate::shard::{Directory, ShardMeta, unpack};
+
+/// Computes the files of a rollup, by name, from a snapshot of its records. They have one signal.
+/// The same records must give the same bytes, because `needle check` compares them. So a file whose
+/// meaning changes needs a new name.
+pub type Summarizer = fn(&Snapshot, Signal, &dyn Fn() -> bool) -> Result<RollupContent, ReadError>;
+
+/// The files of a rollup, by name.
+pub type RollupContent = BTreeMap<String, Vec<u8>>;
+
+/// Some records of one signal, none of them deleted, and files with what was computed of them.
+#[derive(Clone, Debug)]
+pub struct Rollup {
+    /// The signal of its records.
+    pub signal: Signal,
+    /// The number of its records.
+    pub rows: u64,
+    /// Their earliest time.
+    pub time_min: UnixNanos,
+    /// Their latest time.
+    pub time_max: UnixNanos,
+    /// The number of its shard in the snapshot, and its own number in the directory.
+    place: (usize, usize),
+    directory: Arc<Directory>,
+}
+
+impl Rollup {
+    fn of(place: (usize, usize), directory: &Arc<Directory>) -> Rollup {
+        let segments = &directory.segments[directory.rollups[place.1].segments.clone()];
+        Rollup {
+            signal: segments[0].signal,
+            rows: segments.iter().map(|it| it.rows).sum(),
+            time_min: segments.iter().map(|it| it.time_min).min().unwrap_or_default(),
+            time_max: segments.iter().map(|it| it.time_max).max().unwrap_or_default(),
+            place,
+            directory: directory.clone(),
+        }
+    }
+
+    /// A predicate that selects the same of its records, without tests of fields that they lack.
+    pub fn simplify(&self, predicate: &Predicate) -> Predicate {
+        let fields = self.directory.fields.as_ref();
+        fields.map_or_else(|| predicate.clone(), |fields| predicate.simplify_for(fields))
+    }
+
+    fn segments(&self) -> &[Arc<ShardMeta>] {
+        &self.directory.segments[self.directory.rollups[self.place.1].segments.clone()]
+    }
+}
+
+impl Snapshot {
+    /// The rollups with records between two times, newest first. Derived records have none.
+    pub fn rollups(
+        &self,
+        start: Option<UnixNanos>,
+        end: Option<UnixNanos>,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Vec<Rollup>, ReadError> {
+        let is_wanted = |bounds| overlaps(bounds, start.unwrap_or(UnixNanos::MIN), end);
+        let mut shards = self.candidates(None).shards;
+        shards.retain(|at| {
+            let shard = &self.shards[*at];
+            self.derivation.is_none()
+                && shard.is_compound()
+                && is_wanted((shard.time_min, shard.time_max))
+        });
+        let mut rollups = Vec::new();
+        // The scan of the other records reports a shard that cannot be read.
+        self.for_each_directory(&shards, cancelled, &mut Coverage::default(), &mut |shard, it| {
+            let Some(directory) = it else { return };
+            let all = (0..directory.rollups.len()).map(|at| Rollup::of((shard, at), directory));
+            rollups.extend(all.filter(|rollup| is_wanted((rollup.time_min, rollup.time_max))));
+        })?;
+        if !self.tombstones.is_empty() && !rollups.is_empty() {
+            let terms: Vec<IdTerm> = self.tombstones.iter().map(|it| it.term.clone()).collect();
+            let deleted = self.id_index.find(&keys_of(&terms));
+            rollups.retain(|rollup| !rollup.segments().iter().any(|it| deleted.may_be_in(it)));
+        }
+        rollups.sort_by_key(|rollup| std::cmp::Reverse(rollup.time_max));
+        Ok(rollups)
+    }
+
+    /// A file of a rollup. None if it has none, or if it cannot be read: then scan its records.
+    pub fn rollup_file(&self, rollup: &Rollup, name: &str) -> Option<Bytes> {
+        let path = &self.shards[rollup.place.0].path;
+        let entry = &rollup.directory.rollups[rollup.place.1];
+        let stored = entry.read(self.cache.objects(), path, name);
+        let content = stored.and_then(|stored| stored.as_ref().map(unpack).transpose());
+        let warn = |error: &_| {
+            tracing::warn!(shard = path, %error, "a rollup is not used; its records are scanned");
+        };
+        content.inspect_err(warn).ok()?
+    }
+
+    /// Calls `read` with the numbers of so many rollups side by side, and `take` with its results
+    /// in order. It leaves out the rollups that remain at the deadline.
+    pub fn read_rollups<T: Send>(
+        &self,
+        count: usize,
+        cancelled: &dyn Fn() -> bool,
+        read: &(dyn Fn(usize) -> Option<T> + Sync),
+        take: &mut dyn FnMut(usize, T),
+    ) -> Result<(), ReadError> {
+        /// What a result is assumed to take, so that few of them wait.
+        const RESULT_BYTES: usize = 1 << 20;
+        const ALONE_MAX: usize = 2;
+        let stops = || cancelled() || self.deadline.is_some_and(|end| Instant::now() >= end);
+        let mut take_next = |job: usize, prepared: Option<Option<T>>| {
+            if stops() {
+                return Err(ReadError::Cancelled);
+            }
+            let result = prepared.unwrap_or_else(|| read(job));
+            result.into_iter().for_each(|result| take(job, result));
+            Ok(())
+        };
+        let prepare = |job: usize, _: &dyn Fn() -> bool| Some((read(job), RESULT_BYTES));
+        let outcome = match self.is_on_one_thread || count <= ALONE_MAX {
+            true => (0..count).try_for_each(|job| take_next(job, None)),
+            false => scan_threads::in_order(count, &stops, &prepare, &mut take_next),
+        };
+        if cancelled() { outcome } else { Ok(()) }
+    }
+
+    /// The records of a rollup. This snapshot has to live as long as the result is read.
+    pub fn only(&self, rollup: &Rollup) -> Snapshot {
+        let shards = Arc::new(ShardList::new(rollup.segments().to_vec()));
+        Snapshot { batches: Vec::new(), shards, deadline: None, ..self.clone() }
+    }
+
+    /// All records but those of some rollups. This snapshot has to live as long as the result is
+    /// read.
+    pub fn without(&self, rollups: &[&Rollup]) -> Snapshot {
+        if rollups.is_empty() {
+            return self.clone();
+        }
+        let left_out: HashSet<(usize, usize)> = rollups.iter().map(|it| it.place).collect();
+        let opened: BTreeMap<usize, &Arc<Directory>> =
+            rollups.iter().map(|rollup| (rollup.place.0, &rollup.directory)).collect();
+        let mut shards = Vec::new();
+        for (number, shard) in self.shards.iter().enumerate() {
+            let Some(directory) = opened.get(&number) else {
+                shards.push(shard.clone());
+                continue;
+            };
+            let others = directory.rollups.iter().enumerate();
+            for (_, rollup) in others.filter(|(at, _)| !left_out.contains(&(number, *at))) {
+                shards.extend_from_slice(&directory.segments[rollup.segments.clone()]);
+            }
+        }
+        Snapshot { shards: Arc::new(ShardList::new(shards)), ..self.clone() }
+    }
+
+    /// A sample: the records in memory, and of the segments between two times the first of each
+    /// `step` of either signal. This snapshot has to live as long as the result is read.
+    pub fn sample(
+        &self,
+        (start, end): (Option<UnixNanos>, Option<UnixNanos>),
+        step: usize,
+    ) -> Result<Snapshot, ReadError> {
+        let is_wanted = |it: &ShardMeta| {
+            overlaps((it.time_min, it.time_max), start.unwrap_or(UnixNanos::MIN), end)
+        };
+        let mut candidates = self.candidates(None);
+        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
+        let segments = self.segments(&candidates, &mut Coverage::default())?;
+        let sample = Signal::ALL.into_iter().flat_map(|signal| {
+            let all = segments.iter().map(|segment| &segment.meta);
+            all.filter(move |it| it.signal == signal && is_wanted(it)).step_by(step).cloned()
+        });
+        Ok(Snapshot { shards: Arc::new(ShardList::new(sample.collect())), ..self.clone() })
+    }
+
+    /// The coverage of this snapshot, from that of scans of its parts.
+    pub fn coverage_of_all(&self, parts: impl IntoIterator<Item = Coverage>) -> Coverage {
+        let mut all = self.coverage_of_parts();
+        for part in parts {
+            all.include(Coverage { shards_searched: 0, ..part });
+        }
+        if let Some(super::CoveredTime::From(time)) = all.covered {
+            all.shards_searched = self.shards.iter().filter(|shard| shard.time_max >= time).count();
+        }
+        all
+    }
+}
+
+/// The files of a rollup of these segments. A summarizer that panics gives none.
+pub(crate) fn summarize(
+    summarizer: Summarizer,
+    segments: &[(ShardMeta, Bytes)],
+    cancelled: &dyn Fn() -> bool,
+) -> Result<RollupContent, ReadError> {
+    let (records, signal) = (Snapshot::of_segments(segments), segments[0].0.signal);
+    let summarizing = AssertUnwindSafe(|| summarizer(&records, signal, cancelled));
+    catch_unwind(summarizing).unwrap_or_else(|_| {
+        tracing::error!(shard = segments[0].0.path, "the rollup of a shard cannot be computed");
+        Ok(RollupContent::new())
+    })
+}

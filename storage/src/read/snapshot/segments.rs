@@ -1,0 +1,132 @@
+//! Finds the segments of shards that a read needs. Only a compound shard has more than one, and its
+//! directory is read when a query first needs it.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use super::scan::{self, ScanError};
+use super::{Coverage, ReadError, Snapshot};
+use crate::id_index::LookupResult;
+use crate::model::IdHash;
+use crate::read::record_place::RecordSource;
+use crate::scan_threads;
+use crate::shard::{Directory, ShardError, ShardMeta, ShardReader};
+
+/// A segment, and its place in the snapshot.
+#[derive(Clone)]
+pub(super) struct Segment {
+    pub(super) source: RecordSource,
+    pub(super) meta: Arc<ShardMeta>,
+}
+
+/// The shards that a read may need, by latest time.
+pub(super) struct Candidates {
+    pub(super) shards: Vec<usize>,
+    /// If each wanted record has one of some ids, the flushes that may have them.
+    hits: Option<LookupResult>,
+}
+
+impl Candidates {
+    /// Whether the id index has selected them.
+    pub(super) fn has_keys(&self) -> bool {
+        self.hits.is_some()
+    }
+
+    /// The segments of one of the shards that may have a wanted record.
+    pub(super) fn within(&self, shard: usize, directory: &Directory) -> Vec<Segment> {
+        let may_hold = |meta: &ShardMeta| self.hits.as_ref().is_none_or(|it| it.may_be_in(meta));
+        let numbered = directory.segments.iter().enumerate().filter(|(_, meta)| may_hold(meta));
+        let segment = |(number, meta): (usize, &Arc<ShardMeta>)| Segment {
+            source: RecordSource::Shard(shard, number as u8),
+            meta: meta.clone(),
+        };
+        numbered.map(segment).collect()
+    }
+}
+
+impl Snapshot {
+    /// The shards that may have one of the keys; without keys, all.
+    pub(super) fn candidates(&self, keys: Option<&[IdHash]>) -> Candidates {
+        let hits = keys.filter(|_| !self.shards.is_empty()).map(|keys| self.id_index.find(keys));
+        let all = || (0..self.shards.len()).collect();
+        let shards = hits.as_ref().map_or_else(all, |hits| self.shards.not_ruled_out(hits));
+        Candidates { shards, hits }
+    }
+
+    /// The segments of all candidates. A directory that cannot be read goes into the coverage.
+    pub(super) fn segments(
+        &self,
+        candidates: &Candidates,
+        coverage: &mut Coverage,
+    ) -> Result<Vec<Segment>, ReadError> {
+        let mut segments = Vec::new();
+        self.for_each_directory(
+            &candidates.shards,
+            &|| false,
+            coverage,
+            &mut |shard, directory| match directory {
+                Some(directory) => segments.extend(candidates.within(shard, directory)),
+                None => segments.push(self.only_segment(shard)),
+            },
+        )?;
+        Ok(segments)
+    }
+
+    /// The segment of a shard that is not compound.
+    pub(super) fn only_segment(&self, shard: usize) -> Segment {
+        Segment { source: RecordSource::Shard(shard, 0), meta: self.shards[shard].clone() }
+    }
+
+    /// Calls `visit` with each of some shards in order, and with its directory if it is compound.
+    /// Directories are read side by side. A shard whose directory cannot be read goes into the
+    /// coverage instead.
+    pub(super) fn for_each_directory(
+        &self,
+        shards: &[usize],
+        cancelled: &dyn Fn() -> bool,
+        coverage: &mut Coverage,
+        visit: &mut dyn FnMut(usize, Option<&Arc<Directory>>),
+    ) -> Result<(), ReadError> {
+        let metas = shards.iter().map(|shard| self.shards[*shard].as_ref());
+        let unread: Vec<&ShardMeta> =
+            metas.filter(|shard| shard.is_compound() && !self.cache.has_directory(shard)).collect();
+        let mut read = Vec::new();
+        if unread.len() > 1 && !self.is_on_one_thread {
+            let prepare = |job: usize, _: &dyn Fn() -> bool| Some((self.directory(unread[job]), 0));
+            scan_threads::in_order(unread.len(), cancelled, &prepare, &mut |job, prepared| {
+                read.push((unread[job], prepared.unwrap_or_else(|| self.directory(unread[job]))));
+                if cancelled() { Err(ReadError::Cancelled) } else { Ok(()) }
+            })?;
+        }
+        let mut read = read.into_iter().peekable();
+        for (number, shard) in shards.iter().map(|at| (*at, self.shards[*at].as_ref())) {
+            if !shard.is_compound() {
+                visit(number, None);
+                continue;
+            }
+            let known = read.next_if(|(next, _)| std::ptr::eq(*next, shard));
+            let directory = known.map_or_else(|| self.directory(shard), |(_, it)| it);
+            coverage.note(shard, directory.map(|directory| visit(number, Some(&directory))))?;
+        }
+        Ok(())
+    }
+
+    fn directory(&self, shard: &ShardMeta) -> Result<Arc<Directory>, ScanError> {
+        scan::unreadable_if_failed(catch_unwind(AssertUnwindSafe(|| self.cache.directory(shard))))
+    }
+
+    /// Opens and reads the segment that a place names. Its failure goes into the coverage.
+    pub(super) fn read_segment(
+        &self,
+        (shard, segment): (usize, u8),
+        coverage: &mut Coverage,
+        read: &mut dyn FnMut(&ShardReader) -> Result<(), ShardError>,
+    ) -> Result<(), ReadError> {
+        let shard = &self.shards[shard];
+        let meta = match shard.is_compound() {
+            true => self.directory(shard).map(|it| it.segments[usize::from(segment)].clone()),
+            false => Ok(shard.clone()),
+        };
+        coverage.note(shard, meta.and_then(|meta| scan::guarded(&self.cache, &meta, read)))
+    }
+}
