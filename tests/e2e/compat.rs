@@ -28,6 +28,20 @@ fn the_third_to_fifth_version_can_be_read_and_merged() {
     is_read_merged_and_read_again("v5");
 }
 
+/// The check computes the rollups again, so it fails if a file changes its content but not its
+/// name.
+#[test]
+fn compound_shards_of_the_fifth_version_and_their_rollups_can_be_read() {
+    let (folder, expected) = copy_of("v5-compound");
+    stdout_of(&run(needle(&["check", "--data"]).arg(folder.path())));
+    let server = Server::start_on(folder);
+    assert_answers(&server, &expected, "as it was");
+    let services = server.get("/api/v1/services", &[("approximate", "true")]).expect(200);
+    let counts = services["services"].as_array().unwrap().iter();
+    let counts = counts.map(|it| it["logs"].as_u64().unwrap() + it["spans"].as_u64().unwrap());
+    assert_eq!(counts.sum::<u64>(), expected.len() as u64);
+}
+
 #[test]
 fn a_folder_of_2e06faa_gives_the_answers_of_its_program() {
     let folder = tempfile::tempdir().unwrap();

@@ -7,6 +7,7 @@ import sys
 import tempfile
 import urllib.request
 from collections.abc import Iterator
+from pathlib import Path
 
 import duckdb
 import pandas
@@ -20,14 +21,15 @@ Row = tuple[int, int, int | None]
 
 
 def send(url: str, part: int) -> Iterator[Row]:
-    """Sends logs and spans. `code` is a number in the first part, and text in the second."""
+    """Sends logs and spans. `code` is a number in the first part, and text in the others."""
     chance, records = random.Random(part), []
     for number in range(ROWS):
-        time = 1_772_323_200 * 10**9 + part * 86_400 * 10**9 + number * 1_000_003
+        time = 1_772_323_200 * 10**9 + (0, 3_600, 2 * 86_400)[part] * 10**9 + number * 1_000_003
         wide = chance.randrange(-(2**63), 2**63)
         code = {"stringValue": "none"} if part else {"intValue": 200}
         values = {"wide": {"intValue": str(wide)}, "code": code, "ok": {"boolValue": True}}
         values |= {"OK": {"doubleValue": 0.5}, f"rare{number}": {"stringValue": "ä"}}
+        values |= {"late": {"stringValue": "x"}} if part == 1 else {}
         values["log.record.original"] = {"stringValue": f"[{wide}] line {number}"}
         record: dict[str, object] = {"traceId": f"{number + 1:032x}", "spanId": f"{time:016x}"}
         record |= dict.fromkeys(["timeUnixNano", "startTimeUnixNano"], str(time))
@@ -39,7 +41,7 @@ def send(url: str, part: int) -> Iterator[Row]:
     for path, body in {
         "/v1/logs": {"resourceLogs": [{"scopeLogs": [{"logRecords": records}]}]},
         "/v1/traces": {"resourceSpans": [{"scopeSpans": [{"spans": records}]}]},
-        "/api/v1/admin/flush": {},
+        "/api/v1/admin/flush?merge=true": {},
     }.items():
         headers, data = {"content-type": "application/json"}, json.dumps(body).encode()
         urllib.request.urlopen(urllib.request.Request(url + path, data, headers)).close()
@@ -62,22 +64,26 @@ def rows_of(table: pandas.DataFrame, time: str) -> Iterator[Row]:
         yield whole, wide, None if pandas.isna(code) else int(code)
 
 
-def main(program: str, data: str) -> None:
+def main(program: str, temporary: Path) -> None:
+    """Writes a compound shard whose segments have different columns, and a plain shard."""
+    data, settings = temporary / "data", temporary / "needle.toml"
+    settings.write_text("[storage]\nmerge_bytes_max = 1000000\ndelete_grace_ms = 0\n")
     ports = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-grpc", "otlp-http")]
-    command = [program, "serve", "--data", data, *ports]
+    command = [program, "serve", "--data", str(data), "--config", str(settings), *ports]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as server:
         try:
             line = next(line for line in server.stderr or () if "listening on http " in line)
-            sent = [row for part in (0, 1) for row in send(f"http://{line.split()[-1]}", part)]
+            sent = [row for part in range(3) for row in send(f"http://{line.split()[-1]}", part)]
         finally:
             server.terminate()
     builder = pyspark.sql.SparkSession.builder.master("local[1]").config("spark.ui.enabled", False)
     spark = builder.config("spark.driver.host", "127.0.0.1").getOrCreate()
     for signal, time in ("logs", "timestamp"), ("spans", "start"):
+        assert len(list(data.glob(f"default/{signal}/*/*-c.parquet"))) == 1
         for reader, table in tables(f"{data}/default/{signal}", spark):
             assert sorted(rows_of(table, time)) == sent, f"{reader} reads other {signal}"
             print(f"{reader} reads all {signal}")
 
 
 with tempfile.TemporaryDirectory() as temporary:
-    main(sys.argv[1], temporary)
+    main(sys.argv[1], Path(temporary))
