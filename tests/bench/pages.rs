@@ -18,18 +18,22 @@ pub(crate) fn measure(seed: u64, (logs, spans): (usize, usize), core: Option<usi
     flush_and_merge(&program);
     let (mut table, mut memory_bytes) = (Table::default(), 0);
     let expression = format!("/{RARE_EXPRESSION}/");
-    for (route, query) in [
-        ("services", ""),
-        ("services/graph", ""),
+    let of_sketches =
+        [("services", ""), ("services/graph", ""), ("aggregate", "| p95(duration) by service")];
+    let exact = [
         ("patterns", ""),
         ("compare", "status:error"),
         ("fields", "level:error"),
         ("histogram", "duration>100ms"),
         ("search", &expression),
         ("search", "id:carried-by-nothing"),
-        ("aggregate", "| p95(duration) by service"),
-    ] {
-        let first_call = [CheckedQuery::of_route(route, query)];
+    ];
+    let exact = of_sketches.into_iter().chain(exact).map(|page| (page, false));
+    for ((route, query), is_approximate) in
+        of_sketches.map(|it| (it, true)).into_iter().chain(exact)
+    {
+        let first_call = CheckedQuery::of_route(route, query);
+        let first_call = [if is_approximate { first_call.approximate() } else { first_call }];
         let [alone, together] = [core, None].map(|core| {
             program.restart_on(core);
             let cost = run_queries(&program, &first_call);
@@ -37,7 +41,8 @@ pub(crate) fn measure(seed: u64, (logs, spans): (usize, usize), core: Option<usi
             cost
         });
         let name = format!("{route} {}", query.replace('|', "\\|"));
-        table.add_cost(name.trim(), &alone, "");
+        let kind = if is_approximate { ", approximate" } else { "" };
+        table.add_cost(&format!("{}{kind}", name.trim()), &alone, "");
         let times = alone.p50.as_secs_f64() / together.p50.as_secs_f64();
         let figure = format!("{times:.1} times as fast, {} of CPU", milliseconds(together.cpu));
         table.add("the same on all cores", figure, "", "");

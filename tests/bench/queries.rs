@@ -112,6 +112,12 @@ impl CheckedQuery {
         CheckedQuery { path, parameters, body: None, expected: Expected::Complete }
     }
 
+    /// The same query as the UI asks it.
+    pub(crate) fn approximate(mut self) -> CheckedQuery {
+        self.parameters.push(("approximate", true.to_string()));
+        self
+    }
+
     pub(crate) fn graph() -> CheckedQuery {
         CheckedQuery {
             path: "/api/v1/services/graph".to_owned(),
