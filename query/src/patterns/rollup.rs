@@ -7,7 +7,7 @@ use needle_storage::model::{RecordId, RecordsView, Severity, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
     FoundTemplates, LogTemplate, ReadError, RecordPlace, RollupContent, TemplateCounts,
-    TemplateScan, TemplateStats, mask,
+    TemplateScan, TemplateStats, TimeBuckets, mask,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,8 @@ const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the templates of one rollup. With more, it gets no table.
 const COUNTED_BYTES_MAX: usize = 32 << 20;
+/// The memory of [`CellTotals`] besides its [`TemplateCounts`].
+const CELL_TOTALS_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 16 << 20 };
 const TEMPLATE_BYTES: usize = 320;
 
 /// A template of the logs of a cell. The payload is a list of them.
@@ -90,7 +92,7 @@ pub(crate) fn count(
     reader: &Reader<'_>,
     wanted: &TemplateScan,
 ) -> Result<(FoundTemplates, bool), ReadError> {
-    let (mut all, mut services) = (TemplateCounts::default(), IndexSet::<String>::new());
+    let (mut totals, mut services) = (CellTotals::default(), IndexSet::<String>::new());
     let mut number = |name: &str| {
         services.get_index_of(name).unwrap_or_else(|| services.insert_full(name.to_owned()).0)
             as u32
@@ -99,19 +101,12 @@ pub(crate) fn count(
     let question = Question::new(&[FILE], &predicates, reader.range());
     let question = Question { buckets: wanted.buckets, ..question };
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
-        let service = number(&cell.scope.service);
-        for stored in decode::<Vec<StoredTemplate<'_>>>(cell.payload) {
-            all.add_merged(
-                stored.text,
-                &stored.merged_tokens,
-                stored.counts(&cell, service, wanted),
-            );
-        }
+        totals.add(&cell, number(&cell.scope.service), wanted.buckets);
     })?;
     if !rest.is_reduced {
         return Ok((reader.snapshot.count_templates(wanted, reader.cancelled)?, true));
     }
-    let mut overflow = 0;
+    let (mut all, mut overflow) = (totals.finish(), 0);
     let coverage = rest.scan(|part| {
         let wanted = TemplateScan { start: part.start, end: part.end, ..wanted.clone() };
         let found = part.snapshot.count_templates(&wanted, reader.cancelled)?;
@@ -128,14 +123,53 @@ pub(crate) fn count(
     Ok((FoundTemplates { templates, services, overflow, coverage }, false))
 }
 
-impl StoredTemplate<'_> {
-    fn counts(&self, cell: &Cell<'_>, service: u32, wanted: &TemplateScan) -> TemplateStats {
-        let log = |(after, id): &(u64, RecordId)| (UnixNanos(self.first.0 + after), *id, nowhere());
-        let (bucket, severity) = (wanted.buckets.of(cell.time), Severity(cell.scope.severity));
-        let mut counts = TemplateStats::default();
-        counts.add_record(log(&self.newest[0]), bucket, wanted.buckets.count, service, severity);
-        let once = counts.buckets.iter_mut().chain(&mut counts.levels);
-        once.chain([&mut counts.count, &mut counts.services[0].1]).for_each(|it| *it *= self.count);
-        TemplateStats { first: self.first, newest: self.newest.iter().map(log).collect(), ..counts }
+/// Adds up the templates of cells by their text. Many cells have the same texts, and
+/// [`TemplateCounts`] splits each text that it gets into tokens.
+#[derive(Default)]
+struct CellTotals {
+    /// The merged tokens and the counts of each text that `all` does not have yet.
+    by_text: HashMap<Box<str>, (Vec<u32>, TemplateStats), ahash::RandomState>,
+    bytes: usize,
+    all: TemplateCounts,
+}
+
+impl CellTotals {
+    fn add(&mut self, cell: &Cell<'_>, service: u32, buckets: TimeBuckets) {
+        let (bucket, severity) = (buckets.of(cell.time), Severity(cell.scope.severity));
+        for stored in decode::<Vec<StoredTemplate<'_>>>(cell.payload) {
+            let (merged_tokens, counts) = match self.by_text.get_mut(stored.text) {
+                Some(known) => known,
+                None => {
+                    let counts_bytes = buckets.count * size_of::<u64>();
+                    self.bytes += TEMPLATE_BYTES + stored.text.len() + counts_bytes;
+                    self.by_text.entry(stored.text.into()).or_default()
+                }
+            };
+            for token in stored.merged_tokens {
+                if !merged_tokens.contains(&token) {
+                    merged_tokens.push(token);
+                }
+            }
+            let log = |(after, id)| (UnixNanos(stored.first.0 + after), id, nowhere());
+            counts.add_record(log(stored.newest[0]), bucket, buckets.count, service, severity);
+            counts.add_older(stored.count - 1, bucket, service, severity);
+            stored.newest[1..].iter().for_each(|older| counts.add_newest(log(*older)));
+            counts.first = counts.first.min(stored.first);
+        }
+        if self.bytes > CELL_TOTALS_BYTES_MAX {
+            self.merge();
+        }
+    }
+
+    fn merge(&mut self) {
+        for (text, (merged_tokens, counts)) in self.by_text.drain() {
+            self.all.add_merged(&text, &merged_tokens, counts);
+        }
+        self.bytes = 0;
+    }
+
+    fn finish(mut self) -> TemplateCounts {
+        self.merge();
+        self.all
     }
 }

@@ -68,15 +68,20 @@ impl TemplateStats {
             (self.first, self.last) = (newest.0, newest.0);
             self.buckets = vec![0; buckets];
         }
-        self.count += 1;
         self.first = self.first.min(newest.0);
         self.last = self.last.max(newest.0);
-        self.buckets[bucket] += 1;
-        self.add_service(service, 1);
-        if (1..=24).contains(&severity.0) {
-            self.levels[usize::from(severity.0 - 1) / 4] += 1;
-        }
+        self.add_older(1, bucket, service, severity);
         self.add_newest(newest);
+    }
+
+    /// Counts records without their times, after [`add_record`](Self::add_record) for a later one.
+    pub fn add_older(&mut self, count: u64, bucket: usize, service: u32, severity: Severity) {
+        self.count += count;
+        self.buckets[bucket] += count;
+        self.add_service(service, count);
+        if (1..=24).contains(&severity.0) {
+            self.levels[usize::from(severity.0 - 1) / 4] += count;
+        }
     }
 
     /// Adds the counts of another part.
@@ -101,7 +106,8 @@ impl TemplateStats {
         }
     }
 
-    fn add_newest(&mut self, newest: RecentRecord) {
+    /// Keeps a counted record if it is among the newest.
+    pub fn add_newest(&mut self, newest: RecentRecord) {
         let place = |of: &RecentRecord| (of.0, of.1);
         if self.newest.len() == NEWEST_MAX
             && self.newest.last().is_some_and(|last| place(last) >= place(&newest))
