@@ -46,8 +46,8 @@ pub use read::snapshot::{
     DerivedRowVisitor, ExcludedRecords, FieldComparison, FieldProfile, FoundRecords,
     FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram, HistogramCounts, IdScan,
     IntegerStats, MatchesByPredicate, PlacedRowVisitor, ReadError, ReadFields, RecordSets,
-    RecordsSince, Rollup, RollupContent, Search, SelectedAndBaseline, SkipReason, Snapshot,
-    SnapshotPart, SnapshotVersion, Summarizer, TemplateScan, TimeBuckets, ValueCounts,
+    RecordsSince, Rollup, RollupContent, ScanProgress, Search, SelectedAndBaseline, SkipReason,
+    Snapshot, SnapshotPart, SnapshotVersion, Summarizer, TemplateScan, TimeBuckets, ValueCounts,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

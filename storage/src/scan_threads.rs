@@ -10,7 +10,7 @@
 //! flight. Helpers have the priority of background work.
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -27,6 +27,9 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::thread_priority::lower_thread_priority;
 
+/// A scan reads so long by itself before it starts threads, which most scans do not need.
+pub(crate) const ALONE_MAX: Duration =
+    if cfg!(test) { Duration::ZERO } else { Duration::from_millis(2) };
 /// The helpers of all scans of the process.
 const HELPERS_MAX: usize = 64;
 /// Helpers work so many jobs ahead for each one that the caller has taken. So a search that finds

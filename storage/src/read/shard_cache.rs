@@ -97,6 +97,10 @@ impl ShardCache {
         Ok(directory)
     }
 
+    pub(crate) fn is_open(&self, segment: &ShardMeta) -> bool {
+        self.open.lock().contains(&segment.cache_key())
+    }
+
     /// The open segment.
     pub(crate) fn get(&self, meta: &ShardMeta) -> Result<Arc<ShardReader>, ShardError> {
         if let Some(reader) = self.open.lock().get(&meta.cache_key()) {

@@ -4,7 +4,7 @@ use std::time::Instant;
 use super::*;
 
 /// The counters are those of the process, so the tests that need free cores take turns.
-static ALONE: Mutex<()> = Mutex::new(());
+pub(crate) static ALONE: Mutex<()> = Mutex::new(());
 
 fn wait_until(condition: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -15,7 +15,7 @@ fn wait_until(condition: impl Fn() -> bool) {
 }
 
 /// A request that is not answered at once, but when a condition holds.
-fn request(is_answered: impl Fn() -> bool) {
+pub(crate) fn request(is_answered: impl Fn() -> bool) {
     let mut was_polled = false;
     wait_for(std::future::poll_fn(|_| {
         if !std::mem::replace(&mut was_polled, true) {

@@ -1,5 +1,6 @@
 //! Reads a consistent view of all accepted records, each once.
 
+mod by_id;
 mod by_sequence;
 mod column_scan;
 mod compare;
@@ -11,6 +12,7 @@ mod fields;
 mod histogram;
 mod parts;
 mod places;
+mod progress;
 mod recording;
 mod rollups;
 mod scan;
@@ -24,20 +26,20 @@ mod tests;
 mod top_k;
 mod unstored;
 
-use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use super::record_place::{RecordPlace, RecordSource};
 use super::shard_cache::ShardCache;
-use crate::id_index::{MeteredIdIndex, keys_of};
+use crate::id_index::MeteredIdIndex;
 use crate::memtable::{MemBatch, ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
-use crate::model::{IdTerm, Record, RecordId, Signal, Tenant, UnixNanos, column};
+use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
-use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
+use crate::shard::{RowRanges, ShardReader};
 
+pub use by_id::{ExcludedRecords, HeaderProjection};
 pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
 use column_scan::{RowVisitor, TimeBounded};
@@ -53,10 +55,10 @@ use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
 pub use places::{IdScan, PlacedRowVisitor};
+pub use progress::ScanProgress;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::{Scan, ScanOrder};
-use segments::Segment;
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
 
@@ -96,69 +98,6 @@ pub enum ReadError {
     Cancelled,
 }
 
-/// How much of each record a search by id reads.
-#[derive(Clone, Copy, Debug)]
-pub struct HeaderProjection<'a> {
-    /// The attribute keys that the headers of logs include.
-    pub log_attributes: &'a [&'a str],
-    /// The attribute keys that the headers of spans include.
-    pub span_attributes: &'a [&'a str],
-    /// Up to this many records are read completely. Of further ones only the headers are read:
-    /// times, ids, names, statuses.
-    pub whole_max: usize,
-}
-
-impl<'a> HeaderProjection<'a> {
-    fn attributes(&self, signal: Signal) -> &'a [&'a str] {
-        match signal {
-            Signal::Logs => self.log_attributes,
-            Signal::Spans => self.span_attributes,
-        }
-    }
-}
-
-/// Records that the caller already has.
-#[derive(Clone, Copy, Default)]
-pub struct ExcludedRecords<'a>(Option<&'a dyn Fn(RecordId) -> bool>);
-
-impl<'a> ExcludedRecords<'a> {
-    /// Those for which `is_known` returns true.
-    pub fn of(is_known: &'a dyn Fn(RecordId) -> bool) -> ExcludedRecords<'a> {
-        ExcludedRecords(Some(is_known))
-    }
-
-    /// None.
-    pub fn nothing() -> ExcludedRecords<'a> {
-        ExcludedRecords(None)
-    }
-
-    /// Whether a record is known.
-    pub fn has(&self, record_id: RecordId) -> bool {
-        self.0.is_some_and(|is_known| is_known(record_id))
-    }
-
-    /// The rows of a shard whose records the caller does not have.
-    fn without(&self, shard: &ShardReader, rows: RowRanges) -> Result<RowRanges, ShardError> {
-        if self.0.is_none() {
-            return Ok(rows);
-        }
-        let mut unknown = Vec::new();
-        shard.read(
-            &rows,
-            Projection::Columns(&RequiredColumns::default().with(&[column::RECORD_ID])),
-            &mut |view, numbers| {
-                unknown.extend(
-                    (0..view.len())
-                        .filter(|row| !self.has(view.record_id(*row)))
-                        .map(|row| numbers[row]),
-                );
-                Ok(true)
-            },
-        )?;
-        Ok(RowRanges::of_rows(unknown))
-    }
-}
-
 /// A consistent view of one tenant's records. Methods block, so call them on a thread that may.
 /// They call `cancelled` between steps.
 #[derive(Clone)]
@@ -185,6 +124,7 @@ pub struct Snapshot {
     is_on_one_thread: bool,
     /// When scans stop with a partial result.
     deadline: Option<Instant>,
+    progress: Option<Arc<ScanProgress>>,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -248,6 +188,7 @@ impl Snapshot {
             derivation: None,
             is_on_one_thread: false,
             deadline: None,
+            progress: None,
             _catalog_version: state.catalog_version.clone(),
         }
     }
@@ -351,84 +292,6 @@ impl Snapshot {
         Ok((records, fetched))
     }
 
-    /// Every record that has one of the ids and is not among `known`, oldest first.
-    pub fn by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<FoundRecords, ReadError> {
-        let mut records = Vec::new();
-        let outline =
-            HeaderProjection { log_attributes: &[], span_attributes: &[], whole_max: usize::MAX };
-        let coverage =
-            self.outline_by_ids(terms, known, outline, cancelled, &mut |record, _| {
-                records.push(record);
-            })?;
-        records.sort_by_key(|record| (record.common().time, record.common().record_id));
-        Ok(FoundRecords { records, more: false, coverage })
-    }
-
-    /// Passes every record that has one of the ids and is not among `known` to `take`, unordered.
-    /// If there are many, some have only their header, with the location for
-    /// [`Snapshot::records_at`].
-    pub fn outline_by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        outline: HeaderProjection<'_>,
-        cancelled: &dyn Fn() -> bool,
-        take: &mut dyn FnMut(Record, Option<RecordPlace>),
-    ) -> Result<Coverage, ReadError> {
-        let mut coverage = self.coverage_of_parts();
-        let mut left = outline.whole_max as u64;
-        for (number, batch) in self.batches.iter().enumerate() {
-            let mut rows: Vec<usize> = self.memory_rows_with(batch, terms).collect();
-            if rows.is_empty() {
-                continue;
-            }
-            let view = batch.view();
-            rows.retain(|row| !known.has(view.record_id(*row)));
-            let whole = left >= rows.len() as u64;
-            left = left.saturating_sub(rows.len() as u64);
-            let mut reader = if whole {
-                view.reader()
-            } else {
-                view.outline_reader(outline.attributes(batch.signal))
-            };
-            for row in rows {
-                let place = RecordPlace::in_memory(number, row as u32);
-                take(reader.record(row), (!whole).then_some(place));
-            }
-        }
-        let searched = self.candidates(Some(&keys_of(terms)));
-        for Segment { source, meta: shard } in &self.segments(&searched, &mut coverage)? {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            let attributes = outline.attributes(shard.signal);
-            let columns = RequiredColumns::of_outline(attributes);
-            let read = scan::guarded(&self.cache, shard, &mut |reader| {
-                let rows = known.without(reader, self.shard_rows_with(reader, terms)?)?;
-                let whole = left >= rows.len();
-                left = left.saturating_sub(rows.len());
-                let wanted =
-                    if whole { Projection::Records } else { Projection::Columns(&columns) };
-                reader.read(&rows, wanted, &mut |view, numbers| {
-                    let mut records =
-                        if whole { view.reader() } else { view.outline_reader(attributes) };
-                    for (local, row) in numbers.iter().enumerate() {
-                        let place = RecordPlace::of(*source, *row);
-                        take(records.record(local), (!whole).then_some(place));
-                    }
-                    Ok(!cancelled())
-                })
-            });
-            coverage.note(shard, read)?;
-        }
-        Ok(coverage)
-    }
-
     /// The complete records at some locations of this snapshot, in their order. Those of an
     /// unreadable shard are missing, and the error is in the coverage.
     pub fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
@@ -438,47 +301,6 @@ impl Snapshot {
             .map(|at| PendingHit { place: Default::default(), source: at.source(), row: at.row })
             .collect();
         Ok((self.fetch(&hits, &mut coverage)?, coverage))
-    }
-
-    /// The number of records that have one of the ids and were accepted before `until`.
-    pub fn count_with(&self, terms: &[IdTerm], until: RecordId) -> (u64, Coverage) {
-        let is_later = |record_id| record_id >= until;
-        let mut count = 0;
-        for batch in &self.batches {
-            let view = LazyCell::new(|| batch.view());
-            let rows = self.memory_rows_with(batch, terms);
-            count += rows.filter(|row| !is_later(view.record_id(*row))).count() as u64;
-        }
-        let mut coverage = self.coverage_of_parts();
-        let searched = self.segments(&self.candidates(Some(&keys_of(terms))), &mut coverage);
-        for Segment { meta: shard, .. } in &searched.expect("nothing cancels it") {
-            let later = if is_later(shard.record_max) {
-                ExcludedRecords::of(&is_later)
-            } else {
-                ExcludedRecords::nothing()
-            };
-            let read = scan::guarded(&self.cache, shard, &mut |reader| {
-                count += later.without(reader, self.shard_rows_with(reader, terms)?)?.len();
-                Ok(())
-            });
-            coverage.note(shard, read).expect("nothing cancels it");
-        }
-        (count, coverage)
-    }
-
-    /// Rows of a batch in memory that have one of the ids and are not deleted, ascending.
-    fn memory_rows_with(&self, batch: &MemBatch, terms: &[IdTerm]) -> impl Iterator<Item = usize> {
-        let deleted = self.tombstones.rows_of_batch(batch);
-        batch.rows_with(terms).into_iter().filter(move |row| !deleted.contains(*row as u32))
-    }
-
-    /// Rows of a shard that have one of the ids and are not deleted.
-    fn shard_rows_with(
-        &self,
-        shard: &ShardReader,
-        terms: &[IdTerm],
-    ) -> Result<RowRanges, ShardError> {
-        Ok(shard.rows_with(terms)?.without(&self.tombstones.rows_of_shard(shard)?))
     }
 
     /// Calls `visit` with every requested row, several at a time, unordered; each record once. The
@@ -577,6 +399,7 @@ impl Snapshot {
         for (at, hit) in hits.iter().enumerate() {
             by_source.entry(hit.source).or_default().push((hit.row, at));
         }
+        let (mut segments, mut of_segments) = (Vec::new(), Vec::new());
         for (source, mut wanted) in by_source {
             match source {
                 RecordSource::Memory(number) => {
@@ -588,16 +411,25 @@ impl Snapshot {
                 }
                 RecordSource::Shard(shard, segment) => {
                     wanted.sort_unstable();
-                    let rows = RowRanges::of_rows(wanted.iter().map(|(row, _)| *row).collect());
-                    self.read_segment((shard, segment), coverage, &mut |reader| {
-                        reader.records(&rows, &mut |row, record| {
-                            let at = wanted.partition_point(|(other, _)| *other < row);
-                            records[wanted[at].1] = Some(record);
-                        })
-                    })?;
+                    if let Some(segment) = self.segment_at((shard, segment), coverage)? {
+                        segments.push(segment);
+                        of_segments.push(wanted);
+                    }
                 }
             }
         }
+        let read = |job: usize, reader: &ShardReader| {
+            let (wanted, mut found) = (&of_segments[job], Vec::new());
+            let rows = RowRanges::of_rows(wanted.iter().map(|(row, _)| *row).collect());
+            reader.records(&rows, &mut |row, record| {
+                found.push((wanted[wanted.partition_point(|(other, _)| *other < row)].1, record));
+            })?;
+            Ok(found)
+        };
+        self.read_segments(&segments, &|| false, coverage, &read, &mut |_, found| {
+            found.into_iter().for_each(|(at, record)| records[at] = Some(record));
+            Ok(())
+        })?;
         Ok(records.into_iter().flatten().collect())
     }
 }

@@ -147,20 +147,20 @@ impl Snapshot {
         let mut coverage = self.coverage_of_parts();
         let mut searched = self.segments(&self.shards_for(look), &mut coverage)?;
         searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
-        for Segment { source, meta: shard } in &searched {
-            let read = scan::guarded(&self.cache, shard, &mut |reader| {
-                let rows = self.candidates_for(look, reader)?;
+        let find = |_: usize, reader: &ShardReader| self.candidates_for(look, reader);
+        self.read_segments(&searched, cancelled, &mut coverage, &find, &mut |job, rows| {
+            let Segment { source, meta } = &searched[job];
+            scan::guarded(&self.cache, meta, &mut |reader| {
                 reader.read(&rows, Projection::Columns(&columns), &mut |view, numbers| {
                     let rows = (0..view.len() as u32).filter(|row| is_wanted(view, *row));
                     let places = (*source, RowNumbers::Of(numbers));
                     pass(view, &rows.collect::<Vec<_>>(), places, visit);
                     Ok(!cancelled())
                 })
-            });
-            coverage.note(shard, read)?;
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
+            })
+        })?;
+        if cancelled() {
+            return Err(ReadError::Cancelled);
         }
         Ok(coverage)
     }
@@ -213,14 +213,19 @@ impl Snapshot {
                     let columns = RequiredColumns::of_outline(attributes);
                     let rows = RowRanges::of_rows(run.iter().map(|place| place.row).collect());
                     let mut at = first;
-                    self.read_segment((shard, segment), &mut coverage, &mut |reader| {
+                    let mut read = |reader: &ShardReader| {
                         reader.read(&rows, Projection::Columns(&columns), &mut |view, _| {
                             let mut reader = view.outline_reader(attributes);
                             (0..view.len()).for_each(|row| take(at + row, reader.record(row)));
                             at += view.len();
                             Ok(!cancelled())
                         })
-                    })?;
+                    };
+                    if let Some(Segment { meta, .. }) =
+                        self.segment_at((shard, segment), &mut coverage)?
+                    {
+                        coverage.note(&meta, scan::guarded(&self.cache, &meta, &mut read))?;
+                    }
                 }
             }
             first += run.len();

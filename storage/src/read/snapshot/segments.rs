@@ -3,13 +3,14 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::scan::{self, ScanError};
 use super::{Coverage, ReadError, Snapshot};
 use crate::id_index::LookupResult;
 use crate::model::IdHash;
 use crate::read::record_place::RecordSource;
-use crate::scan_threads;
+use crate::scan_threads::{self, ALONE_MAX};
 use crate::shard::{Directory, ShardError, ShardMeta, ShardReader};
 
 /// A segment, and its place in the snapshot.
@@ -115,18 +116,60 @@ impl Snapshot {
         scan::unreadable_if_failed(catch_unwind(AssertUnwindSafe(|| self.cache.directory(shard))))
     }
 
-    /// Opens and reads the segment that a place names. Its failure goes into the coverage.
-    pub(super) fn read_segment(
+    /// The segment that a place names. A directory that cannot be read goes into the coverage.
+    pub(super) fn segment_at(
         &self,
-        (shard, segment): (usize, u8),
+        (shard, number): (usize, u8),
         coverage: &mut Coverage,
-        read: &mut dyn FnMut(&ShardReader) -> Result<(), ShardError>,
+    ) -> Result<Option<Segment>, ReadError> {
+        let mut found = None;
+        self.for_each_directory(&[shard], &|| false, coverage, &mut |_, directory| {
+            let meta =
+                directory.map_or(&self.shards[shard], |it| &it.segments[usize::from(number)]);
+            found =
+                Some(Segment { source: RecordSource::Shard(shard, number), meta: meta.clone() });
+        })?;
+        Ok(found)
+    }
+
+    /// Calls `read` for some segments side by side, and `take` with its small results in order.
+    /// Both get the place of the segment in the list. Failures go into the coverage.
+    pub(super) fn read_segments<T: Send>(
+        &self,
+        segments: &[Segment],
+        cancelled: &dyn Fn() -> bool,
+        coverage: &mut Coverage,
+        read: &(dyn Fn(usize, &ShardReader) -> Result<T, ShardError> + Sync),
+        take: &mut dyn FnMut(usize, T) -> Result<(), ScanError>,
     ) -> Result<(), ReadError> {
-        let shard = &self.shards[shard];
-        let meta = match shard.is_compound() {
-            true => self.directory(shard).map(|it| it.segments[usize::from(segment)].clone()),
-            false => Ok(shard.clone()),
+        /// What a result is assumed to take.
+        const RESULT_BYTES: usize = 512 << 10;
+        let outcome_of = |at: usize| {
+            let mut result = None;
+            scan::guarded(&self.cache, &segments[at].meta, &mut |reader| {
+                read(at, reader).map(|found| result = Some(found))
+            })?;
+            result.ok_or(ScanError::Cancelled)
         };
-        coverage.note(shard, meta.and_then(|meta| scan::guarded(&self.cache, &meta, read)))
+        let mut finish = |at: usize, prepared: Option<Result<T, ScanError>>| {
+            if cancelled() {
+                return Err(ReadError::Cancelled);
+            }
+            let outcome = prepared.unwrap_or_else(|| outcome_of(at));
+            coverage.note(&segments[at].meta, outcome.and_then(|found| take(at, found)))
+        };
+        // Open segments are mostly read in less time than a thread needs to start.
+        let (began, mut first) = (Instant::now(), 0);
+        while let Some(next) = segments.get(first)
+            && (self.is_on_one_thread
+                || (began.elapsed() < ALONE_MAX && self.cache.is_open(&next.meta)))
+        {
+            finish(first, None)?;
+            first += 1;
+        }
+        let prepare = |job, _: &dyn Fn() -> bool| Some((outcome_of(first + job), RESULT_BYTES));
+        scan_threads::in_order(segments.len() - first, cancelled, &prepare, &mut |job, prepared| {
+            finish(first + job, prepared)
+        })
     }
 }

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
 use super::segments::{Candidates, Segment};
@@ -18,11 +18,9 @@ use crate::model::field_stats::FieldCounts;
 use crate::predicate::{Predicate, RequiredColumns};
 use crate::read::record_place::RecordSource;
 use crate::read::table::ScanPartition;
-use crate::scan_threads;
+use crate::scan_threads::{self, ALONE_MAX};
 use crate::shard::ShardMeta;
 
-/// A scan reads so long by itself before it starts threads, which most scans do not need.
-const ALONE_MAX: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_millis(2) };
 /// A scan reads the directories of at most so many compound shards at a time. One that may stop
 /// early begins with one, and goes on in steps of this factor.
 const WAVE_COMPOUNDS_MAX: usize = if cfg!(test) { 2 } else { 64 };
@@ -76,6 +74,14 @@ impl Source {
         match self.place() {
             RecordSource::Memory(_) => None,
             RecordSource::Shard(shard, _) => Some(shard),
+        }
+    }
+
+    /// The rows of a shard or a segment.
+    fn stored_rows(&self) -> u64 {
+        match self {
+            Source::Memory(..) => 0,
+            Source::Segment(segment) => segment.meta.rows,
         }
     }
 
@@ -239,12 +245,16 @@ impl Snapshot {
             cancelled() || is_late.get()
         };
         let mut compounds = if sources.order == ScanOrder::Whole { WAVE_COMPOUNDS_MAX } else { 1 };
+        let running = self.running_scan();
+        let rows_of = |sources: &[Source]| sources.iter().map(Source::stored_rows).sum::<u64>();
         while rest.len() > 0 {
             let wave = next_wave(&mut rest, compounds, total);
             let wave = self.with_segments(wave, sources, cancelled, total, coverage)?;
+            running.set_unread(rows_of(&wave) + rows_of(rest.as_slice()) / sources.share.of as u64);
             let mut finished = 0;
             let read = self.read_each(&wave, reads, &stops, total, &mut |at, outcome| {
                 note(coverage, &wave[at], outcome)?;
+                running.add_read(wave[at].stored_rows());
                 finished = at + 1;
                 has_read.set(true);
                 Ok(())

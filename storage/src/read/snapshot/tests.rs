@@ -3,6 +3,7 @@
 
 mod compare;
 mod histogram;
+mod segments;
 mod summary;
 mod table;
 mod templates;

@@ -35,6 +35,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         derivation: None,
         is_on_one_thread: false,
         deadline: None,
+        progress: None,
         _catalog_version: Arc::default(),
     }
 });
