@@ -8,6 +8,7 @@ mod deadline;
 #[cfg(test)]
 mod deadline_tests;
 mod explore;
+mod forecast;
 mod journey_source;
 mod journeys;
 mod pages;

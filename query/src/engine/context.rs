@@ -9,7 +9,8 @@ use needle_sql::{Executor, QuerySource};
 use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
-    ColumnScan, Coverage, ExcludedRecords, FoundRecords, ReadError, RecordPlace, Search, Snapshot,
+    ColumnScan, Coverage, ExcludedRecords, FoundRecords, ReadError, RecordPlace, ScanProgress,
+    Search, Snapshot,
 };
 
 use super::report::Report;
@@ -66,9 +67,14 @@ impl QueryContext {
         QueryContext { until: snapshot.next_record_id(), snapshot, ..self.clone() }
     }
 
-    /// The same query with an empty report, which this flag cancels.
-    pub(super) fn with_flag(&self, cancelled_flag: Arc<AtomicBool>) -> QueryContext {
-        QueryContext { cancelled_flag, report: Report::default(), ..self.clone() }
+    /// The same query with an empty report. The flag cancels it, and `progress` has its scans.
+    pub(super) fn watched(
+        &self,
+        cancelled_flag: Arc<AtomicBool>,
+        progress: &Arc<ScanProgress>,
+    ) -> QueryContext {
+        let snapshot = Arc::new(self.snapshot.reporting_to(progress));
+        QueryContext { snapshot, cancelled_flag, report: Report::default(), ..self.clone() }
     }
 
     /// The snapshot for the only scan of a query. With more scans, a partial one would make the

@@ -1,6 +1,6 @@
 //! Answers a query of several scans for the newest part of its time range, if the whole takes too
 //! long. A scan that ended early would make the others wrong, also for the time that it has
-//! covered.
+//! covered. So the query begins again with a later start.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,30 +8,41 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use needle_storage::model::UnixNanos;
-use needle_storage::{CoveredTime, ReadError};
+use needle_storage::{CoveredTime, ReadError, ScanProgress};
 
 use super::context::QueryContext;
+use super::forecast::Forecast;
 use super::now;
 use super::report::Answer;
 use crate::error::QueryError;
 use crate::response::CompletenessState;
 use crate::search::timed_out;
 
-/// The first shorter range, and the factor by which each next one is longer.
-const FIRST_RANGE_NS: u64 = if cfg!(test) { 1_000_000_000 } else { 10_000_000_000 };
+const SECOND_NS: u64 = 1_000_000_000;
+/// A range that is chosen by a forecast should take this share of the remaining time.
+const PLANNED_SHARE: f64 = 0.7;
+/// Without a forecast: the first shorter range, and the factor by which each next one is longer.
+const FIRST_RANGE_NS: u64 = if cfg!(test) { SECOND_NS } else { 10 * SECOND_NS };
 const RANGE_GROWTH: u64 = 6;
-/// Shorter ranges get this fraction of the time that the whole had. The timeout leaves a ninth.
+/// These ranges get this fraction of the time that the whole had. The timeout leaves a ninth.
 const EXTRA_TIME_SHARE: u32 = 13;
-/// How often the timer asks whether the client still waits.
-const POLL: Duration = Duration::from_millis(20);
+/// How often the timer looks at the query.
+const POLL: Duration = Duration::from_millis(10);
 
 /// Computes the answer for the time from a start on.
 pub(super) type Compute<'a, T> =
     dyn Fn(&QueryContext, Option<UnixNanos>) -> Result<T, QueryError> + 'a;
 
+/// Why an attempt was stopped.
+enum Stop {
+    Cancelled,
+    Deadline,
+    /// It would take about so long in all.
+    TooSlow(Duration),
+}
+
 impl QueryContext {
-    /// The answer for a time range, or else for the longest of its newest parts that there is time
-    /// for. The first of these parts is computed in any case.
+    /// The answer for a time range, or else for one of its newest parts that there is time for.
     pub(super) fn newest_in_time<T: Answer>(
         &self,
         (start, end): (Option<UnixNanos>, Option<UnixNanos>),
@@ -45,55 +56,92 @@ impl QueryContext {
         let lengths =
             std::iter::successors(Some(FIRST_RANGE_NS), |it| it.checked_mul(RANGE_GROWTH));
         let starts = lengths.map_while(|length| last.0.checked_sub(length).map(UnixNanos));
-        let mut starts = starts.take_while(|from| *from > first);
-        let Some(mut from) = starts.next() else { return compute(self, start) };
+        let starts: Vec<UnixNanos> = starts.take_while(|from| *from > first).collect();
+        let Some(&latest) = starts.first() else { return compute(self, start) };
 
-        let end_of_parts =
-            deadline + deadline.saturating_duration_since(Instant::now()) / EXTRA_TIME_SHARE;
-        if let Some(whole) = self.attempt(Some(deadline), start, compute) {
-            return whole;
+        let end_of_parts = deadline + (deadline - Instant::now()) / EXTRA_TIME_SHARE;
+        let mut from = None;
+        while from < Some(latest) {
+            match self.attempt(Some(deadline), from.or(start), compute) {
+                Ok(answer) => return Ok(marked(answer?, from)),
+                Err(Stop::Cancelled) => return Err(ReadError::Cancelled.into()),
+                Err(Stop::Deadline) => break,
+                Err(Stop::TooSlow(needed)) => {
+                    let share = (deadline - Instant::now()).div_duration_f64(needed);
+                    let range = (from.unwrap_or(first), last);
+                    let later = self.snapshot.start_of_newest(range, share * PLANNED_SHARE);
+                    from = Some(UnixNanos(later.0 - later.0 % SECOND_NS + SECOND_NS));
+                }
+            }
         }
-        let mut answer = self.attempt(None, Some(from), compute).expect("it has no deadline")?;
-        for earlier in starts {
-            let Some(Ok(longer)) = self.attempt(Some(end_of_parts), Some(earlier), compute) else {
-                break;
-            };
-            (answer, from) = (longer, earlier);
-        }
-        let ((_, completeness), covered) = (answer.remarks(), CoveredTime::From(from));
-        (completeness.state, completeness.covered) = (CompletenessState::Partial, Some(covered));
-        completeness.reasons.push(timed_out(covered));
-        Ok(answer)
+        self.longest_in_time(&starts, end_of_parts, compute)
     }
 
-    /// None if the deadline has stopped it.
+    /// The answer for the earliest of some descending starts that there is time for. The first is
+    /// computed in any case.
+    fn longest_in_time<T: Answer>(
+        &self,
+        starts: &[UnixNanos],
+        deadline: Instant,
+        compute: &Compute<'_, T>,
+    ) -> Result<T, QueryError> {
+        let mut from = Some(starts[0]);
+        let mut answer = self.attempt(None, from, compute).map_err(|_| ReadError::Cancelled)??;
+        for earlier in starts[1..].iter().copied().map(Some) {
+            let Ok(Ok(longer)) = self.attempt(Some(deadline), earlier, compute) else { break };
+            (answer, from) = (longer, earlier);
+        }
+        Ok(marked(answer, from))
+    }
+
+    /// Computes the answer while a timer thread watches the client and the deadline.
     fn attempt<T: Answer>(
         &self,
         deadline: Option<Instant>,
         start: Option<UnixNanos>,
         compute: &Compute<'_, T>,
-    ) -> Option<Result<T, QueryError>> {
+    ) -> Result<Result<T, QueryError>, Stop> {
         let is_late = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
         if is_late() {
-            return None;
+            return Err(Stop::Deadline);
         }
-        let stopped = Arc::new(AtomicBool::new(false));
-        let (context, cancelled) = (self.with_flag(stopped.clone()), self.cancelled());
+        let (stopped, progress) = (Arc::<AtomicBool>::default(), Arc::<ScanProgress>::default());
+        let (context, cancelled) = (self.watched(stopped.clone(), &progress), self.cancelled());
+        let mut forecast = deadline.map(|deadline| Forecast::new(Instant::now(), deadline));
+        let mut reason_to_stop = move || {
+            if cancelled() {
+                return Some(Stop::Cancelled);
+            } else if is_late() {
+                return Some(Stop::Deadline);
+            }
+            let (read, unread) = (progress.read(), progress.unread());
+            forecast.as_mut()?.observe(Instant::now(), read, unread).map(Stop::TooSlow)
+        };
         let (running, ended) = channel::<()>();
-        let answer = std::thread::scope(|scope| {
-            let (cancelled, stopped) = (&cancelled, &stopped);
-            scope.spawn(move || {
+        std::thread::scope(|scope| {
+            let timer = scope.spawn(move || {
                 while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-                    stopped.fetch_or(is_late() || cancelled(), Ordering::Relaxed);
+                    if let Some(reason) = reason_to_stop() {
+                        stopped.store(true, Ordering::Relaxed);
+                        return Err(reason);
+                    }
                 }
+                Ok(())
             });
-            let _running = running;
-            context.report.complete(compute(&context, start))
-        });
-        // A read that is stopped may return what it has so far.
-        match stopped.load(Ordering::Relaxed) {
-            true => cancelled().then(|| Err(ReadError::Cancelled.into())),
-            false => Some(answer),
-        }
+            let answer = context.report.complete(compute(&context, start));
+            drop(running);
+            // A read that is stopped may return what it has so far.
+            timer.join().expect("the timer does not panic").map(|()| answer)
+        })
     }
+}
+
+/// An answer that is partial if it has a later start than the client asked for.
+fn marked<T: Answer>(mut answer: T, later_start: Option<UnixNanos>) -> T {
+    if let Some(covered) = later_start.map(CoveredTime::From) {
+        let (_, completeness) = answer.remarks();
+        (completeness.state, completeness.covered) = (CompletenessState::Partial, Some(covered));
+        completeness.reasons.push(timed_out(covered));
+    }
+    answer
 }

@@ -1,9 +1,11 @@
 //! Tests the answers of queries whose time is over after their first shard.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use needle_storage::CoveredTime;
-use needle_storage::model::{Tenant, UnixNanos};
+use needle_storage::model::{RecordsView, Tenant, UnixNanos};
+use needle_storage::predicate::Predicate;
+use needle_storage::{ColumnScan, CoveredTime};
 
 use crate::name_tests::log;
 use crate::response::{
@@ -82,4 +84,41 @@ fn no_pattern_is_new_because_its_older_records_are_unread() {
     let request = PatternsRequest { since: Some(at(5)), ..PatternsRequest::default() };
     let answer = store.runtime.block_on(engine.patterns(&Tenant::default(), request)).unwrap();
     assert_eq!((answer.new_total, answer.completeness.covered), (Some(0), None));
+}
+
+#[test]
+fn the_newest_share_of_records_begins_where_the_shards_suggest() {
+    let rows = |seconds: &[u64]| {
+        Vec::from_iter(seconds.iter().map(|second| Row { second: *second, ..log("k", "1") }))
+    };
+    // The last shard has half of the records, and one that is late.
+    let shards = [rows(&[0, 100]), rows(&[100, 200]), rows(&[1, 202, 205, 210])];
+    let store = TestStore::of_shards(&shards.each_ref().map(Vec::as_slice));
+    let snapshot = store.store.snapshot(&Tenant::default());
+    let second = |(first, last), share| {
+        let start = snapshot.start_of_newest((at(first), at(last)), share);
+        (start.0 - START + SECOND / 2) / SECOND
+    };
+    assert_eq!([0.25, 0.5, 0.625, 1.0].map(|share| second((0, 210), share)), [205, 200, 150, 0]);
+    assert_eq!(second((110, 130), 0.25), 125);
+}
+
+#[test]
+fn a_scan_reports_its_progress() {
+    let store = store();
+    let snapshot = store.store.snapshot(&Tenant::default());
+    let progress = Arc::default();
+    let scan = ColumnScan {
+        predicate: &Predicate::All,
+        start: None,
+        end: None,
+        columns: &[],
+        attributes: &[],
+        also: None,
+    };
+    let (snapshot, mut seen) = (snapshot.reporting_to(&progress).on_one_thread(), Vec::new());
+    let mut note = |_: &RecordsView<'_>, _: &[u32]| seen.push((progress.read(), progress.unread()));
+    snapshot.scan_columns(&scan, &|| false, &mut note).unwrap();
+    seen.dedup();
+    assert_eq!((seen, progress.read(), progress.unread()), (vec![(0, 6), (2, 4), (4, 2)], 6, 0));
 }
