@@ -303,7 +303,8 @@ impl QueryEngine {
         let GraphRequest { query, start, end, approximate } = request;
         self.answer_in_time("graph", tenant, (start, end), move |context, start| {
             let predicate = context.select(&query, start, end)?.stored()?;
-            let (cancelled, scope) = (context.cancelled(), GraphScope { predicate, start, end });
+            let scope = GraphScope { predicate, start, end, is_late: context.is_late() };
+            let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
             Ok(graph::answer((reader, context), &scope, exact_max(approximate), now())?)
         })

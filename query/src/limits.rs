@@ -110,6 +110,8 @@ pub(crate) const GRAPH_EDGES_MAX: usize = 10_000;
 /// Journeys that are stitched to find the callers of services that only log. This takes about a
 /// third of a second.
 pub(crate) const GRAPH_JOURNEYS_MAX: usize = if cfg!(test) { 8 } else { 100 };
+/// The same after the deadline of the query.
+pub(crate) const GRAPH_LATE_JOURNEYS_MAX: usize = GRAPH_JOURNEYS_MAX.div_ceil(10);
 /// Different ids that are counted exactly.
 pub(crate) const GRAPH_IDS_MAX: usize = if cfg!(test) { 32 } else { 1 << 20 };
 /// Default number of patterns in a response.

@@ -83,6 +83,10 @@ impl QueryContext {
         self.snapshot.until(self.deadline)
     }
 
+    pub(super) fn is_late(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
     fn hides_records(&self) -> bool {
         self.until < self.snapshot.next_record_id()
     }

@@ -19,8 +19,9 @@ use crate::response::CompletenessState;
 use crate::search::timed_out;
 
 const SECOND_NS: u64 = 1_000_000_000;
-/// A range that is chosen by a forecast should take this share of the remaining time.
-const PLANNED_SHARE: f64 = 0.7;
+/// A range that is chosen by a forecast should take this share of the remaining time. A forecast
+/// does not know the work that follows the scans.
+const PLANNED_SHARE: f64 = 0.5;
 /// Without a forecast: the first shorter range, and the factor by which each next one is longer.
 const FIRST_RANGE_NS: u64 = if cfg!(test) { SECOND_NS } else { 10 * SECOND_NS };
 const RANGE_GROWTH: u64 = 6;

@@ -70,7 +70,7 @@ impl QueryEngine {
         let end = request.end;
         self.answer_in_time("time_spent", tenant, (request.start, end), move |reading, start| {
             let predicate = reading.select(&request.query, start, end)?.stored()?;
-            let wanted = GraphScope { predicate, start, end };
+            let wanted = GraphScope { predicate, start, end, is_late: reading.is_late() };
             let options = StitchOptions { inferred: true, corrected: false, now: now() };
             Ok(graph::time_spent(reading, &wanted, request.limit, options)?)
         })

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 /// The speed is measured in periods of this fraction of the time that the query has.
 const PERIOD_SHARE: u32 = 10;
 /// A period is too slow if at its speed the unread rows need so many times the remaining time.
-const MARGIN: f64 = 1.5;
+const MARGIN: f64 = 1.25;
 /// So many periods in a row must be too slow. The first reads of a scan wait for the store.
 const SLOW_PERIODS: u32 = 2;
 
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn a_slower_query_is_given_up_earlier() {
         assert_eq!(given_up(1_000, |second| second), Some((20, 1_000)));
-        assert_eq!(given_up(125, |second| second), Some((70, 125)));
+        assert_eq!(given_up(111, |second| second), Some((70, 111)));
     }
 
     #[test]

@@ -141,13 +141,10 @@ pub(super) fn count_calls(
     now: UnixNanos,
     edges: &mut Edges,
 ) -> Result<InferredFrom, ReadError> {
-    let from = InferredFrom {
-        ids: sample.chosen.len() as u64,
-        of: sample.seen.len() as u64,
-        more: sample.more,
-    };
+    let ids = sample.chosen.len().min(scope.journeys_max());
+    let from = InferredFrom { ids: ids as u64, of: sample.seen.len() as u64, more: sample.more };
     let mut stitched: HashSet<CanonicalId> = HashSet::new();
-    for id in sample.chosen.into_values() {
+    for id in sample.chosen.into_values().take(ids) {
         if CanonicalId::of(&id).is_some_and(|id| stitched.contains(&id)) {
             continue;
         }

@@ -18,7 +18,7 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use crate::journey;
-use crate::limits::GRAPH_SAMPLED_RECORDS;
+use crate::limits::{GRAPH_LATE_JOURNEYS_MAX, GRAPH_SAMPLED_RECORDS};
 use crate::reader::Reader;
 pub(crate) use crate::reader::Visit;
 use crate::response::{CompletenessState, GraphAnswer, GraphNode};
@@ -40,9 +40,16 @@ pub(crate) struct GraphScope {
     pub(crate) predicate: Predicate,
     pub(crate) start: Option<UnixNanos>,
     pub(crate) end: Option<UnixNanos>,
+    /// Whether the deadline of the query has passed.
+    pub(crate) is_late: bool,
 }
 
 impl GraphScope {
+    /// The most journeys to stitch. A shorter time range does not make them cheaper.
+    fn journeys_max(&self) -> usize {
+        if self.is_late { GRAPH_LATE_JOURNEYS_MAX } else { usize::MAX }
+    }
+
     /// Whether the graph contains all calls in the time range.
     fn has_no_filter(&self) -> bool {
         matches!(self.predicate, Predicate::All)

@@ -26,7 +26,7 @@ pub(crate) fn answer(
 ) -> Result<TimeSpentAnswer, ReadError> {
     let mut sample = JourneySample::new();
     let coverage = read_ids(read, wanted, &mut sample)?;
-    let limit = limit.unwrap_or(usize::MAX).min(sample.chosen.len());
+    let limit = limit.unwrap_or(usize::MAX).min(sample.chosen.len()).min(wanted.journeys_max());
     let journeys =
         InferredFrom { ids: limit as u64, of: sample.seen.len() as u64, more: sample.more };
     // Self times are by the corrected clocks, so the durations must be, too.
