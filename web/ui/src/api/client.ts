@@ -2,10 +2,14 @@
 
 import { QueryClient } from "@tanstack/react-query";
 import { ApiError } from "./http";
+import { watchAnswers } from "./partial";
 
 export const client = new QueryClient({
   defaultOptions: {
     queries: {
+      persister: watchAnswers,
+      // A persister would change this default.
+      networkMode: "online",
       staleTime: 30_000,
       refetchOnWindowFocus: false,
       // A question that the server refused is not asked again; one that it did not hear is.

@@ -1,5 +1,6 @@
 // Requests to the HTTP API: addresses, exact integers, errors that name what is wrong.
 
+import { noteAnswer } from "./partial";
 import type { AnswerOf, BodyOf, Method, ParametersOf, PathWith } from "./schema";
 
 /** An answer that is not 2xx, or no answer at all (`status` 0). */
@@ -93,7 +94,9 @@ export async function get<P extends PathWith<"get">>(
     throw new ApiError(0, `Can't reach needle at ${location.host}.`);
   }
   if (!response.ok) throw errorOf(response.status, text);
-  return parseJson(text) as AnswerOf<"get", P>;
+  const answer = parseJson(text);
+  noteAnswer(answer, signal);
+  return answer as AnswerOf<"get", P>;
 }
 
 /** The address of a route with these parameters. */

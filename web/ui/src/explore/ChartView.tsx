@@ -7,7 +7,6 @@ import { aggregate, type TableAnswer } from "../api";
 import { formatCount, formatNanos } from "../charts/axes";
 import { LinesChart } from "../charts/LinesChart";
 import { columnsOf, isDuration, timeSeriesOf, type Roles } from "../charts/numbers";
-import { CompletenessNote } from "../components/Tags";
 import { LoadingRows } from "../design/Loading";
 import { canFilter, recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
@@ -139,11 +138,6 @@ function Numbers({ answer, roles, placeKey }: NumbersProps) {
   return (
     <>
       <Notes notes={answer.notes} />
-      {answer.completeness.state === "partial" && (
-        <p className="px-4 py-1 text-sm">
-          <CompletenessNote completeness={answer.completeness} />
-        </p>
-      )}
       {answer.rows.length === 0 ? (
         <p className="p-6 text-muted">No matches in this time.</p>
       ) : (

@@ -107,7 +107,7 @@ const SERVICES_SHOWN = 10;
 function ServicesByChange() {
   const { search } = useScope();
   const query = useServices();
-  const rows = (query.data?.rows ?? []).toSorted((a, b) => changeOf(b) - changeOf(a));
+  const rows = (query.data ?? []).toSorted((a, b) => changeOf(b) - changeOf(a));
   return (
     <section className="panel min-h-64 p-3" aria-label="Services">
       <h2 className="panel-title mb-1">Services by change</h2>

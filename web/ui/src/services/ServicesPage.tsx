@@ -2,7 +2,6 @@
 
 import { useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useMemo } from "react";
-import { CompletenessNote } from "../components/Tags";
 import { DataTable, type Column, type Sorting } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
@@ -163,7 +162,7 @@ function ServiceTable() {
       </div>
     );
   if (!query.data) return <LoadingRows />;
-  const { rows, completeness } = query.data;
+  const rows = query.data;
   if (rows.length === 0)
     return (
       <p className="p-6 text-muted">
@@ -194,10 +193,8 @@ function ServiceTable() {
       footer={
         <span>
           {rows.length} services. Errors and latency are those of requests; a service without any
-          shows its records. Change is against the time before, of the same length.{" "}
-          {completeness && completeness.state !== "complete" && (
-            <CompletenessNote completeness={completeness} />
-          )}
+          shows its records. Change is against the time before, of the same length. Percentiles of
+          many requests are off by at most 0.4 %.
         </span>
       }
     />

@@ -6,7 +6,6 @@ import {
   aggregate,
   services,
   type ApiError,
-  type Completeness,
   type ServiceSummary,
   type TableAnswer,
   type Times,
@@ -67,11 +66,6 @@ export function seriesByService(
   return series;
 }
 
-export interface ServicesNow {
-  rows: ServiceRow[];
-  completeness: Completeness | undefined;
-}
-
 /** The course of the requests, or of the records, of each service. */
 async function coursesOf(q: string, range: Period, ofRequests: boolean, signal: AbortSignal) {
   const width = bucketSeconds(range);
@@ -94,7 +88,7 @@ function noneIfTooLarge(error: ApiError): null {
   return null;
 }
 
-async function load(times: Times, q: string, signal: AbortSignal): Promise<ServicesNow> {
+async function load(times: Times, q: string, signal: AbortSignal): Promise<ServiceRow[]> {
   const before = periodBefore(times);
   const range = before && { start: times.start ?? "", end: times.end ?? "" };
   const courses = (ofRequests: boolean) =>
@@ -106,7 +100,7 @@ async function load(times: Times, q: string, signal: AbortSignal): Promise<Servi
   ]);
   const ofRecords = now.services.some((one) => one.requests === 0) ? await courses(false) : null;
   const old = new Map((past?.services ?? []).map((one) => [one.name, numbersOf(one)]));
-  const rows = now.services.map((one): ServiceRow => {
+  return now.services.map((one): ServiceRow => {
     const [numbers, earlier] = [numbersOf(one), old.get(one.name)];
     const course = numbers.ofRequests ? ofRequests : ofRecords;
     return {
@@ -120,7 +114,6 @@ async function load(times: Times, q: string, signal: AbortSignal): Promise<Servi
       p95: course?.p95.get(one.name) ?? [],
     };
   });
-  return { rows, completeness: now.completeness };
 }
 
 /** The numbers of the services that match a query, by name. */
@@ -137,7 +130,7 @@ export function useSummaries(q: string) {
 export function useServices() {
   const { query: described, times, asOf } = useScope();
   const q = narrowable(described);
-  return useQuery<ServicesNow, ApiError>({
+  return useQuery<ServiceRow[], ApiError>({
     queryKey: ["services", q, times, asOf],
     queryFn: ({ signal }) => load(times, q, signal),
     placeholderData: keepPreviousData,

@@ -9,6 +9,7 @@ import { RangeMenu } from "../scope/RangeMenu";
 import { ScopeProvider, useScope } from "../scope/ScopeProvider";
 import { ShareMenu } from "../share/ShareMenu";
 import { HealthDot } from "./HealthDot";
+import { PartialAnswers } from "./PartialAnswers";
 import { SavedMenu } from "./SavedMenu";
 import { SettingsMenu } from "./SettingsMenu";
 import { Unreachable } from "./Unreachable";
@@ -68,6 +69,7 @@ function Frame() {
         </div>
       </header>
       <Unreachable />
+      <PartialAnswers />
       <main id="main" tabIndex={-1} className="flex min-h-0 flex-1 flex-col outline-none">
         <Outlet />
       </main>

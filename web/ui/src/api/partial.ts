@@ -1,0 +1,38 @@
+// Remembers which cached queries were computed from partial answers. A query may join several
+// answers and drop their remarks, so its requests are recognised by their abort signal.
+
+import type { Query, QueryCache, QueryFunction, QueryFunctionContext } from "@tanstack/react-query";
+import type { Schemas } from "./schema";
+
+const bySignal = new WeakMap<AbortSignal, string[]>();
+const byQuery = new WeakMap<object, string[]>();
+
+/** Notes the answer to a request with this signal. */
+export function noteAnswer(answer: unknown, signal: AbortSignal | undefined): void {
+  const { completeness } = (answer ?? {}) as { completeness?: Schemas["Completeness"] };
+  if (signal && completeness?.state === "partial")
+    bySignal.get(signal)?.push(...(completeness.reasons ?? []));
+}
+
+/** Runs the function of a query. TanStack Query calls such a wrapper a persister. */
+export async function watchAnswers<T>(
+  load: QueryFunction<T>,
+  context: QueryFunctionContext,
+  query: Query,
+): Promise<T> {
+  const reasons: string[] = [];
+  // TanStack Query cancels only the queries that have read their signal, so this one reads it late.
+  const signal = () => {
+    bySignal.set(context.signal, reasons);
+    return context.signal;
+  };
+  const data = await load(Object.create(context, { signal: { get: signal } }));
+  byQuery.set(query, reasons);
+  return data;
+}
+
+/** Why answers that the page shows are partial. */
+export function partialReasons(cache: QueryCache): string[] {
+  const shown = cache.findAll({ type: "active" });
+  return [...new Set(shown.flatMap((query) => byQuery.get(query) ?? []))];
+}
