@@ -31,6 +31,14 @@ fn docker(log: &str, second: &str) -> String {
 }
 
 #[test]
+fn a_time_with_nine_decimals_begins_a_record_among_other_times() {
+    check_all(
+        "2026-12-01T10:00:00Z WARN one\n2026-12-01T10:00:00.123456789Z two\n",
+        &["2026-12-01T10:00:00Z warn - one", "2026-12-01T10:00:00.123456789Z - - two"],
+    );
+}
+
+#[test]
 fn the_time_of_a_runtime_beats_every_time_within_its_line() {
     for message in [
         "order 1500023417 shipped",

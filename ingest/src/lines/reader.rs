@@ -437,6 +437,8 @@ impl<'t> LineReader<'t> {
         } else {
             (is_timed || self.sources[source].form.has_heads)
                 && !line.opened.of_records
+                // Below a record without an envelope, this time is the line's own.
+                && (line.entry.time.is_none() || open.time.is_some())
                 && is_within(&open, MESSAGE_GAP_MAX_NS)
                 && self.takes_plain(number, text, head)
         };
