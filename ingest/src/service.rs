@@ -55,6 +55,14 @@ enum PreparedBatch {
 }
 
 impl WriteTarget {
+    fn check_accepting(&self) -> Result<(), AppendError> {
+        match self {
+            WriteTarget::Store(store) => store.check_accepting(),
+            #[cfg(test)]
+            WriteTarget::Memory(_) => Ok(()),
+        }
+    }
+
     /// Encodes a batch for the store. This takes long for a large batch, so it runs on the CPU
     /// pool.
     fn prepare(&self, incoming: WriteRequest) -> Result<PreparedBatch, AppendError> {
@@ -273,6 +281,7 @@ impl Ingest {
         let source = RequestLabels { signal: signal.as_str(), transport: transport.label() };
         let metrics = &self.inner.metrics;
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
+        self.inner.target.check_accepting()?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
         let DecodedBatch { usable, received, rejections, warnings, ready } =
             self.decode(request, idempotency_key).await?;

@@ -115,7 +115,7 @@ impl Metrics {
         );
         storage.register(
             "requests_pushed_back",
-            "Requests rejected because the memory for new records was full",
+            "Requests rejected because memory was full or the backlog too old",
             self.requests_pushed_back.clone(),
         );
         storage.register(

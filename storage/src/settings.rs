@@ -16,7 +16,7 @@ pub struct StoreSettings {
     #[serde(alias = "live_bytes_seal")]
     pub flush_bytes: usize,
     /// Bytes of records in memory at which new requests wait or are rejected, until a flush is
-    /// complete.
+    /// complete. In a cluster: the most bytes of unflushed records that a query node keeps.
     #[serde(alias = "live_bytes_max")]
     pub memtable_bytes_max: usize,
     /// Age in milliseconds at which records in memory are flushed, however few.

@@ -7,6 +7,7 @@
 mod access;
 mod addresses;
 mod answers;
+mod backlog;
 mod campaign;
 mod compat;
 mod compound;

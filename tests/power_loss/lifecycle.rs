@@ -379,7 +379,9 @@ async fn send(store: &Store, batch: &Batch, idempotency_key: Option<String>) -> 
     match store.append(WriteRequest { request, decoded, idempotency_key }).await {
         Ok(_) => Answer::Yes,
         // The request was rejected before anything was written.
-        Err(AppendError::Full { .. } | AppendError::ShuttingDown) => Answer::No,
+        Err(AppendError::Full { .. } | AppendError::Backlog { .. } | AppendError::ShuttingDown) => {
+            Answer::No
+        }
         // The data may have reached the disk.
         Err(AppendError::Disk(_) | AppendError::Poisoned(_)) => Answer::Unknown,
     }

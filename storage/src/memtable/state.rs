@@ -42,6 +42,8 @@ pub(crate) struct StoreState {
     pub(crate) opened_at: RecordId,
     /// Data that was found at the start and could not be read: every response lists it.
     pub(crate) unreadable: Vec<DataGap>,
+    /// In a cluster: the first record that is neither in a shard nor in the memory of this node.
+    pub(crate) first_unread: Option<RecordId>,
     /// In a cluster: since when, and why, the copy of the catalog is out of date.
     pub(crate) outdated: Option<String>,
     /// In a cluster: the version of the catalog that this state is of. Snapshots share it, so that

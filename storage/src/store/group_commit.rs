@@ -85,6 +85,10 @@ pub(crate) fn run(shared: &StoreInner) {
         let bytes: usize = group.iter().map(|pending| pending.batch.bytes).sum();
         commit(shared, group);
         shared.queued_bytes.fetch_sub(bytes, std::sync::atomic::Ordering::Relaxed);
+        // On one machine the records stay in memory until a flush.
+        if shared.mode.is_shared() {
+            shared.memory_freed.notify_waiters();
+        }
         shared.mode.gather(shared);
     }
 }

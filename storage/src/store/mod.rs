@@ -186,6 +186,12 @@ impl Store {
         self.append_received(incoming.prepare()?, entry).await
     }
 
+    /// Fails if no request is accepted at the moment, so that the caller need not decode one.
+    pub fn check_accepting(&self) -> Result<(), AppendError> {
+        let refusal = self.shared.mode.refusal(&self.shared);
+        refusal.inspect(|_| _ = self.shared.metrics.requests_pushed_back.inc()).map_or(Ok(()), Err)
+    }
+
     /// Accepts a request whose records are already in the accounting. If the caller stops waiting,
     /// either all of them are stored or none.
     pub async fn append_received(
@@ -213,6 +219,7 @@ impl Store {
                 }
             },
         };
+        self.check_accepting()?;
         self.admit(batch.bytes).await?;
         let (done, answer) = oneshot::channel();
         let bytes = batch.bytes;
@@ -396,6 +403,7 @@ impl Store {
         if live_bytes >= memtable_bytes_max {
             reasons.push(AppendError::Full { live_bytes, memtable_bytes_max }.to_string());
         }
+        reasons.extend(self.shared.mode.refusal(&self.shared).map(|error| error.to_string()));
         reasons.extend(self.shared.last_append_failure.lock().clone());
         reasons.extend(
             self.shared
@@ -527,7 +535,7 @@ impl StoreInner {
     }
 
     /// Sets the memory that limits new requests: that of records which are in no shard yet.
-    pub(crate) fn set_memtable_bytes(&self, bytes: usize) {
+    fn set_memtable_bytes(&self, bytes: usize) {
         if self.memtable_bytes.swap(bytes, Ordering::Relaxed) > bytes {
             self.memory_freed.notify_waiters();
         }
@@ -537,7 +545,8 @@ impl StoreInner {
     pub(crate) fn measure(&self, state: &StoreState) {
         // Replayed records have their own limit.
         let live_bytes = state.accepted.bytes();
-        self.set_memtable_bytes(live_bytes);
+        // The memory of a node holds only copies, which it can drop.
+        self.set_memtable_bytes(if self.mode.is_shared() { 0 } else { live_bytes });
         self.metrics.memtable_bytes.set((live_bytes + state.replayed.bytes()) as i64);
         self.metrics
             .memtable_records

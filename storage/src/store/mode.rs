@@ -7,6 +7,7 @@ use std::time::Instant;
 use super::StoreInner;
 use super::group_commit::PendingWrite;
 use super::maintenance::MaintenanceRound;
+use super::write_request::AppendError;
 use crate::wal::SeqNo;
 
 /// The name of a thread, and what it does until the store closes.
@@ -27,6 +28,11 @@ pub(crate) trait Mode: Send + Sync {
 
     /// Makes a group of requests durable, and answers their senders.
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>);
+
+    /// Why no request is accepted at the moment, whatever its size.
+    fn refusal(&self, _store: &StoreInner) -> Option<AppendError> {
+        None
+    }
 
     /// Lets the next group grow before it is committed.
     fn gather(&self, _store: &StoreInner) {}

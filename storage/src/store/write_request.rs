@@ -64,6 +64,12 @@ pub enum AppendError {
         /// The limit (`memtable_bytes_max`).
         memtable_bytes_max: usize,
     },
+    /// The index nodes of the cluster are further behind than `backlog_age_max_ms` allows.
+    #[error("records have waited {age_s} s for an index node: add index nodes, and retry")]
+    Backlog {
+        /// How long the oldest record has waited.
+        age_s: u64,
+    },
     /// The disk is full or a write failed; the client may retry.
     #[error("the log cannot be written: {0}")]
     Disk(String),

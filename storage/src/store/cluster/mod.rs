@@ -6,8 +6,8 @@
 //! - An *index node* claims log objects and flushes their records to shards (`log/claim.rs`,
 //!   `log/flush.rs`). One of them also merges shards and deletes what is no longer needed
 //!   (`garbage.rs`, and the maintenance of `store/`).
-//! - A *query node* follows the catalog: it knows all shards, and holds the records that are in
-//!   none yet (`log/follow.rs`).
+//! - A *query node* follows the catalog: it knows all shards, and holds the newest records that
+//!   are in none yet (`log/follow.rs`, `log/unflushed.rs`).
 //!
 //! Three rules carry the design. Every change that queries can see raises one *version*, in the
 //! order of commits (`postgres/schema.rs`). Each object is written by one process, under a name
@@ -16,6 +16,7 @@
 
 pub(crate) mod access;
 mod admin;
+mod backlog;
 mod cache;
 pub mod contract;
 pub(crate) mod flush_note;
@@ -52,6 +53,7 @@ use crate::store::open::OpenError;
 use crate::wal::SharedDecoder;
 pub use access::{AccessMarks, AccessRecord};
 pub(crate) use admin::{ClusterAdmin, ObjectsAt};
+use backlog::Backlog;
 use cache::{CacheCounts, CachedStore};
 pub(crate) use garbage::run_of;
 pub(crate) use install::NewContents;
@@ -95,6 +97,7 @@ pub(crate) struct Node {
     /// Rounds of maintenance that have failed while a caller waits for a merge.
     failed_rounds: AtomicU32,
     follower: Follower,
+    backlog: Mutex<Backlog>,
     peers: Peers,
     network: Arc<Network>,
     cache: CacheCounts,
@@ -157,6 +160,7 @@ impl Node {
             failed_rounds: AtomicU32::new(0),
             session: Session::new(session, advertised),
             follower: Follower::default(),
+            backlog: Mutex::default(),
             peers: Peers::new(peers).map_err(OpenError::Cluster)?,
             network,
             cache,

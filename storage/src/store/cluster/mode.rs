@@ -14,6 +14,7 @@ use crate::store::StoreInner;
 use crate::store::group_commit::PendingWrite;
 use crate::store::maintenance::MaintenanceRound;
 use crate::store::mode::{Mode, Thread, thread};
+use crate::store::write_request::AppendError;
 
 /// The name of the lease for maintenance. The catalog refuses `maintenance`, that of format 1.
 const LEASE: &str = "maintenance with journal";
@@ -50,6 +51,10 @@ impl Mode for Node {
 
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         self.commit_group(store, group);
+    }
+
+    fn refusal(&self, store: &StoreInner) -> Option<AppendError> {
+        self.backlog_refusal(store)
     }
 
     fn gather(&self, store: &StoreInner) {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::Node;
+use super::backlog::Backlog;
 use super::postgres::catalog::{LOST, PostgresCatalog, unsigned};
 use super::postgres::database::CallError;
 use crate::catalog::CatalogError;
@@ -87,7 +88,7 @@ impl Node {
             store.closed_within(self.settings.lease() / SIGNS_PER_LEASE);
             let seen_since = store.shard_writer.seen_since();
             store.dedup_window.forget(seen_since, SeqNo(u64::MAX));
-            match self.renew(store).and_then(|()| self.settle_refused()) {
+            match self.renew().and_then(|()| self.settle_refused()) {
                 Ok(()) => self.retry_after_failure(store),
                 Err(error) => {
                     *self.session.alive_since.lock() = None;
@@ -153,18 +154,15 @@ impl Node {
         }
     }
 
-    fn renew(&self, store: &StoreInner) -> Result<(), CatalogError> {
+    fn renew(&self) -> Result<(), CatalogError> {
         let reads = self.settings.roles.reads();
         let reads_from = if reads { self.follower.reads_from() } else { i64::MAX as u64 };
         let lease = self.settings.lease();
         match self.catalog.renew_session(lease, reads_from, &self.cache)? {
             None => self.start_again(self.catalog.session() as u64)?,
-            Some(Backlog { bytes, age_s }) => {
-                self.metrics.unflushed_age.set(age_s);
-                // Nodes that read have the records in memory, and know their size.
-                if !reads {
-                    store.set_memtable_bytes(bytes as usize);
-                }
+            Some(backlog) => {
+                self.metrics.unflushed_age.set(backlog.age.as_secs_f64());
+                *self.backlog.lock() = backlog;
             }
         }
         let alive_since = *self.session.alive_since.lock().get_or_insert_with(Instant::now);
@@ -174,14 +172,6 @@ impl Node {
         }
         Ok(())
     }
-}
-
-/// The records of the cluster that are in no shard yet.
-pub(super) struct Backlog {
-    /// Memory that they take on a node.
-    bytes: u64,
-    /// How long the oldest waits.
-    age_s: f64,
 }
 
 impl PostgresCatalog {
@@ -229,7 +219,10 @@ impl PostgresCatalog {
             let renewed = connection
                 .query(renewing, &[&session, &seconds, &reads_from, &hits, &misses])
                 .await?;
-            Ok(renewed.first().map(|row| Backlog { bytes: unsigned(row, 0), age_s: row.get(1) }))
+            Ok(renewed.first().map(|row| Backlog {
+                bytes: unsigned(row, 0),
+                age: Duration::try_from_secs_f64(row.get(1)).unwrap_or_default(),
+            }))
         })
     }
 

@@ -28,6 +28,9 @@ pub struct ClusterSettings {
     pub cache_bytes_max: u64,
     /// How long, in milliseconds, a busy ingest node gathers requests for one write.
     pub commit_interval_ms: u64,
+    /// How long, in milliseconds, records may wait for an index node before ingest nodes refuse new
+    /// ones. They always accept while the waiting records fit into `storage.memtable_bytes_max`.
+    pub backlog_age_max_ms: u64,
     /// Query nodes share an aggregation or an SQL statement that reads at least this many records.
     pub distributed_rows_min: u64,
 }
@@ -43,6 +46,7 @@ impl Default for ClusterSettings {
             lease_ms: 60_000,
             cache_bytes_max: 10 << 30,
             commit_interval_ms: 250,
+            backlog_age_max_ms: 30 * 60_000,
             distributed_rows_min: 2_000_000,
         }
     }
@@ -89,7 +93,7 @@ impl NodeRoles {
     pub const ALL: NodeRoles = NodeRoles { ingest: true, index: true, query: true };
     pub(super) const NONE: NodeRoles = NodeRoles { ingest: false, index: false, query: false };
 
-    /// Whether the node keeps a copy of the catalog and of unflushed records.
+    /// Whether the node keeps a copy of the catalog.
     pub fn reads(self) -> bool {
         self.index || self.query
     }

@@ -213,10 +213,6 @@ impl StoreInner {
     fn remove_tombstones(&self, maintenance: &MaintenanceState) -> Result<(), FlushError> {
         let lifted: Vec<u64> = {
             let state = self.state.read();
-            if self.mode.is_shared() && !state.unreadable.is_empty() {
-                // Records that they hide may be in a log object that this node could not read.
-                return Ok(());
-            }
             let all = state.tombstones.values().flat_map(|own| own.iter());
             all.filter(|tombstone| hides_nothing(tombstone, &state, maintenance))
                 .map(|tombstone| tombstone.number)
@@ -254,5 +250,5 @@ fn hides_nothing(
     let in_shards = state.shards.iter().any(|shard| {
         shard.tenant == tombstone.tenant && concerned(shard.record_min) && !looked_at(shard)
     });
-    !live && !in_shards
+    !live && !in_shards && !state.first_unread.is_some_and(concerned)
 }

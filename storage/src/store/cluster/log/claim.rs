@@ -5,6 +5,7 @@
 //! claimed one of its rows in the meantime. So each log object is flushed exactly once, whatever
 //! the clocks say.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::catalog::CatalogError;
@@ -21,7 +22,7 @@ pub(crate) struct Claim {
 
 impl PostgresCatalog {
     /// The versions of the log objects that nodes are flushing.
-    pub(crate) fn claimed(&self) -> Result<Vec<u64>, CatalogError> {
+    pub(crate) fn claimed(&self) -> Result<HashSet<u64>, CatalogError> {
         self.transaction(async |connection| {
             let claimed =
                 "select version from log_objects where flushed is null and claimed_until >= now()";
@@ -83,14 +84,19 @@ impl PostgresCatalog {
         })
     }
 
-    /// Gives a claim back after a failure, so that its log objects can be claimed at once.
-    pub(crate) fn release(&self, claim: &Claim) -> Result<(), CatalogError> {
+    /// Gives some log objects of a claim back, so that they can be claimed at once. The claim ends
+    /// if it has no others, or if another node has taken one of these.
+    pub(crate) fn release(&self, claim: &Claim, versions: &[u64]) -> Result<(), CatalogError> {
         let claim = claim.number as i64;
+        let versions: Vec<i64> = versions.iter().map(|version| *version as i64).collect();
         self.transaction(async |connection| {
             let freeing = "update log_objects set claim = null, claimed_until = null
-                where claim = $1 and flushed is null";
-            connection.query(freeing, &[&claim]).await?;
-            connection.query("delete from claims where claim = $1", &[&claim]).await.map(drop)
+                where claim = $1 and flushed is null and version = any($2) returning version";
+            let freed = connection.query(freeing, &[&claim, &versions]).await?.len();
+            let shrinking = "update claims set log_objects = log_objects - $2 where claim = $1";
+            connection.query(shrinking, &[&claim, &(freed as i64)]).await?;
+            let ending = "delete from claims where claim = $1 and (log_objects = 0 or $2)";
+            connection.query(ending, &[&claim, &(freed < versions.len())]).await.map(drop)
         })
     }
 }

@@ -164,11 +164,10 @@ impl Node {
             answers.push((done, records));
         }
         store.accounting.number(next.0 - committed.record_first.0);
-        if self.settings.roles.reads() {
+        self.backlog.lock().bytes = committed.unflushed_bytes;
+        if self.settings.roles.query {
             // This node need not read the object again.
             self.follower.offer(&committed, batches);
-        } else {
-            store.set_memtable_bytes(committed.unflushed_bytes as usize);
         }
         for (done, stored) in answers {
             // The caller may no longer wait; its records are stored all the same.

@@ -1,14 +1,18 @@
 //! Flushes the records of log objects to shards. Any number of index nodes do this at once: each
-//! flushes what it has claimed.
+//! reads and flushes only what it has claimed.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::collections::HashSet;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use futures::executor::block_on;
 use object_store::ObjectStoreExt as _;
 
 use super::claim::Claim;
-use super::follow::Unflushed;
+use super::follow::RETRY_AFTER;
+use super::log_object;
+use super::unflushed::{FlushRule, Flushable};
 use crate::catalog::{Catalog as _, Checkpoint, FlushCommit};
 use crate::compaction::{FlushError, FlushOutput, ShardNumbers as _};
 use crate::memtable::ImmutableMemtable;
@@ -58,46 +62,111 @@ impl Node {
         }
     }
 
-    /// Flushes log objects if there are enough of them, if they are old enough, or if a caller
-    /// waits for them. Returns whether this node flushed any.
+    /// Claims log objects that are due, and flushes them. Returns whether there were any.
     fn flush_due(&self, store: &StoreInner) -> Result<bool, FlushError> {
-        let now = store.shard_writer.clock.monotonic();
-        let interval = Duration::from_millis(store.settings.flush_interval_ms);
-        let is_due = |unflushed: &Unflushed| {
-            let is_old =
-                unflushed.oldest.is_some_and(|since| now.saturating_sub(since) >= interval);
-            is_old || unflushed.is_wanted || unflushed.bytes >= store.settings.flush_bytes
+        let rule = FlushRule {
+            now: store.shard_writer.clock.monotonic(),
+            age_max: Duration::from_millis(store.settings.flush_interval_ms),
+            bytes_max: store.settings.flush_bytes as u64,
         };
-        if store.is_closing() || !is_due(&self.follower.unflushed(&[])) {
+        if store.is_closing() || self.follower.due(rule, &HashSet::new()).is_empty() {
             return Ok(false);
         }
-        let unflushed = self.follower.unflushed(&self.catalog.claimed()?);
-        if !is_due(&unflushed) {
-            return Ok(false);
-        }
-        let objects = first(&unflushed, store.settings.flush_bytes);
-        let Some(claim) = self.catalog.claim(&objects, self.settings.lease())? else {
-            return Ok(false);
-        };
-        let flushed = self.flush(store, &unflushed, &claim);
+        let mut claimed = self.catalog.claimed()?;
+        let outcome = std::thread::scope(|scope| {
+            let mut flushes = Vec::new();
+            while flushes.len() < self.claims_max(store) {
+                let mut due = self.follower.due(rule, &claimed);
+                let objects: Vec<&LogObject> = due.iter().map(|(object, _)| object).collect();
+                claimed.extend(objects.iter().map(|object| object.version));
+                if objects.is_empty() {
+                    break;
+                }
+                // If another node was faster, the next objects may be free.
+                if let Some(claim) = self.catalog.claim(&objects, self.settings.lease())? {
+                    due.retain(|(object, _)| claim.versions.contains(&object.version));
+                    flushes.push(scope.spawn(move || self.flush_claim(store, &claim, due)));
+                }
+            }
+            let any = !flushes.is_empty();
+            let join = |flush: ScopedJoinHandle<'_, _>| {
+                flush.join().unwrap_or_else(|it| resume_unwind(it))
+            };
+            flushes.into_iter().try_for_each(join).map(|()| any)
+        });
+        self.follow_now(store);
+        outcome
+    }
+
+    /// How many claims this node flushes at once. A query node needs its memory for the newest
+    /// records.
+    fn claims_max(&self, store: &StoreInner) -> usize {
+        let fitting = store.settings.memtable_bytes_max / store.settings.flush_bytes.max(1);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        if self.settings.roles.query { 1 } else { fitting.clamp(1, cores) }
+    }
+
+    fn flush_claim(
+        &self,
+        store: &StoreInner,
+        claim: &Claim,
+        objects: Vec<Flushable>,
+    ) -> Result<(), FlushError> {
+        let flushed =
+            self.read_claim(store, claim, objects).and_then(|read| self.flush(store, claim, read));
         if flushed.is_err() {
             // A claim that cannot be given back expires.
-            let _ = self.catalog.release(&claim);
+            let _ = self.catalog.release(claim, &claim.versions);
         }
-        self.follow_now(store);
-        flushed.map(|()| true)
+        flushed
+    }
+
+    /// Reads the records of a claim. It gives back the objects that this node cannot read.
+    fn read_claim(
+        &self,
+        store: &StoreInner,
+        claim: &Claim,
+        mut objects: Vec<Flushable>,
+    ) -> Result<Vec<Flushable>, FlushError> {
+        let unread = objects.iter().filter(|(_, batches)| batches.is_none());
+        let unread: Vec<LogObject> = unread.map(|(object, _)| object.clone()).collect();
+        if unread.is_empty() {
+            return Ok(objects);
+        }
+        let mut failed = Vec::new();
+        for (object, read) in self.read_log_objects(&unread, Duration::MAX) {
+            let at = objects.partition_point(|(other, _)| other.version < object.version);
+            match read {
+                Ok(batches) => objects[at].1 = Some(batches),
+                Err(reason) => failed.push((object, reason)),
+            }
+        }
+        if let Some((object, reason)) = failed.first() {
+            let path = log_object::path(object.session, object.number);
+            tracing::warn!(%path, %reason, "a log object cannot be read; its flush will be retried");
+            store.metrics.count_failure(Step::CatchUp);
+            let versions: Vec<u64> = failed.iter().map(|(object, _)| object.version).collect();
+            self.follower.postpone(&versions, store.shard_writer.clock.monotonic() + RETRY_AFTER);
+            self.catalog.release(claim, &versions)?;
+            objects.retain(|(_, batches)| batches.is_some());
+        }
+        self.catalog.renew_claim(claim, self.settings.lease())?;
+        Ok(objects)
     }
 
     fn flush(
         &self,
         store: &StoreInner,
-        unflushed: &Unflushed,
         claim: &Claim,
+        objects: Vec<Flushable>,
     ) -> Result<(), FlushError> {
-        let of_claim = claim.versions.iter().filter_map(|version| unflushed.batches.get(version));
+        if objects.is_empty() {
+            return Ok(());
+        }
+        let (objects, batches): (Vec<_>, Vec<_>) = objects.into_iter().unzip();
         let number = SeqNo(claim.number);
         let next_record = store.state.read().next_record;
-        let batches = of_claim.flatten().cloned().collect();
+        let batches = batches.into_iter().flatten().flatten().collect();
         // Shards are named by their first and last frame, so that no two have one name. Here the
         // claim, whose number is used once, takes the place of both.
         let frozen = ImmutableMemtable {
@@ -109,9 +178,8 @@ impl Node {
         };
         let FlushOutput { shards, keys } = store.write_shards(&frozen)?;
         self.catalog.renew_claim(claim, self.settings.lease())?;
-        let objects = claim.versions.iter().map(|version| &unflushed.objects[version]);
         let note = FlushNote {
-            log_objects: objects.map(|object| (object.session, object.number)).collect(),
+            log_objects: objects.iter().map(|object| (object.session, object.number)).collect(),
             shards: shards.iter().map(|shard| shard.path.clone()).collect(),
         };
         let note = serde_json::to_vec(&note).expect("a note is a plain struct");
@@ -132,15 +200,4 @@ impl Node {
         store.metrics.flushes.inc();
         Ok(())
     }
-}
-
-/// The first log objects, up to this size.
-fn first(unflushed: &Unflushed, bytes_max: usize) -> Vec<&LogObject> {
-    let mut bytes = 0;
-    let fitting = unflushed.batches.iter().take_while(|(_, batches)| {
-        let is_free = bytes < bytes_max;
-        bytes += batches.iter().map(|batch| batch.bytes).sum::<usize>();
-        is_free
-    });
-    fitting.map(|(version, _)| &unflushed.objects[version]).collect()
 }

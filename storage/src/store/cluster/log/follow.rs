@@ -1,8 +1,8 @@
-//! Keeps a node's copy of the catalog, and the records of log objects that are in no shard yet. A
-//! query first brings the copy up to date, so it finds every record that any node had acknowledged
+//! Keeps a node's copy of the catalog, and reads the log objects that it keeps in memory. A query
+//! first brings the copy up to date, so it knows every record that any node had acknowledged
 //! before.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -15,8 +15,9 @@ use parking_lot::Mutex;
 
 use super::commit::Committed;
 use super::log_object;
+use super::unflushed::{Batches, FlushRule, Flushable, UnflushedLog};
 use crate::catalog::CatalogError;
-use crate::memtable::{DataGap, MemBatch, StoreState};
+use crate::memtable::MemBatch;
 use crate::metrics::Step;
 use crate::model::{RecordId, UnixNanos};
 use crate::shard::ShardMeta;
@@ -33,7 +34,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Enough for the node that wrote a log object to send it.
 const PEER_PATIENCE: Duration = Duration::from_millis(300);
 /// How often a node tries again to read an object.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often a node looks for changes when no query does: tails show new records that fast.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -66,27 +67,10 @@ struct CatalogCopy {
     version: u64,
     flush_to: u64,
     shards: HashMap<String, Arc<ShardMeta>>,
-    log_objects: BTreeMap<u64, UnflushedObject>,
+    log_objects: UnflushedLog,
     /// Since when the catalog does not answer.
     outdated_since: Option<UnixNanos>,
 }
-
-impl CatalogCopy {
-    /// Keeps what was read of those objects that are still unread.
-    fn set_batches(&mut self, read: Vec<(&LogObject, Batches)>) {
-        for (object, batches) in read {
-            if let Some(known) = self.log_objects.get_mut(&object.version)
-                && known.object == *object
-                && known.batches.is_err()
-            {
-                known.batches = batches;
-            }
-        }
-    }
-}
-
-/// The records of a log object, or why they cannot be read.
-type Batches = Result<Vec<Arc<MemBatch>>, String>;
 
 /// The records of a log object that this node has written.
 #[derive(Debug)]
@@ -94,28 +78,6 @@ struct OwnObject {
     version: u64,
     first: RecordId,
     batches: Vec<MemBatch>,
-}
-
-/// A log object whose records are in no shard.
-#[derive(Debug)]
-struct UnflushedObject {
-    object: LogObject,
-    /// When this node first saw it, by the monotonic clock.
-    since: Duration,
-    batches: Batches,
-}
-
-/// The log objects that can be flushed.
-#[derive(Debug, Default)]
-pub(crate) struct Unflushed {
-    pub(crate) batches: BTreeMap<u64, Vec<Arc<MemBatch>>>,
-    /// By version.
-    pub(crate) objects: HashMap<u64, LogObject>,
-    pub(crate) bytes: usize,
-    /// When this node first saw the oldest of them, by the monotonic clock.
-    pub(crate) oldest: Option<Duration>,
-    /// Whether a caller of `flush` waits for one of them.
-    pub(crate) is_wanted: bool,
 }
 
 impl Follower {
@@ -140,20 +102,16 @@ impl Follower {
         versions.iter().filter_map(Weak::upgrade).map(|version| *version).min().unwrap_or(0)
     }
 
-    /// The log objects that are in no shard, except those of the `claimed` versions.
-    pub(crate) fn unflushed(&self, claimed: &[u64]) -> Unflushed {
-        let claimed: HashSet<&u64> = claimed.iter().collect();
+    /// The log objects of the next flush, without those of the `claimed` versions.
+    pub(super) fn due(&self, rule: FlushRule, claimed: &HashSet<u64>) -> Vec<Flushable> {
         let copy = self.copy.lock();
-        let mut unflushed = Unflushed::default();
-        for (version, object) in copy.log_objects.iter().filter(|(at, _)| !claimed.contains(at)) {
-            let Ok(batches) = &object.batches else { continue };
-            unflushed.bytes += batches.iter().map(|batch| batch.bytes).sum::<usize>();
-            unflushed.oldest = unflushed.oldest.into_iter().chain([object.since]).min();
-            unflushed.is_wanted |= *version <= copy.flush_to;
-            unflushed.batches.insert(*version, batches.clone());
-            unflushed.objects.insert(*version, object.object.clone());
-        }
-        unflushed
+        copy.log_objects.due(rule, copy.flush_to, claimed)
+    }
+
+    /// Leaves log objects out of flushes until a time of the monotonic clock.
+    pub(super) fn postpone(&self, versions: &[u64], until: Duration) {
+        let mut copy = self.copy.lock();
+        versions.iter().for_each(|version| copy.log_objects.postpone(*version, until));
     }
 }
 
@@ -224,27 +182,25 @@ impl Node {
         let Some(changes) = self.catalog.changes(copy.version, patience)? else { return Ok(()) };
         let since = store.shard_writer.clock.monotonic();
         if changes.is_whole {
-            copy.log_objects.clear();
+            copy.log_objects = UnflushedLog::default();
             copy.shards.clear();
         }
-        changes.flushed.iter().for_each(|version| _ = copy.log_objects.remove(version));
-        let mut unread = Vec::new();
+        changes.flushed.iter().for_each(|version| copy.log_objects.remove(*version));
         for object in &changes.log_objects {
             let own = self.follower.own.lock().remove(&(object.session, object.number));
             // A repair may have given the records other ids.
             let own =
                 own.filter(|own| own.version == object.version && own.first == object.record_first);
-            let batches = own.map(|own| log_object::join(own.batches)).ok_or_else(|| {
-                unread.push(object.clone());
-                "the object store does not answer".to_owned()
-            });
-            copy.log_objects
-                .insert(object.version, UnflushedObject { object: object.clone(), since, batches });
+            let batches = own.map(|own| Ok(log_object::join(own.batches)));
+            copy.log_objects.insert(object.clone(), since, batches);
         }
-        let is_slow = self.follower.is_store_slow.load(Ordering::Acquire);
-        copy.set_batches(
-            self.read_log_objects(&unread, if is_slow { PEER_PATIENCE } else { PATIENCE }),
-        );
+        self.backlog.lock().bytes = copy.log_objects.bytes();
+        if self.settings.roles.query {
+            let unread = copy.log_objects.keep_newest(store.settings.memtable_bytes_max as u64);
+            let is_slow = self.follower.is_store_slow.load(Ordering::Acquire);
+            let patience = if is_slow { PEER_PATIENCE } else { PATIENCE };
+            copy.log_objects.set_batches(self.read_log_objects(&unread, patience));
+        }
         self.install(store, copy, changes);
         Ok(())
     }
@@ -261,20 +217,16 @@ impl Node {
                 tracing::debug!(%error, "the catalog is not compared with the journal yet");
                 store.metrics.count_failure(Step::Journal);
             }
-            let unread: Vec<LogObject> = {
-                let copy = self.follower.copy.lock();
-                let unread = copy.log_objects.values().filter(|object| object.batches.is_err());
-                unread.map(|unread| unread.object.clone()).collect()
-            };
+            let unread = self.follower.copy.lock().log_objects.unread();
             if !unread.is_empty() {
                 let read = self.read_log_objects(&unread, Duration::MAX);
                 if read.iter().any(|(_, batches)| batches.is_err()) {
                     store.metrics.count_failure(Step::CatchUp);
                 }
                 let mut copy = self.follower.copy.lock();
-                copy.set_batches(read);
+                copy.log_objects.set_batches(read);
                 let mut state = store.state.write();
-                install_records(&mut state, &copy);
+                copy.log_objects.install(&mut state);
                 store.measure(&state);
             }
             if let Err(error) = store.shard_writer.id_index.open_remaining() {
@@ -285,7 +237,7 @@ impl Node {
     }
 
     /// Reads and decodes log objects. It gives up when none has arrived for `patience`.
-    fn read_log_objects<'a>(
+    pub(super) fn read_log_objects<'a>(
         &self,
         objects: &'a [LogObject],
         patience: Duration,
@@ -353,7 +305,7 @@ impl Node {
             }
             state.next_record = changes.next_record;
             state.catalog_version = version;
-            install_records(&mut state, copy);
+            copy.log_objects.install(&mut state);
             store.measure(&state);
         }
         // After the shards, because merges drop flushes that belong to no shard.
@@ -377,21 +329,5 @@ impl Node {
             // Wakes the maintenance thread.
             store.closed.1.notify_all();
         }
-    }
-}
-
-/// Makes the records of unflushed log objects visible to queries.
-fn install_records(state: &mut StoreState, copy: &CatalogCopy) {
-    let batches = copy.log_objects.values().filter_map(|object| object.batches.as_ref().ok());
-    let unread = copy.log_objects.values().filter_map(|object| {
-        let reason = object.batches.as_ref().err()?;
-        let path = log_object::path(object.object.session, object.object.number);
-        Some(DataGap { tenant: None, reason: format!("{path} cannot be read: {reason}") })
-    });
-    state.accepted.current = batches.flatten().cloned().collect();
-    state.unreadable = unread.collect();
-    if !state.unreadable.is_empty() {
-        // Tails report unreadable data when they read records below this id.
-        state.opened_at = state.next_record;
     }
 }

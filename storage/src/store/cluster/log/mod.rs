@@ -7,4 +7,5 @@ mod flush;
 pub(super) mod follow;
 pub(crate) mod log_object;
 pub(super) mod peers;
+mod unflushed;
 pub(crate) mod unlisted;
