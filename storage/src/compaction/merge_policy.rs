@@ -17,6 +17,12 @@ const MERGE_FACTOR: usize = 8;
 /// three of them would be rewritten for one. Flushes under a steady load have this size (76,000
 /// logs in the benchmarks), so each of their records would be written twice.
 const MATURE_SHARE: u64 = 3;
+/// A shard whose file has this fraction of `merge_bytes_max` is not merged. Records take about 15
+/// times as much in memory, so fewer than three such shards would fit. A full flush of records
+/// with many fields has this size, though it has few rows.
+const LARGE_BYTES_SHARE: u64 = 40;
+/// Nor is a shard with so many rows. A full flush of text lines has more, though its file is small.
+const LARGE_ROWS: u64 = 40_000;
 /// The number of rows of the lowest level.
 const MIN_LEVEL_ROWS: u64 = 1_024;
 const _: () = assert!(MIN_LEVEL_ROWS * (MERGE_FACTOR * MERGE_FACTOR) as u64 <= SEGMENT_ROWS_MAX);
@@ -83,6 +89,13 @@ fn run_from(
 /// Whether a shard has so many rows that merging it with its like is not worth the rewrite.
 pub(crate) fn is_mature(rows: u64, rows_max: u64) -> bool {
     rows.saturating_mul(MATURE_SHARE) >= rows_max
+}
+
+/// Whether a shard is about as large as a full flush, so that it is only copied from now on.
+pub(crate) fn is_large(shard: &ShardMeta, merge_bytes_max: u64) -> bool {
+    shard.is_compound()
+        || shard.bytes * LARGE_BYTES_SHARE >= merge_bytes_max
+        || shard.rows >= LARGE_ROWS
 }
 
 fn tier(shard: &ShardMeta) -> u32 {
@@ -158,6 +171,14 @@ pub(super) mod tests {
             "they are large"
         );
         assert_eq!(chosen(&[160_000, 80_000], MergeMode::Background), None);
+    }
+
+    #[test]
+    fn a_full_flush_is_large_by_its_rows_or_by_its_bytes() {
+        let is_large = |rows, bytes| is_large(&ShardMeta { bytes, ..shard(rows) }, 96 << 20);
+        assert!(is_large(53_000, 1_200_000), "access lines");
+        assert!(is_large(30_000, 2_600_000), "wide JSON");
+        assert!(!is_large(30_000, 1_400_000), "a minute of 500 records a second");
     }
 
     #[test]

@@ -14,7 +14,7 @@ mod upload;
 pub(crate) use crate::ownership::{Rewrite, ShardName};
 pub(crate) use compound_policy::{CompoundLimits, choose_compound};
 pub(crate) use flush::{FlushError, FlushOutput, NewShard, ShardWriter};
-pub(crate) use merge_policy::{MergeMode, choose_shards, is_mature};
+pub(crate) use merge_policy::{MergeMode, choose_shards, is_large, is_mature};
 pub(crate) use purge_filter::PurgeFilter;
 pub(crate) use rewrite::{RewriteOutcome, reading};
 pub(crate) use shard_numbers::{LocalNumbers, ShardNumbers};

@@ -8,16 +8,12 @@ use std::time::Instant;
 use super::MaintenanceState;
 use crate::compaction::{
     CompoundLimits, FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_compound,
-    choose_shards, is_mature, reading,
+    choose_shards, is_large, is_mature, reading,
 };
 use crate::model::{Signal, Tenant, UnixNanos};
 use crate::shard::{ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
-/// A shard whose file has this fraction of `merge_bytes_max` is not merged. Records take about 15
-/// times as much in memory, so fewer than three such shards would fit. A full flush of records
-/// with many fields has this size, though it has few rows.
-const MATURE_BYTES_SHARE: u64 = 40;
 /// A compound shard covers at most a day, and at most this fraction (one tenth) of the retention.
 const PERIOD_NS_MAX: u64 = 86_400_000_000_000;
 const PERIOD_SHARE: u64 = 10;
@@ -142,8 +138,7 @@ impl StoreInner {
 
     /// Whether a merge has too little memory to rebuild it together with others.
     fn is_large(&self, maintenance: &MaintenanceState, shard: &ShardMeta) -> bool {
-        shard.is_compound()
-            || shard.bytes * MATURE_BYTES_SHARE >= self.settings.merge_bytes_max as u64
+        is_large(shard, self.settings.merge_bytes_max as u64)
             || maintenance.too_large.contains(&shard.path)
     }
 
