@@ -326,7 +326,8 @@ fn query_engine(
     let mut engine = QueryEngine::with_settings(store.clone(), settings.query.clone(), registry);
     let mut tasks = axum::Router::new();
     if settings.roles().query && peers.advertised.is_some() {
-        tasks = engine.join_peers(peers, registry).map_err(ConfigError)?.into_axum_router();
+        let plans = engine.join_peers(peers, registry).map_err(ConfigError)?.into_axum_router();
+        tasks = plans.merge(peers::scans(store.clone()));
     }
     Ok((engine, tasks))
 }

@@ -1,18 +1,24 @@
 //! Serves the other nodes of a cluster: the requests that this node has written lately, and
-//! their tasks of distributed queries.
+//! their parts of shared scans and plans.
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Path, Request, State};
+use axum::body::{Body, Bytes};
+use axum::extract::{DefaultBodyLimit, Path, Request, State};
 use axum::http::{StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::get;
-use needle_storage::Store;
+use axum::routing::{get, post};
+use needle_storage::model::Tenant;
+use needle_storage::{SCAN_HEARTBEAT, Store};
 use subtle::ConstantTimeEq as _;
+use tokio_util::sync::CancellationToken;
 
 use super::auth::ProtectedRouter;
+
+/// A request names at most the segments of 64 compound shards, and the plain shards among them.
+const SCAN_REQUEST_BYTES_MAX: usize = 64 << 20;
 
 /// The routes for other nodes, which have to send the shared secret if there is one.
 pub(crate) fn routes(store: Arc<Store>, tasks: Router, token: Option<String>) -> ProtectedRouter {
@@ -25,6 +31,12 @@ pub(crate) fn routes(store: Arc<Store>, tasks: Router, token: Option<String>) ->
     ProtectedRouter::checked(routes)
 }
 
+/// The route by which a query node takes parts of the scans of others.
+pub(crate) fn scans(store: Arc<Store>) -> Router {
+    let limit = DefaultBodyLimit::max(SCAN_REQUEST_BYTES_MAX);
+    Router::new().route("/scan/{name}", post(scan).layer(limit)).with_state(store)
+}
+
 async fn log_object(
     State(store): State<Arc<Store>>,
     Path((session, number)): Path<(u64, u64)>,
@@ -33,6 +45,22 @@ async fn log_object(
         Some(object) => object.into_response(),
         None => StatusCode::NOT_FOUND.into_response(),
     }
+}
+
+/// Sends blanks while the scan runs, and then its JSON. The scan stops when the caller has left.
+async fn scan(State(store): State<Arc<Store>>, Path(name): Path<String>, request: Bytes) -> Body {
+    let cancel = CancellationToken::new();
+    let cancel_on_drop = cancel.clone().drop_guard();
+    let task = tokio::task::spawn_blocking(move || {
+        store.snapshot(&Tenant::default()).scan_for_peer(&name, &request, &|| cancel.is_cancelled())
+    });
+    Body::from_stream(futures::stream::unfold(Some((task, cancel_on_drop)), async |running| {
+        let (mut task, cancel_on_drop) = running?;
+        Some(match tokio::time::timeout(SCAN_HEARTBEAT, &mut task).await {
+            Ok(ended) => (ended.unwrap_or_else(|error| Err(error.to_string())), None),
+            Err(_) => (Ok(b" ".to_vec()), Some((task, cancel_on_drop))),
+        })
+    }))
 }
 
 async fn check_secret(
@@ -50,7 +78,6 @@ async fn check_secret(
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
     use tower::ServiceExt as _;
 
     use super::*;

@@ -67,7 +67,7 @@ pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, Re
 pub use store::cluster::contract;
 pub use store::cluster::{
     AccessMarks, AccessRecord, ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings,
-    RoleError, catalog_without_password, cluster_metadata,
+    RoleError, SCAN_HEARTBEAT, catalog_without_password, cluster_metadata,
 };
 pub use store::delete::DeletionResult;
 pub use store::open::OpenError;

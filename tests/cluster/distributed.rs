@@ -1,4 +1,4 @@
-//! Query nodes share SQL statements and aggregations.
+//! Query nodes share scans, SQL statements and aggregations.
 
 use needle_test_support::recipes;
 use needle_test_support::relations::{self, Shop};
@@ -11,6 +11,8 @@ use crate::records::lines;
 
 const DISTRIBUTED: &str = "needle_cluster_distributed_queries_total";
 const REPEATED: &str = "needle_cluster_repeated_queries_total";
+const PARTS: &str = "needle_cluster_scan_parts_total";
+const FAILED_PARTS: &str = "needle_cluster_failed_scan_parts_total";
 
 const STATEMENTS: [&str; 9] = [
     "select service, count(*), sum(ms), max(timestamp) from logs group by 1 order by 1",
@@ -82,6 +84,44 @@ fn several_nodes_compute_the_answers_of_one_machine() {
     assert_eq!([DISTRIBUTED, REPEATED].map(|name| asked.metric(name)), [11, 0]);
 }
 
+/// Routes whose scans are shared, with their parameters.
+const SCANS: [(&str, &[(&str, &str)]); 7] = [
+    ("search", &[("q", "/step \\d*7$/"), ("limit", "30")]),
+    ("search", &[("q", "ms:89"), ("order", "asc"), ("limit", "10")]),
+    ("count", &[("q", "ms>40"), ("start", "2026-01-05T10:03:20Z")]),
+    ("histogram", &[("q", "ms>3"), ("by", "service")]),
+    ("fields", &[("q", "ms>80")]),
+    ("patterns", &[("q", "ms<70")]),
+    ("compare", &[("q", "ms<9")]),
+];
+
+fn scan(node: &Node, (route, parameters): (&str, &[(&str, &str)])) -> Value {
+    node.get(&format!("/api/v1/{route}"), parameters).expect(200)
+}
+
+#[test]
+fn shared_scans_have_the_answers_of_one_node() {
+    let (cluster, _) = filled();
+    let asked = query_node(&cluster);
+    let alone = SCANS.map(|it| scan(&asked, it));
+    assert!(alone.iter().all(|answer| answer["completeness"]["state"] == "complete"));
+    let _others = [(); 2].map(|()| query_node(&cluster));
+    for (query, expected) in SCANS.into_iter().zip(alone) {
+        let before = asked.metric(PARTS);
+        assert_eq!(scan(&asked, query), expected, "{query:?}");
+        assert!(asked.metric(PARTS) > before, "{query:?} is not shared");
+    }
+    assert_eq!(asked.metric(FAILED_PARTS), 0, "{}", asked.process.stderr());
+
+    // A new node has none of the 19 shards in its cache, and leaves most of them to the others.
+    let new = query_node(&cluster);
+    new.search("time<2000-01-01");
+    let reads = || new.metric("needle_cluster_object_reads_total");
+    let before = reads();
+    scan(&new, SCANS[3]);
+    assert!(reads() - before < 19, "{} reads", reads() - before);
+}
+
 #[test]
 fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
     let (cluster, one) = filled();
@@ -93,6 +133,13 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
         cluster.postgres.sql("update needle.nodes set renewed = now()");
         assert_eq!(sql(&asked.url(), STATEMENTS[0]), sql(&one.url(), STATEMENTS[0]));
         assert_eq!(asked.metric(REPEATED), 1, "{signal:?}");
+        cluster.postgres.sql("update needle.nodes set renewed = now()");
+        let (_, parameters) = SCANS[3];
+        for _ in 0..2 {
+            let expected = one.get("/api/v1/histogram", parameters).expect(200);
+            assert_eq!(scan(&asked, SCANS[3])["groups"], expected["groups"]);
+        }
+        assert_eq!([PARTS, FAILED_PARTS].map(|name| asked.metric(name)), [1, 1], "{signal:?}");
         asked.process.signal(Signal::TERM);
         asked.process.wait();
     }

@@ -1,7 +1,9 @@
 //! Locates a record, so that it can be read again from the same snapshot.
 
+use serde::{Deserialize, Serialize};
+
 /// The location of a record, valid as long as its snapshot. Queries hold millions, so it is small.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RecordPlace {
     /// In the lowest bit whether it is in a shard. Above it the number of the batch, or those of
     /// the segment (8 bits) and the shard.

@@ -295,7 +295,11 @@ impl Store {
     /// A consistent view of a tenant's records: every record that was acknowledged before this
     /// call, once. In a cluster, by any node before [`Store::catch_up`] was called.
     pub fn snapshot(&self, tenant: &Tenant) -> Snapshot {
-        self.shared.snapshot(tenant)
+        let snapshot = self.shared.snapshot(tenant);
+        match &self.node {
+            Some(node) => snapshot.shared_with(node.clone()),
+            None => snapshot,
+        }
     }
 
     /// Notifies whenever records were accepted; its value is the id that the next record will get.

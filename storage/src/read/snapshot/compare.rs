@@ -7,6 +7,8 @@ use arrow::array::{Array as _, AsArray as _, StringArray};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use indexmap::IndexMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::model::field_stats::{PART_COLUMNS, field_columns};
 use crate::model::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordField, RecordsView,
@@ -17,14 +19,16 @@ use crate::predicate::{
 };
 
 use super::field_values::{
-    ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
+    ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
 use super::scan::{RowNumbers, RowSink};
+use super::segments::Segment;
+use super::shared::{SharedScan, Sharing};
 use super::sweep::Total;
-use super::{ReadError, Snapshot, TIME_COLUMNS, overlaps};
+use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 
 /// Two sets of records to compare.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecordSets {
     /// The first set.
     pub selected: Predicate,
@@ -76,8 +80,42 @@ impl Snapshot {
             unread_columns().filter(|name| !columns.contain(name)).collect();
         let columns = columns.with(&field_columns()).without(&unread);
         let mut sink = ComparisonCollector::new(comparison, needs_time);
-        let coverage = self.sweep(&either, columns, cancelled, &mut sink)?;
+        let sharing = Sharing::new(comparison, ComparisonCollector::add_remote);
+        let coverage = self.sweep(&either, columns, cancelled, (&mut sink, Some(&sharing)))?;
         Ok(FieldComparison { coverage, ..sink.finish() })
+    }
+}
+
+/// A [`ComparedPlace`] as another node sends it.
+#[derive(Serialize, Deserialize)]
+pub(super) enum RemotePlace {
+    Signal,
+    Column(String),
+    Attribute(String),
+    Resource(String),
+}
+
+/// The records of the two sets, and their fields.
+type RemoteComparison = (SelectedAndBaseline, Vec<(RemotePlace, ComparedField)>);
+
+impl SharedScan for RecordSets {
+    const NAME: &'static str = "compare";
+    type Answer = RemoteComparison;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        let FieldComparison { fields, records, more, coverage } = part.compare(self, cancelled)?;
+        let remote = |place| match place {
+            ComparedPlace::Signal => RemotePlace::Signal,
+            ComparedPlace::Column(name) => RemotePlace::Column(name.to_owned()),
+            ComparedPlace::Attribute(key) => RemotePlace::Attribute(key),
+            ComparedPlace::Resource(key) => RemotePlace::Resource(key),
+        };
+        let fields = fields.into_iter().map(|(place, field)| (remote(place), field)).collect();
+        Ok(((!more).then_some((records, fields)), coverage))
     }
 }
 
@@ -110,6 +148,20 @@ impl<'c> ComparisonCollector<'c> {
     pub(super) fn finish(mut self) -> FieldComparison {
         self.add_resources();
         self.counts.finish()
+    }
+
+    /// Adds the counts of another node.
+    fn add_remote(&mut self, (records, fields): RemoteComparison, _: &[Segment]) {
+        let own = |place| match place {
+            RemotePlace::Signal => Some(ComparedPlace::Signal),
+            RemotePlace::Column(name) => RecordField::all()
+                .find(|(column, _)| *column == name)
+                .map(|(column, _)| ComparedPlace::Column(column)),
+            RemotePlace::Attribute(key) => Some(ComparedPlace::Attribute(key)),
+            RemotePlace::Resource(key) => Some(ComparedPlace::Resource(key)),
+        };
+        let fields = fields.into_iter().filter_map(|(place, it)| Some((own(place)?, it))).collect();
+        self.counts.add_counts(&FieldComparison { fields, records, ..FieldComparison::default() });
     }
 
     /// Adds the counts of other records.

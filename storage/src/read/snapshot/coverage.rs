@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::ReadError;
 use super::scan::ScanError;
 use crate::model::UnixNanos;
@@ -22,7 +24,7 @@ pub struct Coverage {
 }
 
 /// A part of the time range of a scan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CoveredTime {
     /// From this time on, inclusive.
     From(UnixNanos),

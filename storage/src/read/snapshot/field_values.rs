@@ -58,7 +58,7 @@ pub enum ComparedPlace {
 }
 
 /// The values of one field.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ComparedField {
     /// Records that have the field.
     pub present: SelectedAndBaseline,

@@ -1,12 +1,16 @@
 //! Counts which fields records have.
 
+use serde::{Deserialize, Serialize};
+
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordsView, UnixNanos};
+use crate::predicate::Predicate;
 use crate::shard::{ShardMeta, ShardReader};
 
-use super::overlaps;
 use super::scan::{RowNumbers, RowSink};
+use super::shared::SharedScan;
 use super::sweep::Total;
+use super::{Coverage, ReadError, Snapshot, overlaps};
 
 /// Counts the fields of records between two times.
 #[derive(Clone)]
@@ -85,5 +89,27 @@ impl RowSink for Fields {
         };
         let rows: Vec<u32> = rows.iter().filter(inside).copied().collect();
         self.counts.add(view, &rows);
+    }
+}
+
+/// The parameters of [`Snapshot::fields`].
+#[derive(Serialize, Deserialize)]
+pub(super) struct FieldScan {
+    pub(super) predicate: Predicate,
+    pub(super) start: Option<UnixNanos>,
+    pub(super) end: Option<UnixNanos>,
+}
+
+impl SharedScan for FieldScan {
+    const NAME: &'static str = "fields";
+    type Answer = FieldCounts;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        let (counts, coverage) = part.fields(&self.predicate, self.start, self.end, cancelled)?;
+        Ok((Some(counts).filter(|counts| !counts.more), coverage))
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, deciding,
@@ -11,11 +13,13 @@ use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
 use super::scan::{RowNumbers, RowSink, SummarySource};
+use super::segments::Segment;
+use super::shared::SharedScan;
 use super::sweep::Total;
-use super::{Coverage, overlaps};
+use super::{Coverage, ReadError, Snapshot, overlaps};
 
 /// The parameters of a histogram.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Histogram {
     /// The condition for the records.
     pub predicate: Predicate,
@@ -33,7 +37,7 @@ pub struct Histogram {
 
 /// Consecutive time buckets of equal width. Earlier records count in the first, later ones in the
 /// last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeBuckets {
     /// The start of the first bucket.
     pub first: UnixNanos,
@@ -55,7 +59,7 @@ pub struct HistogramCounts {
 }
 
 /// The counts for one value.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// The value; none for records without a value, or without a facet.
     pub value: Option<String>,
@@ -66,7 +70,7 @@ pub struct Group {
 }
 
 /// The totals of some integers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IntegerStats {
     /// Their number.
     pub count: u64,
@@ -194,11 +198,14 @@ impl Groups {
             other.numbers.iter().map(|(value, at)| (*at, Some(value))).collect();
         named.sort_unstable_by_key(|(at, _)| *at);
         for (at, value) in [(WITHOUT, None)].into_iter().chain(named) {
-            let (at, own) = (at as usize, value.map_or(WITHOUT, |it| self.number(it)) as usize);
-            self.counts[own].iter_mut().zip(&other.counts[at]).for_each(|(sum, it)| *sum += it);
-            let integers = self.integers[own].iter_mut().zip(&other.integers[at]);
-            integers.for_each(|(sum, it)| sum.add_all(it));
+            self.add(value, &other.counts[at as usize], &other.integers[at as usize]);
         }
+    }
+
+    fn add(&mut self, value: Option<&String>, counts: &[u64], integers: &[IntegerStats]) {
+        let own = value.map_or(WITHOUT, |it| self.number(it)) as usize;
+        self.counts[own].iter_mut().zip(counts).for_each(|(sum, it)| *sum += it);
+        self.integers[own].iter_mut().zip(integers).for_each(|(sum, it)| sum.add_all(it));
     }
 }
 
@@ -210,6 +217,11 @@ impl<'h> HistogramCollector<'h> {
             groups: Groups::new(histogram.buckets.count, histogram.integers.is_some()),
             fits_summary,
         }
+    }
+
+    /// Adds the groups of another node.
+    pub(super) fn add_remote(&mut self, groups: Vec<Group>, _: &[Segment]) {
+        groups.iter().for_each(|it| self.groups.add(it.value.as_ref(), &it.counts, &it.integers));
     }
 
     pub(super) fn finish(self, coverage: Coverage) -> HistogramCounts {
@@ -386,6 +398,20 @@ impl RowSink for HistogramCollector<'_> {
         let mut rows = rows.to_vec();
         rows.retain(|row| histogram.contains(time(*row), time(*row)));
         self.add_rows(view, &rows, |row| histogram.buckets.of(time(row)));
+    }
+}
+
+impl SharedScan for Histogram {
+    const NAME: &'static str = "histogram";
+    type Answer = Vec<Group>;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        let HistogramCounts { groups, overflow, coverage } = part.histogram(self, cancelled)?;
+        Ok((overflow.is_empty().then_some(groups), coverage))
     }
 }
 

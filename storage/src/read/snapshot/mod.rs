@@ -17,6 +17,7 @@ mod recording;
 mod rollups;
 mod scan;
 mod segments;
+mod shared;
 mod staged_filter;
 mod sweep;
 mod table;
@@ -25,10 +26,13 @@ mod templates;
 mod tests;
 mod top_k;
 mod unstored;
+mod worker;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
 
 use super::record_place::{RecordPlace, RecordSource};
 use super::shard_cache::ShardCache;
@@ -50,7 +54,7 @@ pub use field_profiles::{FieldProfile, GroupsOfRows};
 pub use field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
-use fields::Fields;
+use fields::{FieldScan, Fields};
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
@@ -59,11 +63,13 @@ pub use progress::ScanProgress;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::{Scan, ScanOrder};
+use shared::Sharing;
+pub(crate) use shared::{PeerCall, ScanPeers};
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
 
 /// The parameters of a search.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Search {
     /// The condition for the records.
     pub predicate: Predicate,
@@ -125,6 +131,8 @@ pub struct Snapshot {
     /// When scans stop with a partial result.
     deadline: Option<Instant>,
     progress: Option<Arc<ScanProgress>>,
+    /// The nodes that large scans are shared with.
+    peers: Option<Arc<dyn ScanPeers>>,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -189,8 +197,15 @@ impl Snapshot {
             is_on_one_thread: false,
             deadline: None,
             progress: None,
+            peers: None,
             _catalog_version: state.catalog_version.clone(),
         }
+    }
+
+    /// The same records, whose large scans other nodes take a part of. A node that does not reach
+    /// the catalog does not know them.
+    pub(crate) fn shared_with(self, peers: Arc<dyn ScanPeers>) -> Snapshot {
+        Snapshot { peers: (!self.is_outdated).then_some(peers), ..self }
     }
 
     /// Whether every query has the same result in both.
@@ -261,7 +276,9 @@ impl Snapshot {
         let order = if search.ascending { ScanOrder::Oldest } else { ScanOrder::Newest };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
         let scan = Scan::new(&search.predicate, columns, &self.tombstones, order);
-        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, &mut nearest, &mut coverage)?;
+        let sharing = Sharing::new(search, TopK::add_remote);
+        let target = (&mut nearest, Some(&sharing));
+        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
         let (hits, more) = nearest.finish();
         Ok((hits, more, coverage))
     }
@@ -313,7 +330,7 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let mut sink =
             TimeBounded { start: look.start, end: look.end, needs_time: look.needs_time(), visit };
-        self.sweep(look.predicate, look.columns(), cancelled, &mut sink)
+        self.sweep(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
 
     /// The number of matching records. If a whole page or shard matches, only its metadata is read.
@@ -345,8 +362,9 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<HistogramCounts, ReadError> {
         let mut bars = HistogramCollector::new(histogram);
-        let coverage =
-            self.sweep(&histogram.predicate, histogram.columns(), cancelled, &mut bars)?;
+        let sharing = Sharing::new(histogram, HistogramCollector::add_remote);
+        let target = (&mut bars, Some(&sharing));
+        let coverage = self.sweep(&histogram.predicate, histogram.columns(), cancelled, target)?;
         Ok(bars.finish(coverage))
     }
 
@@ -364,7 +382,9 @@ impl Snapshot {
             .with(&TIME_COLUMNS)
             .with_every_attribute();
         let mut sink = Fields { start, end, counts: FieldCounts::default(), of_parts: true };
-        let coverage = self.sweep(predicate, columns, cancelled, &mut sink)?;
+        let scan = FieldScan { predicate: predicate.clone(), start, end };
+        let sharing = Sharing::new(&scan, |sink: &mut Fields, it, _| sink.counts.add_all(it));
+        let coverage = self.sweep(predicate, columns, cancelled, (&mut sink, Some(&sharing)))?;
         Ok((sink.counts, coverage))
     }
 

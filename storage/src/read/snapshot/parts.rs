@@ -24,6 +24,15 @@ pub struct SnapshotPart {
     tombstones: Vec<Tombstone>,
 }
 
+/// The place of the owner of a segment among the addresses of some nodes.
+pub(super) fn owner_of(segment: &ShardMeta, nodes: &[impl AsRef<str>]) -> usize {
+    let seed = XxHash3_64::oneshot_with_seed(segment.offset, segment.path.as_bytes());
+    // A parsed address ends with a slash.
+    let name = |node: usize| nodes[node].as_ref().trim_end_matches('/');
+    let rank = |node: &usize| XxHash3_64::oneshot_with_seed(seed, name(*node).as_bytes());
+    (0..nodes.len()).max_by_key(rank).expect("there is a node")
+}
+
 impl Snapshot {
     /// The number of records in all shards.
     pub fn shard_rows(&self) -> u64 {
@@ -37,15 +46,15 @@ impl Snapshot {
 
     /// For each node, the segments of a scan that it owns.
     pub fn split(&self, scan: &TableScan, nodes: &[&str]) -> Vec<SnapshotPart> {
-        let tombstones = self.tombstones.iter().cloned().collect();
-        let mut parts = vec![SnapshotPart { shards: Vec::new(), tombstones }; nodes.len()];
-        for shard in self.scanned(scan) {
-            let seed = XxHash3_64::oneshot_with_seed(shard.offset, shard.path.as_bytes());
-            let rank = |node: &usize| XxHash3_64::oneshot_with_seed(seed, nodes[*node].as_bytes());
-            let owner = (0..nodes.len()).max_by_key(rank).expect("there is a node");
-            parts[owner].shards.push(shard);
+        let mut parts = vec![self.part_of(Vec::new()); nodes.len()];
+        for segment in self.scanned(scan) {
+            parts[owner_of(&segment, nodes)].shards.push(segment);
         }
         parts
+    }
+
+    pub(super) fn part_of(&self, shards: Vec<Arc<ShardMeta>>) -> SnapshotPart {
+        SnapshotPart { shards, tombstones: self.tombstones.iter().cloned().collect() }
     }
 
     /// The snapshot of these shards only, with or without the records in memory.
@@ -55,6 +64,7 @@ impl Snapshot {
             shards: Arc::new(ShardList::new(part.shards)),
             tombstones: Arc::new(Tombstones::new(part.tombstones)),
             unreadable: Vec::new(),
+            peers: None,
             ..self.clone()
         }
     }

@@ -111,7 +111,7 @@ impl Snapshot {
         visit: &mut PlacedRowVisitor<'_>,
     ) -> Result<Coverage, ReadError> {
         let mut sink = Placed { look, source: RecordSource::Memory(0), visit };
-        self.sweep_stored(look.predicate, look.columns(), cancelled, &mut sink)
+        self.sweep_stored(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
 
     /// Calls `visit` with every row that has one of the ids, and with others, each once. Where the

@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
 use super::segments::{Candidates, Segment};
+use super::shared::{Remainder, RemotePart, Sharing};
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
 use crate::memtable::MemBatch;
 use crate::model::UnixNanos;
@@ -47,6 +48,12 @@ pub(super) trait Total {
 /// Reads a source into a total or a part, until the last argument cancels it.
 type Read<'a, T> = dyn Fn(&Source, &mut T, &dyn Fn() -> bool) -> Result<(), ScanError> + Sync + 'a;
 
+/// The total of a scan, and how other nodes can contribute to it.
+pub(super) type Target<'a, T> = (&'a mut T, Option<&'a Sharing<'a, T>>);
+
+/// Reads sources on this node. Returns those that remain at the deadline.
+type ReadHere<'a, T> = dyn FnMut(Vec<Source>, &mut T) -> Result<Vec<Source>, ReadError> + 'a;
+
 /// Records that one thread reads. Until its directory is read, a compound shard is one segment.
 #[derive(Clone)]
 pub(super) enum Source {
@@ -77,12 +84,16 @@ impl Source {
         }
     }
 
+    fn segment(&self) -> Option<&Segment> {
+        match self {
+            Source::Memory(..) => None,
+            Source::Segment(segment) => Some(segment),
+        }
+    }
+
     /// The rows of a shard or a segment.
     fn stored_rows(&self) -> u64 {
-        match self {
-            Source::Memory(..) => 0,
-            Source::Segment(segment) => segment.meta.rows,
-        }
+        self.segment().map_or(0, |segment| segment.meta.rows)
     }
 
     fn is_compound(&self) -> bool {
@@ -133,11 +144,11 @@ impl Snapshot {
         predicate: &Predicate,
         columns: RequiredColumns,
         cancelled: &dyn Fn() -> bool,
-        total: &mut T,
+        (total, sharing): Target<'_, T>,
     ) -> Result<Coverage, ReadError> {
         match self.derivation.as_deref() {
             Some(rows) => self.sweep_derived(rows, predicate, &columns, cancelled, total),
-            None => self.sweep_stored(predicate, columns, cancelled, total),
+            None => self.sweep_stored(predicate, columns, cancelled, (total, sharing)),
         }
     }
 
@@ -146,11 +157,11 @@ impl Snapshot {
         predicate: &Predicate,
         columns: RequiredColumns,
         cancelled: &dyn Fn() -> bool,
-        total: &mut T,
+        target: Target<'_, T>,
     ) -> Result<Coverage, ReadError> {
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
-        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, total, &mut coverage)?;
+        self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
         Ok(coverage)
     }
 
@@ -194,14 +205,14 @@ impl Snapshot {
         scan: &Scan<'_>,
         sources: &Sources<'_>,
         cancelled: &dyn Fn() -> bool,
-        total: &mut T,
+        target: Target<'_, T>,
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
         let reads: (&Read<'_, T>, &Read<'_, T::Part>) = (
             &|source, total, cancelled| self.scan_source(scan, source, total, cancelled),
             &|source, part, cancelled| self.scan_source(scan, source, part, cancelled),
         );
-        self.read_sources(sources, reads, cancelled, total, coverage)
+        self.read_sources(sources, reads, cancelled, target, coverage)
     }
 
     fn scan_source(
@@ -234,7 +245,7 @@ impl Snapshot {
         sources: &Sources<'_>,
         reads: (&Read<'_, T>, &Read<'_, T::Part>),
         cancelled: &dyn Fn() -> bool,
-        total: &mut T,
+        (total, sharing): Target<'_, T>,
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
         let mut rest = self.listed(sources, total).into_iter();
@@ -250,24 +261,74 @@ impl Snapshot {
         while rest.len() > 0 {
             let wave = next_wave(&mut rest, compounds, total);
             let wave = self.with_segments(wave, sources, cancelled, total, coverage)?;
-            running.set_unread(rows_of(&wave) + rows_of(rest.as_slice()) / sources.share.of as u64);
-            let mut finished = 0;
-            let read = self.read_each(&wave, reads, &stops, total, &mut |at, outcome| {
-                note(coverage, &wave[at], outcome)?;
-                running.add_read(wave[at].stored_rows());
-                finished = at + 1;
-                has_read.set(true);
-                Ok(())
-            });
-            if read.is_err() && is_late.get() && !cancelled() {
-                let unread = wave[finished..].iter().chain(rest.as_slice());
+            let later_rows = rows_of(rest.as_slice()) / sources.share.of as u64;
+            let mut read_here = |mut own: Vec<Source>, total: &mut T| {
+                running.set_unread(rows_of(&own) + later_rows);
+                let mut finished = 0;
+                let read = self.read_each(&own, reads, &stops, total, &mut |at, outcome| {
+                    note(coverage, &own[at], outcome)?;
+                    running.add_read(own[at].stored_rows());
+                    finished = at + 1;
+                    has_read.set(true);
+                    Ok(())
+                });
+                match read {
+                    Err(_) if is_late.get() && !cancelled() => Ok(own.split_off(finished)),
+                    read => read.map(|()| Vec::new()),
+                }
+            };
+            let unread = match sharing.filter(|_| self.peers.is_some()) {
+                Some(it) => {
+                    self.read_shared(wave, sources.order, &stops, (total, it), &mut read_here)
+                }
+                None => read_here(wave, total),
+            }?;
+            if !unread.is_empty() {
+                let unread = unread.iter().chain(rest.as_slice());
                 note_unread(unread.filter(|it| it.is_needed(total)), sources.order, coverage);
                 return Ok(());
             }
-            read?;
             compounds = (compounds * WAVE_GROWTH).min(WAVE_COMPOUNDS_MAX);
         }
         Ok(())
+    }
+
+    /// Reads a wave together with other nodes. Returns the sources that remain at the deadline.
+    fn read_shared<T: Total>(
+        &self,
+        mut wave: Vec<Source>,
+        order: ScanOrder,
+        stops: &dyn Fn() -> bool,
+        (total, sharing): (&mut T, &Sharing<'_, T>),
+        read_here: &mut ReadHere<'_, T>,
+    ) -> Result<Vec<Source>, ReadError> {
+        // Most searches find enough in their first segment.
+        if order != ScanOrder::Whole
+            && let Some(first) = wave.iter().position(|source| source.segment().is_some())
+        {
+            let unread = read_here(wave.drain(..=first).collect(), total)?;
+            if !unread.is_empty() {
+                return Ok([unread, wave].concat());
+            }
+            wave.retain(|source| source.is_needed(total));
+        }
+        let parts = self.share(&Vec::from_iter(wave.iter().filter_map(Source::segment)), sharing);
+        let remote: BTreeSet<RecordSource> = parts.iter().flat_map(RemotePart::sources).collect();
+        wave.retain(|source| !remote.contains(&source.place()));
+        let mut unread = read_here(wave, total)?;
+        for part in parts {
+            match sharing.finish(part, stops, total) {
+                Remainder::Late(segments) => {
+                    unread.extend(segments.into_iter().map(Source::Segment));
+                }
+                Remainder::Unanswered(segments) => {
+                    let mut own = Vec::from_iter(segments.into_iter().map(Source::Segment));
+                    self.sort(&mut own, order);
+                    unread.extend(read_here(own, total)?);
+                }
+            }
+        }
+        Ok(unread)
     }
 
     /// The needed batches and shards, in the order of the scan.

@@ -45,7 +45,7 @@ impl Snapshot {
             Scan::new(&wanted.predicate, columns(wanted), &self.tombstones, ScanOrder::Whole);
         let sources = Sources { share, ..self.sources_of(&scan) };
         let stopped = || enough.get() || cancelled();
-        match self.scan_sources(&scan, &sources, &stopped, &mut sink, &mut coverage) {
+        match self.scan_sources(&scan, &sources, &stopped, (&mut sink, None), &mut coverage) {
             Err(error) if !enough.get() => Err(error),
             _ => Ok(coverage),
         }
@@ -73,7 +73,7 @@ impl Snapshot {
         let predicate = Predicate::All;
         let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
         let shards = Sources { with_memory: false, ..self.sources_of(&scan) };
-        self.scan_sources(&scan, &shards, cancelled, &mut sink, &mut coverage)?;
+        self.scan_sources(&scan, &shards, cancelled, (&mut sink, None), &mut coverage)?;
         Ok((sink.counts, coverage))
     }
 }

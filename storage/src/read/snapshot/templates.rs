@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::memtable::{MemBatch, Tombstones};
 use crate::model::{RecordsView, Signal, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns};
@@ -13,12 +15,13 @@ use crate::shard::{Projection, ShardMeta};
 
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
 use super::segments::Segment;
+use super::shared::{SharedScan, Sharing, place_among};
 use super::sweep::{Source, Total};
 use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
 /// The parameters of a count of log templates.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TemplateScan {
     /// The condition for the logs.
     pub predicate: Predicate,
@@ -93,6 +96,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Coverage, ReadError> {
         let mut coverage = self.coverage_of_parts();
+        let sharing = Sharing::new(counting.wanted, TemplateCollector::add_remote);
         self.read_sources(
             &self.sources(&counting.wanted.predicate, ScanOrder::Whole),
             (
@@ -100,7 +104,7 @@ impl Snapshot {
                 &|source, part, cancelled| self.templates_of(source, part, cancelled),
             ),
             cancelled,
-            counting,
+            (counting, Some(&sharing)),
             &mut coverage,
         )?;
         Ok(coverage)
@@ -240,6 +244,35 @@ impl<'w> Total for TemplateCollector<'w, TemplateCounts> {
         for (template, mut counts) in part.gathered.templates {
             counts.services.iter_mut().for_each(|(it, _)| *it = numbers[*it as usize]);
             self.gathered.add(&template, counts);
+        }
+    }
+}
+
+/// The templates that another node has found, and the names of their services.
+type RemoteTemplates = (Vec<LogTemplate>, Vec<String>);
+
+impl SharedScan for TemplateScan {
+    const NAME: &'static str = "templates";
+    type Answer = RemoteTemplates;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        let FoundTemplates { templates, services, overflow, coverage } =
+            part.count_templates(self, cancelled)?;
+        Ok(((overflow == 0).then_some((templates, services)), coverage))
+    }
+}
+
+impl TemplateCollector<'_, TemplateCounts> {
+    fn add_remote(&mut self, (templates, services): RemoteTemplates, segments: &[Segment]) {
+        let numbers: Vec<u32> = services.iter().map(|name| self.services.number(name)).collect();
+        for LogTemplate { text, merged_tokens, mut counts } in templates {
+            counts.services.iter_mut().for_each(|(it, _)| *it = numbers[*it as usize]);
+            counts.newest.iter_mut().for_each(|(.., place)| *place = place_among(segments, *place));
+            self.gathered.add_merged(&text, &merged_tokens, counts);
         }
     }
 }

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::model::{RecordId, RecordsView, UnixNanos};
-use crate::read::record_place::RecordSource;
+use crate::read::record_place::{RecordPlace, RecordSource};
 
-use super::Search;
 use super::scan::{RowNumbers, RowSink};
+use super::segments::Segment;
+use super::shared::{SharedScan, place_among};
 use super::sweep::Total;
+use super::{Coverage, ReadError, Search, Snapshot};
 
 /// The position of a record in the total order.
 pub(super) type OrderKey = (UnixNanos, RecordId);
@@ -90,6 +92,14 @@ impl<'a> TopK<'a> {
         }
     }
 
+    /// Adds the hits of another node.
+    pub(super) fn add_remote(&mut self, hits: Vec<(OrderKey, RecordPlace)>, segments: &[Segment]) {
+        self.hits.extend(hits.into_iter().map(|(place, remote)| {
+            let own = place_among(segments, remote);
+            PendingHit { place, source: own.source(), row: own.row }
+        }));
+    }
+
     /// The first matches in order, and whether there are more.
     pub(super) fn finish(mut self) -> (Vec<PendingHit>, bool) {
         self.prune();
@@ -157,5 +167,22 @@ impl RowSink for TopK<'_> {
         for row in rows {
             self.offer(view, *row as usize, numbers.of(*row));
         }
+    }
+}
+
+impl SharedScan for Search {
+    const NAME: &'static str = "search";
+    type Answer = Vec<(OrderKey, RecordPlace)>;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        // One more hit tells the caller whether there is a next page.
+        let search = Search { limit: self.limit.saturating_add(1), ..self.clone() };
+        let (hits, _, coverage) = part.nearest(&search, cancelled)?;
+        let hits = hits.iter().map(|hit| (hit.place, RecordPlace::of(hit.source, hit.row)));
+        Ok((Some(hits.collect()), coverage))
     }
 }

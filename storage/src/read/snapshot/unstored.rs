@@ -36,6 +36,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         is_on_one_thread: false,
         deadline: None,
         progress: None,
+        peers: None,
         _catalog_version: Arc::default(),
     }
 });

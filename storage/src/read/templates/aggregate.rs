@@ -6,6 +6,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use serde::{Deserialize, Serialize};
+
 use super::{VariableKind, split};
 use crate::model::{RecordId, Severity, UnixNanos};
 use crate::read::record_place::RecordPlace;
@@ -22,7 +24,7 @@ const WORD_BYTES: usize = 16;
 const NEWEST_MAX: usize = 3;
 
 /// A log template, and the counts of its records.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogTemplate {
     /// The text, in which each variable is one character.
     pub text: String,
@@ -33,7 +35,7 @@ pub struct LogTemplate {
 }
 
 /// The counts for one template.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TemplateStats {
     /// The number of records.
     pub count: u64,

@@ -24,6 +24,8 @@ pub(crate) struct ClusterMetrics {
     pub(crate) statements: Counter,
     pub(crate) catch_ups: Counter,
     pub(crate) failures: Counter,
+    pub(crate) scan_parts: Counter,
+    pub(crate) failed_scan_parts: Counter,
     pub(crate) recovered_records: Counter,
     pub(crate) catalog_lost: Gauge,
     pub(crate) unflushed_age: Gauge<f64, AtomicU64>,
@@ -49,6 +51,12 @@ impl ClusterMetrics {
             ("statements", "Statements sent to the catalog", &metrics.statements),
             ("catch_ups", "Times the node read what changed in the catalog", &metrics.catch_ups),
             ("catalog_failures", "Calls to the catalog that failed", &metrics.failures),
+            ("scan_parts", "Parts of scans that were sent to other nodes", &metrics.scan_parts),
+            (
+                "failed_scan_parts",
+                "Parts of scans that another node did not answer",
+                &metrics.failed_scan_parts,
+            ),
         ] {
             cluster.register(name, help, counter.clone());
         }

@@ -34,9 +34,11 @@ mod open;
 mod outage;
 mod postgres;
 mod requests;
+mod scan_peers;
 mod session;
 mod settings;
 
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
@@ -73,6 +75,7 @@ pub use postgres::address::catalog_without_password;
 pub(crate) use postgres::catalog::PostgresCatalog;
 pub(crate) use postgres::changes::{Changes, LogObject};
 pub use postgres::documents::cluster_metadata;
+pub use scan_peers::SCAN_HEARTBEAT;
 use session::Session;
 pub use session::{ClusterReport, NodeReport};
 pub use settings::{ClusterSettings, NodeRoles, RoleError};
@@ -99,6 +102,8 @@ pub(crate) struct Node {
     follower: Follower,
     backlog: Mutex<Backlog>,
     peers: Peers,
+    /// When the part of a scan has last failed on other query nodes, by their address.
+    failed_peers: Arc<Mutex<HashMap<String, Instant>>>,
     network: Arc<Network>,
     cache: CacheCounts,
     metrics: ClusterMetrics,
@@ -162,6 +167,7 @@ impl Node {
             follower: Follower::default(),
             backlog: Mutex::default(),
             peers: Peers::new(peers).map_err(OpenError::Cluster)?,
+            failed_peers: Arc::default(),
             network,
             cache,
             metrics,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lru::LruCache;
 use parking_lot::Mutex;
-use reqwest::{Certificate, Client, Identity};
+use reqwest::{Certificate, Client, Identity, RequestBuilder};
 
 use crate::catalog::CatalogError;
 use crate::store::cluster::postgres::catalog::{PostgresCatalog, unsigned};
@@ -123,13 +123,19 @@ impl Peers {
         Ok(())
     }
 
+    /// A request to another node.
+    pub(crate) fn post(&self, url: &str) -> RequestBuilder {
+        self.with_token(self.client.post(url))
+    }
+
+    fn with_token(&self, request: RequestBuilder) -> RequestBuilder {
+        self.token.iter().fold(request, RequestBuilder::bearer_auth)
+    }
+
     /// Asks the writer of a log object for it; none if it has no address or does not answer.
     pub(crate) async fn ask(&self, session: u64, number: u64) -> Option<Bytes> {
         let address = self.addresses.lock().get(&session).cloned().flatten()?;
-        let mut request = self.client.get(format!("{address}/log/{session}/{number}"));
-        if let Some(token) = &self.token {
-            request = request.bearer_auth(token);
-        }
+        let request = self.with_token(self.client.get(format!("{address}/log/{session}/{number}")));
         let answer = request.send().await.ok()?.error_for_status().ok()?;
         answer.bytes().await.ok()
     }
