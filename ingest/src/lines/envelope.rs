@@ -93,7 +93,20 @@ pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
 
 /// Takes one envelope off.
 pub(super) fn open<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    ENVELOPES.iter().find_map(|(name, open, _)| Some(Envelope { name, ..open(line, times)? }))
+    open_if(line, times, |_| true)
+}
+
+/// Takes the first envelope off that is accepted. `Caused by:` behind the time of a container
+/// runtime also looks like the host and the program of syslog.
+pub(super) fn open_if<'t>(
+    line: &'t str,
+    times: &TimestampParser<'_>,
+    accepts: impl Fn(&Envelope<'t>) -> bool,
+) -> Option<Envelope<'t>> {
+    let mut all = ENVELOPES
+        .iter()
+        .filter_map(|(name, open, _)| Some(Envelope { name, ..open(line, times)? }));
+    all.find(accepts)
 }
 
 /// The next word of `text`, and where what follows it begins.

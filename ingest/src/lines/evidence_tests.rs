@@ -39,6 +39,26 @@ fn a_time_with_nine_decimals_begins_a_record_among_other_times() {
 }
 
 #[test]
+fn a_padded_level_behind_a_time_with_nine_decimals_begins_a_record() {
+    let lines = "2026-12-01 10:00:00,123 INFO one\n2026-12-01T10:00:00.123456789Z  INFO app: two\n";
+    assert_eq!(logs(lines).len(), 2);
+}
+
+#[test]
+fn a_cause_behind_the_time_of_a_runtime_stays_in_its_stack_trace() {
+    let trace = [
+        "boom",
+        "java.lang.IllegalStateException: x",
+        "\tat a.b.C.d(C.java:1)",
+        "Caused by: java.io.IOException: y",
+        "\t... 3 more",
+    ];
+    let lines = trace.map(|line| format!("2026-12-01T10:00:00.123456789Z {line}\n")).concat();
+    let joined = lines.replacen("boom", "ERROR boom", 1);
+    assert_eq!(logs(&joined).iter().map(text).collect::<Vec<_>>(), [trace.join("\n")]);
+}
+
+#[test]
 fn the_time_of_a_runtime_beats_every_time_within_its_line() {
     for message in [
         "order 1500023417 shipped",

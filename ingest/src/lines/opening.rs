@@ -46,7 +46,7 @@ pub(super) fn open<'t>(
     for _ in 0..ENVELOPES_MAX {
         let is_accepted =
             |next: &Envelope<'t>| accepts(next) && (all.inner == 0 || next.sign == Sign::Certain);
-        let Some(next) = envelope::open(&line[all.inner..], times).filter(is_accepted) else {
+        let Some(next) = envelope::open_if(&line[all.inner..], times, is_accepted) else {
             break;
         };
         let is_named = !next.source.is_empty() || !next.stream.is_empty();

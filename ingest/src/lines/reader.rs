@@ -419,7 +419,9 @@ impl<'t> LineReader<'t> {
             || format.is_some_and(CompiledFormat::describes_lines);
         let head = if let Parsed::Message(head) = &parsed { Some(head) } else { None };
         let has_level = head.is_some_and(|head| head.level.is_some());
-        let is_part = if self.is_id_header(text) {
+        // Below a record without an envelope, the time of one is the line's own.
+        let has_own_time = line.entry.time.is_some() && open.time.is_none();
+        let is_part = if has_own_time || self.is_id_header(text) {
             false
         } else if join::is_indented(text) {
             // sudo pads the name of its user, and each of its lines is of another process.
@@ -437,8 +439,6 @@ impl<'t> LineReader<'t> {
         } else {
             (is_timed || self.sources[source].form.has_heads)
                 && !line.opened.of_records
-                // Below a record without an envelope, this time is the line's own.
-                && (line.entry.time.is_none() || open.time.is_some())
                 && is_within(&open, MESSAGE_GAP_MAX_NS)
                 && self.takes_plain(number, text, head)
         };

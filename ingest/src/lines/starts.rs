@@ -73,7 +73,7 @@ impl RecordStarts {
         let (mut text, mut of_records) = (line, false);
         let is_sure = |envelope: &envelope::Envelope<'_>| envelope.sign > Sign::Possible;
         for _ in 0..2 {
-            let Some(envelope) = envelope::open(text, times).filter(is_sure) else { break };
+            let Some(envelope) = envelope::open_if(text, times, is_sure) else { break };
             (text, of_records) = (&text[envelope.inner..], envelope.of_records);
             if envelope.name == CRI {
                 self.is_part[usize::from(envelope.stream == "stderr")] = envelope.is_part;
