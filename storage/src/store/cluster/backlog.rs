@@ -23,7 +23,8 @@ impl Node {
     pub(super) fn backlog_refusal(&self, store: &StoreInner) -> Option<AppendError> {
         let Backlog { bytes, age } = *self.backlog.lock();
         let is_old = age >= Duration::from_millis(self.settings.backlog_age_max_ms);
-        let is_large = bytes >= store.settings.memtable_bytes_max as u64;
+        // The rest of the memory of a query node is for the requests that are in flight.
+        let is_large = bytes >= store.settings.memtable_bytes_max as u64 / 4 * 3;
         (self.settings.roles.ingest && is_old && is_large)
             .then_some(AppendError::Backlog { age_s: age.as_secs() })
     }

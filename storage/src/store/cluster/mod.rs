@@ -153,7 +153,7 @@ impl Node {
         let advertised = peers.advertised.clone();
         let session = catalog.open_session(settings, advertised.as_deref());
         let session = session.map_err(OpenError::of_joining)?;
-        Ok(Node {
+        let node = Node {
             settings: settings.clone(),
             catalog,
             objects: cached.clone(),
@@ -171,7 +171,12 @@ impl Node {
             network,
             cache,
             metrics,
-        })
+        };
+        // The first request needs to know the backlog. The session thread reports a failure.
+        if settings.roles.ingest {
+            let _ = node.renew();
+        }
+        Ok(node)
     }
 
     /// Whether the object store answers a request.

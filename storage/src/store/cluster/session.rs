@@ -154,7 +154,7 @@ impl Node {
         }
     }
 
-    fn renew(&self) -> Result<(), CatalogError> {
+    pub(super) fn renew(&self) -> Result<(), CatalogError> {
         let reads = self.settings.roles.reads();
         let reads_from = if reads { self.follower.reads_from() } else { i64::MAX as u64 };
         let lease = self.settings.lease();

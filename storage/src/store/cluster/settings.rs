@@ -29,7 +29,8 @@ pub struct ClusterSettings {
     /// How long, in milliseconds, a busy ingest node gathers requests for one write.
     pub commit_interval_ms: u64,
     /// How long, in milliseconds, records may wait for an index node before ingest nodes refuse new
-    /// ones. They always accept while the waiting records fit into `storage.memtable_bytes_max`.
+    /// ones. They always accept while the waiting records fill at most three quarters of
+    /// `storage.memtable_bytes_max`.
     pub backlog_age_max_ms: u64,
     /// Query nodes share a scan, an aggregation or an SQL statement of at least this many records.
     pub distributed_rows_min: u64,
