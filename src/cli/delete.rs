@@ -27,8 +27,8 @@ files with the next rewrite, usually within seconds; `needle flush --merge` wait
 Examples:
   needle delete 5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22 --yes
 
-Exit codes: 0 deleted, 1 no record has the id, 2 error, not confirmed, or a shard could not be
-read, 3 timed out."
+Exit codes: 0 deleted, 1 no record has the id, 2 error, not confirmed, or some records could
+not be counted, 3 timed out."
 )]
 pub(crate) struct DeleteCommand {
     /// Trace, request or span id, in any format.
@@ -58,6 +58,12 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     let mut output = Output::stdout(Color::Never);
     output.line(&format!("deleted {}", plural(deleted.deleted, "record")))?;
     output.flush()?;
+    if deleted.completeness.is_partial() {
+        let words = deleted.completeness.words();
+        terminal::note(&format!("the count is {words}"));
+        terminal::note("records with this id that were not searched are deleted too");
+        return Ok(ExitStatus::Partial);
+    }
     Ok(verdict(deleted.deleted > 0, &deleted.completeness, false))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::harness::{poll, request};
+use crate::harness::{Process, needle, poll, request};
 use crate::nodes::{Cluster, Node};
 use crate::records::{BATCH_RECORDS, audit, batch};
 
@@ -42,6 +42,14 @@ fn a_backlog_beyond_memory_is_accepted_named_in_answers_and_flushed_later() {
     let newest = [("q", &*format!("id:batch-0-{}", BATCHES - 1))];
     assert_eq!(query.get("/api/v1/count", &newest).expect(200)["count"], BATCH_RECORDS);
 
+    let journey = query.get("/api/v1/journey/batch-0-0", &[]).expect(404);
+    assert!(journey["error"]["reasons"][0].as_str().unwrap().contains("records wait"), "{journey}");
+    assert_eq!(query.cli(&["trace", "batch-0-0"]).status.code(), Some(2));
+    for filter in ["service:sender-0", "service:sender-0 | set n = 1"] {
+        let tail = Process::spawn(&mut needle(&["tail", filter, "--url", &query.url()]));
+        poll("a gap", || tail.stderr().contains("were not searched").then_some(()));
+    }
+
     // No node has these records in memory when they are deleted.
     let deleted = format!("{}/api/v1/records?id=batch-0-1", query.url());
     assert_eq!(request("DELETE", &deleted).expect(200)["completeness"]["state"], "partial");
@@ -61,6 +69,8 @@ fn an_old_backlog_stops_senders_until_an_index_node_has_flushed_it() {
     let reasons = ingest.get("/readyz", &[]).expect(503)["reasons"].to_string();
     assert!(reasons.contains("add index nodes"), "{reasons}");
     query.get("/readyz", &[]).expect(200);
+    assert!(query.is_complete());
+    cluster.node("ingest").get("/readyz", &[]).expect(503);
     assert!(!ingest.try_send(&[json!({"msg": "1/0/0"})]));
     let _index = cluster.node("index");
     ingest.send(&batch(0, refused));

@@ -40,6 +40,9 @@ pub(crate) enum ApiError {
          this server"
     )]
     UnknownId { id: String },
+    /// No record has the id among those that could be searched.
+    #[error("no searched record has the id {id:?}, but some were not searched: {}", reasons.join("; "))]
+    IdNotSearched { id: String, reasons: Vec<String> },
     /// No record has the id, but it occurs in the text of records.
     #[error(
         "no record has the id {id:?}, but some records contain it in their text: search for it \
@@ -107,6 +110,10 @@ pub(crate) struct ErrorDetail {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) caret: Option<String>,
+    /// For an id that was not found: why some records were not searched.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) reasons: Option<Vec<String>>,
 }
 
 impl ApiError {
@@ -131,6 +138,7 @@ impl ApiError {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }
+            | ApiError::IdNotSearched { .. }
             | ApiError::IdInText { .. }
             | ApiError::UnknownPath { .. }
             | ApiError::NoQueries => (StatusCode::NOT_FOUND, "not_found"),
@@ -144,14 +152,24 @@ impl ApiError {
 
     fn body(&self) -> ErrorBody {
         let (_, code) = self.status_and_code();
+        let plain = ErrorDetail {
+            code,
+            message: self.to_string(),
+            position: None,
+            caret: None,
+            reasons: None,
+        };
         let error = match self {
             ApiError::Query(QueryError::Language { message, position, caret }) => ErrorDetail {
-                code,
                 message: message.clone(),
                 position: Some(*position),
                 caret: Some(caret.clone()),
+                ..plain
             },
-            other => ErrorDetail { code, message: other.to_string(), position: None, caret: None },
+            ApiError::IdNotSearched { reasons, .. } => {
+                ErrorDetail { reasons: Some(reasons.clone()), ..plain }
+            }
+            _ => plain,
         };
         ErrorBody { error }
     }

@@ -15,7 +15,7 @@ use crate::error::QueryError;
 use crate::language::Query;
 use crate::limits::TAIL_BACKFILL_MAX;
 use crate::prefer_ids::prefer_ids;
-use crate::response::{SearchRequest, TailEvent};
+use crate::response::{CompletenessState, SearchRequest, TailEvent};
 use crate::tail::{self, TailDispatcher, TailRequest};
 
 /// The dispatcher of each tenant that has open tails.
@@ -58,7 +58,9 @@ impl QueryEngine {
         }
         let mut older = Vec::new();
         if cursor.is_none() && backfill > 0 {
-            let (until, records) = self.newest_rows(tenant, query.clone(), backfill).await?;
+            let (until, records, is_complete) =
+                self.newest_rows(tenant, query.clone(), backfill).await?;
+            older.extend((!is_complete).then_some(TailEvent::Gap { skipped: 0, cursor: until }));
             let event = |record: Record| TailEvent::Record {
                 record: Arc::new(record.into()),
                 cursor: until,
@@ -73,19 +75,22 @@ impl QueryEngine {
         Ok(futures::stream::iter(older).chain(events).right_stream())
     }
 
-    /// The id of the next record, and the newest rows that the steps make of those before it.
+    /// The id of the next record, the newest rows that the steps make of those before it, and
+    /// whether all of these could be searched.
     async fn newest_rows(
         &self,
         tenant: &Tenant,
         query: Query,
         limit: usize,
-    ) -> Result<(RecordId, Vec<Record>), QueryError> {
+    ) -> Result<(RecordId, Vec<Record>, bool), QueryError> {
         self.run("tail", tenant, move |context| {
             let selection = context.select(&query, None, None)?;
             let (mut request, mut newest) = (SearchRequest::default(), Vec::new());
+            let mut is_complete = true;
             while newest.len() < limit {
                 request.limit = limit - newest.len();
-                let page = selection.page(&request)?;
+                let page = context.report.complete(selection.page(&request))?;
+                is_complete &= page.completeness.state != CompletenessState::Partial;
                 newest.extend(page.records);
                 let Some(cursor) = page.next_cursor else { break };
                 request.cursor = Some(cursor);
@@ -94,7 +99,7 @@ impl QueryEngine {
             let is_same =
                 |one: &Record, other: &Record| one.common().record_id == other.common().record_id;
             newest.chunk_by_mut(is_same).for_each(<[Record]>::reverse);
-            Ok((context.snapshot.next_record_id(), newest))
+            Ok((context.snapshot.next_record_id(), newest, is_complete))
         })
         .await
     }
@@ -138,12 +143,12 @@ impl tail::TailSource for StoreTailSource {
         predicate: &Predicate,
         until: RecordId,
         limit: usize,
-    ) -> Result<Vec<Record>, ReadError> {
+    ) -> Result<(Vec<Record>, bool), ReadError> {
         let snapshot = self.store.snapshot(&self.tenant);
         let mut predicate = predicate.clone();
         prefer_ids(&mut predicate, &snapshot, &|| false)?;
         let mut newest: Vec<Record> = Vec::new();
-        let mut after = None;
+        let (mut after, mut is_complete) = (None, true);
         // The search also finds records that were accepted after `until`. They are left out here,
         // because the tail sends them later.
         while newest.len() < limit {
@@ -156,6 +161,7 @@ impl tail::TailSource for StoreTailSource {
                 limit,
             };
             let found = snapshot.search(&wanted, &|| false)?;
+            is_complete &= found.coverage.failures.is_empty();
             after = found
                 .records
                 .last()
@@ -169,7 +175,7 @@ impl tail::TailSource for StoreTailSource {
         }
         newest.truncate(limit);
         newest.reverse();
-        Ok(newest)
+        Ok((newest, is_complete))
     }
 
     fn accepted_from(

@@ -32,13 +32,14 @@ pub(crate) trait TailSource: Send + Sync + 'static {
     fn first_accepted_from(&self, from: RecordId) -> RecordId;
     /// A number that grows with deletions. Does not block.
     fn deletion_epoch(&self) -> u64;
-    /// The newest matches that were accepted before `until`, oldest first.
+    /// The newest matches that were accepted before `until`, oldest first, and whether all records
+    /// could be searched.
     fn newest(
         &self,
         predicate: &Predicate,
         until: RecordId,
         limit: usize,
-    ) -> Result<Vec<Record>, ReadError>;
+    ) -> Result<(Vec<Record>, bool), ReadError>;
     /// The matches that were accepted from `from` on.
     fn accepted_from(
         &self,
@@ -146,8 +147,9 @@ impl<F: TailSource> Tail<F> {
 
     async fn read_backfill(&mut self, limit: usize) -> Option<()> {
         let until = self.cursor;
-        let records =
+        let (records, is_complete) =
             self.blocking(move |source, predicate| source.newest(predicate, until, limit)).await?;
+        self.ready.extend((!is_complete).then_some(TailEvent::Gap { skipped: 0, cursor: until }));
         self.ready.extend(
             records
                 .into_iter()

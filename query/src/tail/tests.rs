@@ -47,9 +47,9 @@ impl TailSource for Numbers {
         _: &Predicate,
         until: RecordId,
         limit: usize,
-    ) -> Result<Vec<Record>, ReadError> {
+    ) -> Result<(Vec<Record>, bool), ReadError> {
         let all: Vec<Record> = (0..until.0).filter(|n| n % 2 == 0).map(record).collect();
-        Ok(all[all.len().saturating_sub(limit)..].to_vec())
+        Ok((all[all.len().saturating_sub(limit)..].to_vec(), true))
     }
 
     fn accepted_from(

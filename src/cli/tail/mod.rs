@@ -234,10 +234,15 @@ impl Tail {
                     .context("the server sent a gap that cannot be read")?;
                 // After the records before the gap.
                 self.printer.flush()?;
-                terminal::note(&format!(
-                    "gap: the server skipped {} records because this tail was too slow",
-                    commas(skipped)
-                ));
+                terminal::note(&match skipped {
+                    0 => "gap: some earlier records were not searched; `needle grep` says why"
+                        .to_owned(),
+                    _ => format!(
+                        "gap: the server skipped {} records because this tail was too slow, or \
+                         because it could not read them",
+                        commas(skipped)
+                    ),
+                });
             }
             _ => {}
         }

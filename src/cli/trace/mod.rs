@@ -110,10 +110,10 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
     if let [a, b] = command.diff.as_slice() {
         return print_diff(command, &client, &options, [a, b]);
     }
-    let Some(found) = find(command, &client, &options, &command.id)? else {
-        return Ok(ExitStatus::Nothing);
+    let FoundJourney { id, journey, pages } = match find(command, &client, &options, &command.id)? {
+        Ok(found) => found,
+        Err(status) => return Ok(status),
     };
-    let FoundJourney { id, journey, pages } = found;
     if command.output.quiet {
         return Ok(verdict(true, &journey.completeness, command.allow_partial));
     }
@@ -162,10 +162,10 @@ fn print_diff(
     );
     let mut journeys = Vec::new();
     for id in ids {
-        let Some(found) = find(command, client, options, id)? else {
-            return Ok(ExitStatus::Nothing);
-        };
-        journeys.push(found.journey);
+        match find(command, client, options, id)? {
+            Ok(found) => journeys.push(found.journey),
+            Err(status) => return Ok(status),
+        }
     }
     let mut completeness = journeys[0].completeness.clone();
     completeness.merge(journeys[1].completeness.clone());
@@ -176,13 +176,13 @@ fn print_diff(
 }
 
 /// The journey of an id as it was typed or copied: also with brackets around it, or without its end
-/// if only one id begins so. Otherwise a note says what to type.
+/// if only one id begins so. Otherwise a note says what to type, and the result is the exit status.
 fn find(
     command: &TraceCommand,
     client: &Client,
     options: &[(&'static str, String)],
     typed: &str,
-) -> anyhow::Result<Option<FoundJourney>> {
+) -> anyhow::Result<Result<FoundJourney, ExitStatus>> {
     let typed = typed.trim();
     let journey = |id: &str| -> anyhow::Result<Option<FoundJourney>> {
         let found = client.journey(id, options)?;
@@ -190,20 +190,20 @@ fn find(
     };
     let id = id_within(typed);
     if let Some(found) = journey(id)? {
-        return Ok(Some(found));
+        return Ok(Ok(found));
     }
     let id = needle_query::without_punctuation(id);
     if id != typed
         && !id.is_empty()
         && let Some(found) = journey(id)?
     {
-        return Ok(Some(found));
+        return Ok(Ok(found));
     }
     match ids_with_prefix(client, id).unwrap_or_default().as_slice() {
-        [] => explain_unknown_id(command, client, id)?,
+        [] => return explain_unknown_id(command, client, id).map(Err),
         [only] => {
             command.output.note(&format!("the only id that begins with {id} is {}", shown(only)));
-            return journey(only);
+            return Ok(journey(only)?.ok_or(ExitStatus::Nothing));
         }
         several => {
             command.output.note(&format!("no record has the id {id}; these begin with it:"));
@@ -212,7 +212,7 @@ fn find(
             }
         }
     }
-    Ok(None)
+    Ok(Err(ExitStatus::Nothing))
 }
 
 /// The id in a word that was copied with what stands around it, as `[req-...`; or else the word.
@@ -221,11 +221,18 @@ pub(super) fn id_within(word: &str) -> &str {
 }
 
 /// Says that no record has the id. Offers the text search if records mention it.
-fn explain_unknown_id(command: &TraceCommand, client: &Client, id: &str) -> anyhow::Result<()> {
+fn explain_unknown_id(
+    command: &TraceCommand,
+    client: &Client,
+    id: &str,
+) -> anyhow::Result<ExitStatus> {
     let phrase = needle_query::quoted_text(id);
     let search = Search { query: phrase.clone(), ..Search::default() };
-    let mentions = client.count(&search)?.count;
-    let note = if mentions == 0 {
+    let counted = client.count(&search)?;
+    let mentions = counted.count;
+    let note = if counted.completeness.is_partial() {
+        format!("no searched record has the id {id}")
+    } else if mentions == 0 {
         format!("no record has the id {id}")
     } else {
         // Without --since, a text that does not look like an id is searched in the last hour only.
@@ -237,7 +244,7 @@ fn explain_unknown_id(command: &TraceCommand, client: &Client, id: &str) -> anyh
         )
     };
     command.output.note(&note);
-    Ok(())
+    Ok(verdict(false, &counted.completeness, command.allow_partial))
 }
 
 /// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix, for

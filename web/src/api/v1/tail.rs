@@ -36,10 +36,10 @@ pub(crate) struct TailParameters {
 }
 
 /// Data of a `gap` event: some records were skipped, because the client was too slow or resumed too
-/// late.
+/// late, or because they could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct TailGap {
-    /// Number of skipped records, matching or not.
+    /// Number of skipped records, matching or not; 0 if the backfill could not search some.
     skipped: u64,
 }
 

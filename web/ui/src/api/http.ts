@@ -8,6 +8,8 @@ export class ApiError extends Error {
   readonly status: number;
   /** Byte offset in the query, when the query is at fault. */
   readonly position: number | undefined;
+  /** Whether an id was not found in a part of the records only. */
+  isPartial = false;
 
   /** Nobody answered, or a proxy in place of needle. */
   get unreachable(): boolean {
@@ -69,11 +71,13 @@ export function errorOf(status: number, text: string): ApiError {
     (m) => typeof m === "string",
   );
   const position = inner["position"];
-  return new ApiError(
+  const error = new ApiError(
     status,
     (message as string | undefined) ?? `The server answered ${status}.`,
     typeof position === "number" ? position : undefined,
   );
+  error.isPartial = Array.isArray(inner["reasons"]);
+  return error;
 }
 
 export async function get<P extends PathWith<"get">>(

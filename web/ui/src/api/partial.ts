@@ -4,14 +4,15 @@
 import type { Query, QueryCache, QueryFunction, QueryFunctionContext } from "@tanstack/react-query";
 import type { Schemas } from "./schema";
 
-const bySignal = new WeakMap<AbortSignal, string[]>();
-const byQuery = new WeakMap<object, string[]>();
+type Completeness = Schemas["Completeness"];
+
+const bySignal = new WeakMap<AbortSignal, Completeness[]>();
+const byQuery = new WeakMap<object, Completeness[]>();
 
 /** Notes the answer to a request with this signal. */
 export function noteAnswer(answer: unknown, signal: AbortSignal | undefined): void {
-  const { completeness } = (answer ?? {}) as { completeness?: Schemas["Completeness"] };
-  if (signal && completeness?.state === "partial")
-    bySignal.get(signal)?.push(...(completeness.reasons ?? []));
+  const { completeness } = (answer ?? {}) as { completeness?: Completeness };
+  if (signal && completeness?.state === "partial") bySignal.get(signal)?.push(completeness);
 }
 
 /** Runs the function of a query. TanStack Query calls such a wrapper a persister. */
@@ -20,19 +21,23 @@ export async function watchAnswers<T>(
   context: QueryFunctionContext,
   query: Query,
 ): Promise<T> {
-  const reasons: string[] = [];
+  const partial: Completeness[] = [];
   // TanStack Query cancels only the queries that have read their signal, so this one reads it late.
   const signal = () => {
-    bySignal.set(context.signal, reasons);
+    bySignal.set(context.signal, partial);
     return context.signal;
   };
   const data = await load(Object.create(context, { signal: { get: signal } }));
-  byQuery.set(query, reasons);
+  byQuery.set(query, partial);
   return data;
 }
 
-/** Why answers that the page shows are partial. */
+/** Why answers that the page shows are partial. The answer that begins latest comes first. */
 export function partialReasons(cache: QueryCache): string[] {
   const shown = cache.findAll({ type: "active" });
-  return [...new Set(shown.flatMap((query) => byQuery.get(query) ?? []))];
+  const start = (one: Completeness) => one.covered?.start ?? "";
+  const partial = shown
+    .flatMap((query) => byQuery.get(query) ?? [])
+    .toSorted((a, b) => start(b).localeCompare(start(a)));
+  return [...new Set(partial.flatMap((one) => one.reasons ?? []))];
 }

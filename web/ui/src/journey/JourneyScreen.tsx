@@ -41,7 +41,7 @@ function Loading({ id }: { id: string }) {
 
 function Failed({ id, state }: { id: string; state: JourneyState }) {
   const { search } = useScope();
-  const unknown = state.error?.status === 404;
+  const unknown = state.error?.status === 404 && !state.error.isPartial;
   return (
     <div className="mx-auto w-full max-w-xl px-6 py-12">
       <h1 className="text-lg font-semibold">

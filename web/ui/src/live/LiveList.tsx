@@ -280,7 +280,9 @@ function Gap({
 }) {
   return (
     <div className="live-gap">
-      {skipped.toLocaleString("en")} records skipped to keep up.{" "}
+      {skipped > 0
+        ? `${skipped.toLocaleString("en")} records skipped to keep up.`
+        : "Some earlier records were not searched."}{" "}
       {from && (
         <Link
           to="/explore"
