@@ -5,7 +5,7 @@ use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::harness::{Server, post, request};
+use crate::harness::{Server, poll, post, request};
 use crate::nodes::{Cluster, Node};
 use crate::records::lines;
 
@@ -143,6 +143,17 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
         asked.process.signal(Signal::TERM);
         asked.process.wait();
     }
+}
+
+#[test]
+fn queries_with_a_short_timeout_notice_a_frozen_node() {
+    let (cluster, _) = filled();
+    let [asked, other] = [(); 2].map(|()| query_node(&cluster));
+    other.process.signal(Signal::STOP);
+    poll("the failure of the other node", || {
+        asked.get("/api/v1/count", &[("q", "ms>3"), ("timeout", "1s")]);
+        (asked.metric(FAILED_PARTS) > 0).then_some(())
+    });
 }
 
 #[test]

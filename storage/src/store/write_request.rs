@@ -65,7 +65,9 @@ pub enum AppendError {
         memtable_bytes_max: usize,
     },
     /// The index nodes of the cluster are further behind than `backlog_age_max_ms` allows.
-    #[error("records have waited {age_s} s for an index node: add index nodes, and retry")]
+    #[error(
+        "too many records wait for an index node, the oldest for {age_s} s: add index nodes, and retry"
+    )]
     Backlog {
         /// How long the oldest record has waited.
         age_s: u64,

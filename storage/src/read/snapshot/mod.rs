@@ -63,8 +63,8 @@ pub use progress::ScanProgress;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::{Scan, ScanOrder};
+pub(crate) use shared::ScanPeers;
 use shared::Sharing;
-pub(crate) use shared::{PeerCall, ScanPeers};
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
 

@@ -5,6 +5,7 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -22,16 +23,9 @@ const REMOTE_TIME_SHARE: f64 = 0.9;
 pub(crate) trait ScanPeers: Send + Sync {
     /// The nodes that share a scan of so many rows, this one first. None if it runs here alone.
     fn nodes(&self, rows: u64) -> Vec<String>;
-    /// Sends a request to a node.
-    fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> PeerCall;
-}
-
-/// A request in flight.
-pub(crate) struct PeerCall {
-    /// It is closed without a response if the node has failed.
-    pub(crate) response: Receiver<Vec<u8>>,
-    /// Aborts the request when it is dropped.
-    pub(crate) _abort: Box<dyn Send>,
+    /// Sends a request to a node, and returns the pieces of its response. They end early if the
+    /// node fails.
+    fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> Receiver<Bytes>;
 }
 
 /// The parameters of a scan that another node can run.
@@ -74,7 +68,7 @@ pub(super) struct Sharing<'a, T> {
 /// The segments that another node reads, by latest time.
 pub(super) struct RemotePart {
     segments: Vec<Segment>,
-    call: PeerCall,
+    call: Receiver<Bytes>,
 }
 
 /// The segments of another node that are not in the total.
@@ -109,13 +103,16 @@ impl<'a, T: 'a> Sharing<'a, T> {
         stops: &dyn Fn() -> bool,
         total: &mut T,
     ) -> Remainder {
-        let response = loop {
-            match call.response.recv_timeout(if stops() { Duration::ZERO } else { POLL }) {
+        let mut response = Vec::new();
+        loop {
+            match call.recv_timeout(if stops() { Duration::ZERO } else { POLL }) {
+                Ok(piece) => response.extend_from_slice(&piece),
                 Err(RecvTimeoutError::Timeout) if !stops() => {}
-                response => break response.ok(),
+                Err(_) => break,
             }
-        };
-        let Some(covered) = response.and_then(|it| (self.merge)(total, &it, &segments)) else {
+        }
+        // A response without its end is no valid JSON.
+        let Some(covered) = (self.merge)(total, &response, &segments) else {
             return Remainder::Unanswered(segments);
         };
         segments.retain(|Segment { meta, .. }| match covered {

@@ -3,15 +3,15 @@
 //! A scan may take long, and a frozen node keeps its connections open. So a node that works sends a
 //! blank every [`SCAN_HEARTBEAT`] before its JSON, and one that is silent has failed.
 
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use reqwest::RequestBuilder;
-use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::Node;
-use crate::read::snapshot::{PeerCall, ScanPeers};
+use crate::read::snapshot::ScanPeers;
 
 /// How often a node shows that it still works on a scan of another.
 pub const SCAN_HEARTBEAT: Duration = Duration::from_millis(500);
@@ -20,14 +20,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
 /// The query ends a call earlier, at its own timeout.
 const CALL_MAX: Duration = Duration::from_secs(86_400);
-
-struct AbortOnDrop(AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
 
 impl ScanPeers for Node {
     fn nodes(&self, rows: u64) -> Vec<String> {
@@ -41,33 +33,34 @@ impl ScanPeers for Node {
         nodes
     }
 
-    fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> PeerCall {
+    fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> Receiver<Bytes> {
         let request =
             self.peers.post(&format!("{node}/scan/{scan}")).timeout(CALL_MAX).body(request);
         let (node, failed) = (node.to_owned(), self.failed_peers.clone());
-        let ((done, response), failures) = (channel(), self.metrics.failed_scan_parts.clone());
+        let ((pieces, response), failures) = (channel(), self.metrics.failed_scan_parts.clone());
         self.metrics.scan_parts.inc();
-        let task = self.network.handle().spawn(async move {
-            match receive(request).await {
-                Ok(body) => _ = done.send(body),
-                Err(error) => {
-                    tracing::warn!(node, %error, "a node has failed; this one scans its part");
-                    failures.inc();
-                    failed.lock().insert(node, Instant::now());
-                }
+        self.network.handle().spawn(async move {
+            if let Err(error) = receive(request, &pieces).await {
+                tracing::warn!(node, %error, "a node has failed; others scan its part");
+                failures.inc();
+                failed.lock().insert(node, Instant::now());
             }
         });
-        PeerCall { response, _abort: Box::new(AbortOnDrop(task.abort_handle())) }
+        response
     }
 }
 
+/// Passes on a response. If the query has ended, it still waits for the next piece: otherwise
+/// queries with a short timeout would never notice a frozen node.
 async fn receive(
     request: RequestBuilder,
-) -> Result<Vec<u8>, Box<dyn std::error::Error + Send + Sync>> {
+    pieces: &Sender<Bytes>,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut response = timeout(SILENCE_MAX, request.send()).await??.error_for_status()?;
-    let mut body = Vec::new();
-    while let Some(chunk) = timeout(SILENCE_MAX, response.chunk()).await?? {
-        body.extend_from_slice(&chunk);
+    while let Some(piece) = timeout(SILENCE_MAX, response.chunk()).await?? {
+        if pieces.send(piece).is_err() {
+            break;
+        }
     }
-    Ok(body)
+    Ok(())
 }
