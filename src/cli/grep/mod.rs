@@ -241,7 +241,12 @@ fn finish(
     if printed.cut_off {
         hints::print_unread_input(command);
     } else if printed.completeness.covered.is_none() {
-        hints::print(command, client, search, printed.matches == 0);
+        hints::print(
+            command,
+            client,
+            search,
+            printed.matches == 0 && !printed.completeness.is_partial(),
+        );
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
 }
@@ -264,7 +269,7 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
     }
     printer.flush()?;
     count.notes.iter().for_each(|note| command.output.note(&shown(note)));
-    hints::print(command, client, search, count.count == 0);
+    hints::print(command, client, search, count.count == 0 && !count.completeness.is_partial());
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))
 }
 

@@ -163,7 +163,8 @@ impl Tail {
         let Some((range, limit)) = self.history.take() else { return Ok(()) };
         let search = Search { query: self.query.clone(), range, newest_first: limit.is_some() };
         let mut records = Vec::new();
-        for raw in self.client.search(&search, limit).take(limit.unwrap_or(usize::MAX)) {
+        let mut pages = self.client.search(&search, limit);
+        for raw in pages.by_ref().take(limit.unwrap_or(usize::MAX)) {
             let raw = raw?;
             let record: Record = serde_json::from_str(raw.get())?;
             self.printed.insert(record.key());
@@ -178,6 +179,10 @@ impl Tail {
         oldest_first(&mut records);
         for (raw, _) in &records {
             self.printer.record(raw, LineKind::None)?;
+        }
+        if pages.completeness.is_partial() {
+            self.printer.flush()?;
+            terminal::note(&format!("the earlier records are {}", pages.completeness.words()));
         }
         Ok(())
     }
