@@ -93,9 +93,14 @@ pub(crate) fn wait_for<T>(request: impl Future<Output = T>) -> T {
     if let Some(result) = request.as_mut().now_or_never() {
         return result;
     }
-    let Some(queue) = RUNS_FOR.with_borrow(Clone::clone) else { return block_on(request) };
-    let _waiting = Waiting::begin(&queue);
-    block_on(request)
+    while_waiting(|| block_on(request))
+}
+
+/// Makes a call that waits for the network. Meanwhile a helper may use the core.
+pub(crate) fn while_waiting<T>(call: impl FnOnce() -> T) -> T {
+    let queue = RUNS_FOR.with_borrow(Clone::clone);
+    let _waiting = queue.as_ref().map(|queue| Waiting::begin(queue));
+    call()
 }
 
 /// Which jobs of a scan are begun.

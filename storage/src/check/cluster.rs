@@ -15,10 +15,9 @@ use crate::disk::LocalDisk;
 use crate::id_index::VerifiedRuns;
 use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
+use crate::memtable::LogObject;
 use crate::read::snapshot::Summarizer;
-use crate::store::cluster::{
-    ClusterAdmin, ClusterSettings, JournalError, LogObject, log_object, unlisted,
-};
+use crate::store::cluster::{ClusterAdmin, ClusterSettings, JournalError, log_object, unlisted};
 use crate::store::open::OpenError;
 use crate::wal::Frame;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use object_store::path::Path;
 
+use super::log_batch::LogBatch;
 use super::mem_batch::MemBatch;
 use super::shard_list::ShardList;
 use super::tombstones::Tombstones;
@@ -42,6 +43,8 @@ pub(crate) struct StoreState {
     pub(crate) opened_at: RecordId,
     /// Data that was found at the start and could not be read: every response lists it.
     pub(crate) unreadable: Vec<DataGap>,
+    /// In a cluster: records that are in no shard, and that other query nodes hold.
+    pub(crate) held_by_others: Vec<Arc<LogBatch>>,
     /// In a cluster: the first record that is neither in a shard nor in the memory of this node.
     pub(crate) first_unread: Option<RecordId>,
     /// In a cluster: since when, and why, the copy of the catalog is out of date.

@@ -1,6 +1,9 @@
 //! Commits requests in groups: one sync serves every request that was queued while the previous
 //! sync ran. An additional delay did not improve measured throughput, so there is none.
 
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
 
@@ -30,7 +33,30 @@ pub(crate) struct CommitQueue {
 #[derive(Default)]
 struct Inner {
     waiting: Vec<PendingWrite>,
+    /// None while no request waits.
+    sizes: Option<Waiting>,
     closed: bool,
+}
+
+/// The requests in the queue, taken together.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Waiting {
+    pub(crate) memory: usize,
+    /// Their compressed size.
+    pub(crate) frame_bytes: usize,
+    pub(crate) last_arrival: Instant,
+}
+
+impl Inner {
+    fn add(&mut self, pending: PendingWrite, last_arrival: Instant) {
+        let (memory, frame_bytes) = self.sizes.map_or((0, 0), |it| (it.memory, it.frame_bytes));
+        self.sizes = Some(Waiting {
+            memory: memory + pending.batch.bytes,
+            frame_bytes: frame_bytes + pending.frame.bytes(),
+            last_arrival,
+        });
+        self.waiting.push(pending);
+    }
 }
 
 impl CommitQueue {
@@ -40,36 +66,50 @@ impl CommitQueue {
         if inner.closed {
             return Err(Box::new(pending));
         }
-        inner.waiting.push(pending);
+        inner.add(pending, Instant::now());
         self.filled.notify_one();
         Ok(())
     }
 
-    /// Removes and returns all waiting requests; blocks while there are none. None when the queue
-    /// is closed and empty.
-    fn take(&self) -> Option<Vec<PendingWrite>> {
+    /// Removes and returns the waiting requests, up to the first that exceeds some memory. It blocks
+    /// while there are none, and until the time that `due` names for them. None when the queue is
+    /// closed and empty.
+    pub(crate) fn take(
+        &self,
+        memory_max: usize,
+        due: impl Fn(&Waiting) -> Instant,
+    ) -> Option<Vec<PendingWrite>> {
         let mut inner = self.inner.lock();
-        while inner.waiting.is_empty() {
-            if inner.closed {
-                return None;
+        while !inner.closed {
+            match inner.sizes.as_ref().map(&due) {
+                None => self.filled.wait(&mut inner),
+                Some(time) if time <= Instant::now() => break,
+                Some(time) => _ = self.filled.wait_until(&mut inner, time),
             }
-            self.filled.wait(&mut inner);
         }
-        Some(std::mem::take(&mut inner.waiting))
+        let (last_arrival, mut memory) = (inner.sizes.take()?.last_arrival, 0);
+        let mut group = std::mem::take(&mut inner.waiting);
+        let fitting = group.iter().take_while(|pending| {
+            let fits = memory < memory_max.max(1);
+            memory += pending.batch.bytes;
+            fits
+        });
+        for pending in group.split_off(fitting.count()) {
+            inner.add(pending, last_arrival);
+        }
+        Some(group)
     }
 
-    /// Waits until the waiting records take this much memory, at most until the deadline.
-    pub(crate) fn wait_for_bytes(&self, bytes: usize, deadline: std::time::Instant) {
-        let is_short = |inner: &mut Inner| {
-            !inner.closed
-                && inner.waiting.iter().map(|pending| pending.batch.bytes).sum::<usize>() < bytes
-        };
-        self.filled.wait_while_until(&mut self.inner.lock(), is_short, deadline);
+    /// Makes [`CommitQueue::take`] ask again when the requests are due.
+    pub(crate) fn wake(&self) {
+        let _inner = self.inner.lock();
+        self.filled.notify_one();
     }
 
     /// Drops the waiting requests, so that their callers receive an error.
     pub(crate) fn discard(&self) {
-        self.inner.lock().waiting.clear();
+        let mut inner = self.inner.lock();
+        (inner.waiting, inner.sizes) = (Vec::new(), None);
     }
 
     /// Rejects further requests.
@@ -79,25 +119,20 @@ impl CommitQueue {
     }
 }
 
-/// Commits groups until the queue is closed.
-pub(crate) fn run(shared: &StoreInner) {
-    while let Some(group) = shared.queue.take() {
+impl StoreInner {
+    /// Commits a group of the queue, and answers its senders.
+    pub(crate) fn commit(&self, group: Vec<PendingWrite>) {
         let bytes: usize = group.iter().map(|pending| pending.batch.bytes).sum();
-        commit(shared, group);
-        shared.queued_bytes.fetch_sub(bytes, std::sync::atomic::Ordering::Relaxed);
-        // On one machine the records stay in memory until a flush.
-        if shared.mode.is_shared() {
-            shared.memory_freed.notify_waiters();
+        match self.poisoned.get() {
+            Some(reason) => refuse(group, &AppendError::Poisoned(reason.clone())),
+            None => self.mode.commit(self, group),
         }
-        shared.mode.gather(shared);
+        self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        // On one machine the records stay in memory until a flush.
+        if self.mode.is_shared() {
+            self.memory_freed.notify_waiters();
+        }
     }
-}
-
-fn commit(shared: &StoreInner, group: Vec<PendingWrite>) {
-    if let Some(reason) = shared.poisoned.get() {
-        return refuse(group, &AppendError::Poisoned(reason.clone()));
-    }
-    shared.mode.commit(shared, group);
 }
 
 /// Answers the requests of a group of which nothing was stored.

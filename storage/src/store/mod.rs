@@ -151,7 +151,7 @@ impl Store {
         let accounting = RecordAccounting::default();
         registry.register_collector(Box::new(accounting.clone()));
         let metrics = Metrics::register(registry);
-        let node = Node::join(cluster, peers, &cache, decode, registry);
+        let node = Node::join(settings, cluster, peers, &cache, decode, registry);
         let node = Arc::new(node?);
         let clock = Arc::new(SystemClock::default());
         let opened = cluster::open(&node, settings, lock, &disk, clock, summarizer, &metrics)?;
@@ -284,7 +284,7 @@ impl Store {
     /// machine, or while the catalog does not answer. Blocks on the network.
     pub fn query_nodes(&self) -> Vec<String> {
         let node = self.node.as_ref().filter(|_| self.shared.state.read().outdated.is_none());
-        node.and_then(|node| node.query_nodes().ok()).unwrap_or_default()
+        node.and_then(|node| node.read_query_nodes().ok()).unwrap_or_default()
     }
 
     /// Reads a part of another node's snapshot. That node keeps its shards from being deleted.
@@ -295,11 +295,7 @@ impl Store {
     /// A consistent view of a tenant's records: every record that was acknowledged before this
     /// call, once. In a cluster, by any node before [`Store::catch_up`] was called.
     pub fn snapshot(&self, tenant: &Tenant) -> Snapshot {
-        let snapshot = self.shared.snapshot(tenant);
-        match &self.node {
-            Some(node) => snapshot.shared_with(node.clone()),
-            None => snapshot,
-        }
+        self.shared.snapshot(tenant)
     }
 
     /// Notifies whenever records were accepted; its value is the id that the next record will get.
@@ -518,6 +514,7 @@ impl StoreInner {
             tenant,
             self.cache.clone(),
             self.shard_writer.id_index.clone(),
+            self.mode.clone().peers(),
         )
     }
 

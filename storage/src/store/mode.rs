@@ -8,6 +8,7 @@ use super::StoreInner;
 use super::group_commit::PendingWrite;
 use super::maintenance::MaintenanceRound;
 use super::write_request::AppendError;
+use crate::read::snapshot::ScanPeers;
 use crate::wal::SeqNo;
 
 /// The name of a thread, and what it does until the store closes.
@@ -26,6 +27,11 @@ pub(crate) trait Mode: Send + Sync {
     /// list of shards that queries read.
     fn is_shared(&self) -> bool;
 
+    /// The other processes that answer queries.
+    fn peers(self: Arc<Self>) -> Option<Arc<dyn ScanPeers>> {
+        None
+    }
+
     /// Makes a group of requests durable, and answers their senders.
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>);
 
@@ -34,8 +40,12 @@ pub(crate) trait Mode: Send + Sync {
         None
     }
 
-    /// Lets the next group grow before it is committed.
-    fn gather(&self, _store: &StoreInner) {}
+    /// Commits the requests of the queue until it is closed.
+    fn commit_all(&self, store: &StoreInner) {
+        while let Some(group) = store.queue.take(usize::MAX, |waiting| waiting.last_arrival) {
+            store.commit(group);
+        }
+    }
 
     /// Makes every record readable that any process acknowledged before this call.
     fn catch_up(&self, _store: &StoreInner) {}

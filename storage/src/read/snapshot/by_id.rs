@@ -1,11 +1,9 @@
 //! Reads the records that have one of some ids.
 
-use std::cell::LazyCell;
-
+use super::batches::{BatchRead, Selection};
 use super::segments::Segment;
 use super::{Coverage, FoundRecords, ReadError, Snapshot, scan};
 use crate::id_index::keys_of;
-use crate::memtable::MemBatch;
 use crate::model::{IdTerm, Record, RecordId, Signal, column};
 use crate::predicate::RequiredColumns;
 use crate::read::record_place::{RecordPlace, RecordSource};
@@ -124,25 +122,21 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let mut coverage = self.coverage_of_parts();
         let mut left = outline.whole_max as u64;
-        for (number, batch) in self.batches.iter().enumerate() {
-            let mut rows: Vec<usize> = self.memory_rows_with(batch, terms).collect();
-            if rows.is_empty() {
-                continue;
-            }
-            let view = batch.view();
-            rows.retain(|row| !known.has(view.record_id(*row)));
+        let read = self.batch_read_of(terms, None);
+        self.read_batches(&read, cancelled, &mut coverage, &mut |number, view, rows, numbers| {
+            let mut rows = rows.to_vec();
+            rows.retain(|row| !known.has(view.record_id(*row as usize)));
             let whole = left >= rows.len() as u64;
             left = left.saturating_sub(rows.len() as u64);
-            let mut reader = if whole {
-                view.reader()
-            } else {
-                view.outline_reader(outline.attributes(batch.signal))
+            let mut reader = match whole {
+                true => view.reader(),
+                false => view.outline_reader(outline.attributes(view.signal)),
             };
             for row in rows {
-                let place = RecordPlace::in_memory(number, row as u32);
-                take(reader.record(row), (!whole).then_some(place));
+                let place = RecordPlace::in_memory(number, numbers.of(row));
+                take(reader.record(row as usize), (!whole).then_some(place));
             }
-        }
+        })?;
         let (segments, rows) = self.stored_rows_with(terms, known, cancelled, &mut coverage)?;
         let wanted = segments.iter().zip(rows).map(|(segment, rows)| {
             let is_whole = left >= rows.len();
@@ -173,13 +167,15 @@ impl Snapshot {
     /// The number of records that have one of the ids and were accepted before `until`.
     pub fn count_with(&self, terms: &[IdTerm], until: RecordId) -> (u64, Coverage) {
         let is_later = |record_id| record_id >= until;
-        let mut count = 0;
-        for batch in &self.batches {
-            let view = LazyCell::new(|| batch.view());
-            let rows = self.memory_rows_with(batch, terms);
-            count += rows.filter(|row| !is_later(view.record_id(*row))).count() as u64;
-        }
-        let mut coverage = self.coverage_of_parts();
+        let (mut count, mut coverage) = (0, self.coverage_of_parts());
+        let columns = RequiredColumns::default().with(&[column::RECORD_ID]);
+        let read = self.batch_read_of(terms, Some(&columns));
+        let counted =
+            self.read_batches(&read, &|| false, &mut coverage, &mut |_, view, rows, _| {
+                let earlier = rows.iter().filter(|row| !is_later(view.record_id(**row as usize)));
+                count += earlier.count() as u64;
+            });
+        counted.expect("nothing cancels it");
         let has_later = self.shards.iter().any(|shard| is_later(shard.record_max));
         let later = ExcludedRecords(has_later.then_some(&is_later));
         let found = self.stored_rows_with(terms, &later, &|| false, &mut coverage);
@@ -215,10 +211,13 @@ impl Snapshot {
         Ok(found.into_iter().unzip())
     }
 
-    /// Rows of a batch in memory that have one of the ids and are not deleted, ascending.
-    fn memory_rows_with(&self, batch: &MemBatch, terms: &[IdTerm]) -> impl Iterator<Item = usize> {
-        let deleted = self.tombstones.rows_of_batch(batch);
-        batch.rows_with(terms).into_iter().filter(move |row| !deleted.contains(*row as u32))
+    fn batch_read_of<'a>(
+        &self,
+        terms: &'a [IdTerm],
+        columns: Option<&'a RequiredColumns>,
+    ) -> BatchRead<'a> {
+        let selection = Selection::WithIds(terms.into());
+        BatchRead { batches: self.batches_where(|_| true), selection, columns }
     }
 
     /// Rows of a shard that have one of the ids and are not deleted.

@@ -1,15 +1,19 @@
 //! Reads records in order of acceptance, starting at a record id, for clients that follow new
 //! records.
 
-use crate::memtable::MemBatch;
+use std::borrow::Cow;
+
 use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
 
+use super::batches::{Batch, BatchRead, Selection};
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
 use super::segments::Segment;
 use super::top_k::PendingHit;
 use super::{Coverage, PLACE_COLUMNS, ReadError, Snapshot};
 use crate::read::record_place::RecordSource;
+
+type RowTest<'a> = &'a dyn Fn(u32) -> bool;
 
 /// Records in order of acceptance.
 #[derive(Clone, Debug, Default)]
@@ -43,12 +47,9 @@ impl Snapshot {
         predicate: &Predicate,
         limit: usize,
     ) -> Result<RecordsSince, ReadError> {
-        let (until, mut live) = (self.accepted_until(from), Vec::new());
-        for (number, batch) in self.batches.iter().enumerate() {
-            self.match_memory(number, batch, (from, until), &[predicate], &mut live);
-        }
+        let (until, mut coverage) = (self.accepted_until(from), self.coverage_from(from));
+        let live = self.match_batches((from, until), &[predicate], &mut coverage)?;
         let mut hits: Vec<PendingHit> = live.into_iter().map(|(hit, _)| hit).collect();
-        let mut coverage = self.coverage_from(from);
         self.match_shards(from, predicate, &mut hits, &mut coverage)?;
         hits.retain(|hit| hit.place.1 < until);
         hits.sort_unstable_by_key(|hit| hit.place.1);
@@ -64,7 +65,7 @@ impl Snapshot {
     /// The first id from `from` on that a record may have, judging by the ranges of batches and
     /// shards. Ids are not consecutive: other tenants use some, and a repair skips far ahead.
     pub fn first_accepted_from(&self, from: RecordId) -> RecordId {
-        let live = self.batches.iter().map(|batch| (batch.record_first(), batch.record_last()));
+        let live = self.batches.iter().map(Batch::record_ids);
         let flushed = self.shards.iter().map(|shard| (shard.record_min, shard.record_max));
         let firsts = live.chain(flushed).filter(|(_, last)| *last >= from).map(|(first, _)| first);
         firsts.fold(self.accepted_until(from), Ord::min).max(from)
@@ -79,11 +80,8 @@ impl Snapshot {
         predicates: &[&Predicate],
     ) -> Result<MatchesByPredicate, ReadError> {
         let until = until.min(self.accepted_until(from)).max(from);
-        let mut hits: Vec<(PendingHit, usize)> = Vec::new();
-        for (number, batch) in self.batches.iter().enumerate() {
-            self.match_memory(number, batch, (from, until), predicates, &mut hits);
-        }
         let mut coverage = self.coverage_from(from);
+        let mut hits = self.match_batches((from, until), predicates, &mut coverage)?;
         for (at, predicate) in predicates.iter().enumerate() {
             let mut flushed = Vec::new();
             self.match_shards(from, predicate, &mut flushed, &mut coverage)?;
@@ -111,36 +109,49 @@ impl Snapshot {
         Ok(MatchesByPredicate { records, next: until, coverage })
     }
 
-    /// Adds the matching rows of a batch in memory between two record ids. Rows are sorted by
-    /// record id.
-    fn match_memory(
+    /// The matching rows of batches between two record ids, each with the place of its predicate.
+    fn match_batches(
         &self,
-        number: usize,
-        batch: &MemBatch,
         (from, until): (RecordId, RecordId),
         predicates: &[&Predicate],
-        hits: &mut Vec<(PendingHit, usize)>,
-    ) {
-        if batch.record_last() < from || batch.record_first() >= until {
-            return;
-        }
-        let view = batch.view();
-        let first = first_row(&view, from);
-        let rows = batch.records.slice(first, first_row(&view, until) - first);
-        let view = RecordsView::new(batch.signal, &rows);
-        let deleted = self.tombstones.rows_of_batch(batch);
-        for (at, rows) in matching_rows_of_each(predicates, &view).into_iter().enumerate() {
-            for local in rows {
-                let row = local + first as u32;
-                if !deleted.contains(row) {
-                    let place = (view.time(local as usize), view.record_id(local as usize));
-                    hits.push((
-                        PendingHit { place, source: RecordSource::Memory(number), row },
-                        at,
-                    ));
+        coverage: &mut Coverage,
+    ) -> Result<Vec<(PendingHit, usize)>, ReadError> {
+        let mut hits = Vec::new();
+        // The rows of a view are sorted by record id.
+        let mut add =
+            |number, view: &RecordsView<'_>, numbers: RowNumbers<'_>, is_kept: RowTest<'_>| {
+                let first = first_row(view, from);
+                let rows = view.batch().slice(first, first_row(view, until) - first);
+                let view = RecordsView::new(view.signal, &rows);
+                for (at, rows) in matching_rows_of_each(predicates, &view).into_iter().enumerate() {
+                    for local in rows.into_iter().filter(|local| is_kept(local + first as u32)) {
+                        let row = numbers.of(local + first as u32);
+                        let place = (view.time(local as usize), view.record_id(local as usize));
+                        hits.push((
+                            PendingHit { place, source: RecordSource::Memory(number), row },
+                            at,
+                        ));
+                    }
                 }
-            }
+            };
+        let mut batches =
+            self.batches_where(|it| it.record_ids().1 >= from && it.record_ids().0 < until);
+        batches.retain(|number| {
+            let Batch::Here(batch) = &self.batches[*number] else { return true };
+            let deleted = self.tombstones.rows_of_batch(batch);
+            add(*number, &batch.view(), RowNumbers::Same, &|row| !deleted.contains(row));
+            false
+        });
+        if !batches.is_empty() {
+            let any = Predicate::Or(predicates.iter().map(|it| (*it).clone()).collect());
+            let columns = RequiredColumns::of(&any).with(&PLACE_COLUMNS);
+            let selection = Selection::Matching(Cow::Owned(any));
+            let read = BatchRead { batches, selection, columns: Some(&columns) };
+            self.read_batches(&read, &|| false, coverage, &mut |number, view, rows, numbers| {
+                add(number, view, numbers, &|row| rows.binary_search(&row).is_ok());
+            })?;
         }
+        Ok(hits)
     }
 
     /// Adds the matching rows of shards, starting at a record id.

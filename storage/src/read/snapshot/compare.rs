@@ -22,8 +22,7 @@ use super::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
 use super::scan::{RowNumbers, RowSink};
-use super::segments::Segment;
-use super::shared::{SharedScan, Sharing};
+use super::shared::{PartSources, SharedScan, Sharing};
 use super::sweep::Total;
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 
@@ -151,7 +150,7 @@ impl<'c> ComparisonCollector<'c> {
     }
 
     /// Adds the counts of another node.
-    fn add_remote(&mut self, (records, fields): RemoteComparison, _: &[Segment]) {
+    fn add_remote(&mut self, (records, fields): RemoteComparison, _: &PartSources) {
         let own = |place| match place {
             RemotePlace::Signal => Some(ComparedPlace::Signal),
             RemotePlace::Column(name) => RecordField::all()

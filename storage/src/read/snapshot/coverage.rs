@@ -56,6 +56,21 @@ impl Coverage {
         }
     }
 
+    /// The result of reading a batch; none if it cannot be read.
+    pub(super) fn note_batch<T>(
+        &mut self,
+        read: Result<T, ScanError>,
+    ) -> Result<Option<T>, ReadError> {
+        match read {
+            Ok(result) => Ok(Some(result)),
+            Err(ScanError::Cancelled) => Err(ReadError::Cancelled),
+            Err(ScanError::Unreadable(failure)) => {
+                self.add_failures(vec![failure]);
+                Ok(None)
+            }
+        }
+    }
+
     pub(super) fn note(
         &mut self,
         shard: &ShardMeta,

@@ -13,8 +13,7 @@ use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
 use super::scan::{RowNumbers, RowSink, SummarySource};
-use super::segments::Segment;
-use super::shared::SharedScan;
+use super::shared::{PartSources, SharedScan};
 use super::sweep::Total;
 use super::{Coverage, ReadError, Snapshot, overlaps};
 
@@ -220,7 +219,7 @@ impl<'h> HistogramCollector<'h> {
     }
 
     /// Adds the groups of another node.
-    pub(super) fn add_remote(&mut self, groups: Vec<Group>, _: &[Segment]) {
+    pub(super) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
         groups.iter().for_each(|it| self.groups.add(it.value.as_ref(), &it.counts, &it.integers));
     }
 

@@ -1,5 +1,6 @@
 //! Reads a consistent view of all accepted records, each once.
 
+mod batches;
 mod by_id;
 mod by_sequence;
 mod column_scan;
@@ -15,9 +16,11 @@ mod places;
 mod progress;
 mod recording;
 mod rollups;
+mod row_transfer;
 mod scan;
 mod segments;
 mod shared;
+mod source;
 mod staged_filter;
 mod sweep;
 mod table;
@@ -37,12 +40,13 @@ use serde::{Deserialize, Serialize};
 use super::record_place::{RecordPlace, RecordSource};
 use super::shard_cache::ShardCache;
 use crate::id_index::MeteredIdIndex;
-use crate::memtable::{MemBatch, ShardList, StoreState, Tombstones};
+use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::shard::{RowRanges, ShardReader};
 
+use batches::{Batch, BatchRead, Selection};
 pub use by_id::{ExcludedRecords, HeaderProjection};
 pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
@@ -58,6 +62,7 @@ use fields::{FieldScan, Fields};
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
+pub(crate) use parts::first_in_rank;
 pub use places::{IdScan, PlacedRowVisitor};
 pub use progress::ScanProgress;
 pub(crate) use rollups::summarize;
@@ -108,7 +113,7 @@ pub enum ReadError {
 /// They call `cancelled` between steps.
 #[derive(Clone)]
 pub struct Snapshot {
-    batches: Vec<Arc<MemBatch>>,
+    batches: Vec<Batch>,
     shards: Arc<ShardList>,
     next_record: RecordId,
     cache: Arc<ShardCache>,
@@ -131,8 +136,10 @@ pub struct Snapshot {
     /// When scans stop with a partial result.
     deadline: Option<Instant>,
     progress: Option<Arc<ScanProgress>>,
-    /// The nodes that large scans are shared with.
+    /// In a cluster: the other query nodes.
     peers: Option<Arc<dyn ScanPeers>>,
+    /// Whether another node has sent these records, so that this one reads them all.
+    is_part: bool,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -180,9 +187,12 @@ impl Snapshot {
         tenant: &Tenant,
         cache: Arc<ShardCache>,
         id_index: Arc<MeteredIdIndex>,
+        peers: Option<Arc<dyn ScanPeers>>,
     ) -> Snapshot {
+        let here = state.batches().filter(|batch| batch.tenant == *tenant).cloned();
+        let in_log = state.held_by_others.iter().filter(|it| it.summary.tenant == *tenant).cloned();
         Snapshot {
-            batches: state.batches().filter(|batch| batch.tenant == *tenant).cloned().collect(),
+            batches: here.map(Batch::Here).chain(in_log.map(Batch::InLog)).collect(),
             shards: state.shards_of(tenant),
             next_record: state.next_record,
             cache,
@@ -197,15 +207,10 @@ impl Snapshot {
             is_on_one_thread: false,
             deadline: None,
             progress: None,
-            peers: None,
+            peers,
+            is_part: false,
             _catalog_version: state.catalog_version.clone(),
         }
-    }
-
-    /// The same records, whose large scans other nodes take a part of. A node that does not reach
-    /// the catalog does not know them.
-    pub(crate) fn shared_with(self, peers: Arc<dyn ScanPeers>) -> Snapshot {
-        Snapshot { peers: (!self.is_outdated).then_some(peers), ..self }
     }
 
     /// Whether every query has the same result in both.
@@ -391,7 +396,7 @@ impl Snapshot {
     /// The range of all record times, from the metadata of batches and shards; none if there are no
     /// records.
     pub fn time_bounds(&self) -> Option<(UnixNanos, UnixNanos)> {
-        let live = self.batches.iter().map(|batch| (batch.time_min, batch.time_max));
+        let live = self.batches.iter().map(Batch::times);
         let bounds = live.chain(self.shards.iter().map(|shard| (shard.time_min, shard.time_max)));
         bounds.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
@@ -420,14 +425,13 @@ impl Snapshot {
             by_source.entry(hit.source).or_default().push((hit.row, at));
         }
         let (mut segments, mut of_segments) = (Vec::new(), Vec::new());
+        let (mut rows, mut of_batches) = (BTreeMap::new(), BTreeMap::new());
         for (source, mut wanted) in by_source {
             match source {
                 RecordSource::Memory(number) => {
-                    let view = self.batches[number].view();
-                    let mut reader = view.reader();
-                    wanted
-                        .into_iter()
-                        .for_each(|(row, at)| records[at] = Some(reader.record(row as usize)));
+                    let (own, places): (_, Vec<usize>) = wanted.into_iter().unzip();
+                    rows.insert(number, own);
+                    of_batches.insert(number, places);
                 }
                 RecordSource::Shard(shard, segment) => {
                     wanted.sort_unstable();
@@ -438,6 +442,14 @@ impl Snapshot {
                 }
             }
         }
+        let batches = rows.keys().copied().collect();
+        let read = BatchRead { batches, selection: Selection::At(rows), columns: None };
+        self.read_batches(&read, &|| false, coverage, &mut |number, view, rows, _| {
+            let mut reader = view.reader();
+            for (row, at) in rows.iter().zip(&of_batches[&number]) {
+                records[*at] = Some(reader.record(*row as usize));
+            }
+        })?;
         let read = |job: usize, reader: &ShardReader| {
             let (wanted, mut found) = (&of_segments[job], Vec::new());
             let rows = RowRanges::of_rows(wanted.iter().map(|(row, _)| *row).collect());

@@ -10,27 +10,37 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
+use super::batches::Batch;
 use super::{Coverage, Snapshot, overlaps};
 use crate::catalog::Tombstone;
-use crate::memtable::{ShardList, Tombstones};
+use crate::memtable::{LogBatch, ShardList, Tombstones};
 use crate::model::UnixNanos;
 use crate::read::table::TableScan;
 use crate::shard::ShardMeta;
 
-/// Some shards of a snapshot, with everything that another node needs to read them.
+/// Some shards and batches of a snapshot, with everything that another node needs to read them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotPart {
-    shards: Vec<Arc<ShardMeta>>,
-    tombstones: Vec<Tombstone>,
+    pub(super) shards: Vec<Arc<ShardMeta>>,
+    pub(super) batches: Vec<Arc<LogBatch>>,
+    pub(super) tombstones: Vec<Tombstone>,
 }
 
 /// The place of the owner of a segment among the addresses of some nodes.
 pub(super) fn owner_of(segment: &ShardMeta, nodes: &[impl AsRef<str>]) -> usize {
     let seed = XxHash3_64::oneshot_with_seed(segment.offset, segment.path.as_bytes());
-    // A parsed address ends with a slash.
-    let name = |node: usize| nodes[node].as_ref().trim_end_matches('/');
-    let rank = |node: &usize| XxHash3_64::oneshot_with_seed(seed, name(*node).as_bytes());
-    (0..nodes.len()).max_by_key(rank).expect("there is a node")
+    first_in_rank(seed, nodes.iter().map(AsRef::as_ref))
+}
+
+/// The place of the address with the highest hash for this seed.
+pub(crate) fn first_in_rank<'a>(seed: u64, addresses: impl Iterator<Item = &'a str>) -> usize {
+    let ranks = addresses.map(|it| XxHash3_64::oneshot_with_seed(seed, name_of(it).as_bytes()));
+    ranks.enumerate().max_by_key(|(_, rank)| *rank).map_or(0, |(place, _)| place)
+}
+
+/// A parsed address ends with a slash.
+fn name_of(address: &str) -> &str {
+    address.trim_end_matches('/')
 }
 
 impl Snapshot {
@@ -44,27 +54,37 @@ impl Snapshot {
         self.scanned(scan).iter().map(|segment| segment.rows).sum()
     }
 
-    /// For each node, the segments of a scan that it owns.
+    /// For each node, the segments of a scan that it owns and the batches that it holds. The first
+    /// node is this one, and gets the batches of nodes that are not among them.
     pub fn split(&self, scan: &TableScan, nodes: &[&str]) -> Vec<SnapshotPart> {
-        let mut parts = vec![self.part_of(Vec::new()); nodes.len()];
+        let mut parts = vec![self.empty_part(); nodes.len()];
         for segment in self.scanned(scan) {
             parts[owner_of(&segment, nodes)].shards.push(segment);
+        }
+        for batch in &self.batches {
+            let Batch::InLog(in_log) = batch else { continue };
+            let place = self.holder_of(batch).and_then(|(holder, _)| {
+                nodes.iter().position(|node| name_of(node) == name_of(&holder))
+            });
+            parts[place.unwrap_or(0)].batches.push(in_log.clone());
         }
         parts
     }
 
-    pub(super) fn part_of(&self, shards: Vec<Arc<ShardMeta>>) -> SnapshotPart {
-        SnapshotPart { shards, tombstones: self.tombstones.iter().cloned().collect() }
+    pub(super) fn empty_part(&self) -> SnapshotPart {
+        let tombstones = self.tombstones.iter().cloned().collect();
+        SnapshotPart { shards: Vec::new(), batches: Vec::new(), tombstones }
     }
 
-    /// The snapshot of these shards only, with or without the records in memory.
-    pub fn with_part(&self, part: SnapshotPart, with_memory: bool) -> Snapshot {
+    /// The snapshot of a part. That of the node that was asked also has the records in its memory.
+    pub fn with_part(&self, part: SnapshotPart, is_own: bool) -> Snapshot {
+        let here = self.batches.iter().filter(|it| is_own && matches!(it, Batch::Here(_)));
         Snapshot {
-            batches: if with_memory { self.batches.clone() } else { Vec::new() },
+            batches: here.cloned().chain(part.batches.into_iter().map(Batch::InLog)).collect(),
             shards: Arc::new(ShardList::new(part.shards)),
             tombstones: Arc::new(Tombstones::new(part.tombstones)),
             unreadable: Vec::new(),
-            peers: None,
+            is_part: !is_own,
             ..self.clone()
         }
     }

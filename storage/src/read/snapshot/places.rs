@@ -1,8 +1,11 @@
 //! Reads the records of many journeys in two steps: some columns with the location of each row, and
 //! later the headers at these locations.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+use super::batches::{BatchRead, Selection};
 use super::column_scan::ColumnScan;
 use super::recording::Recording;
 use super::scan::{self, RowNumbers, RowSink};
@@ -11,12 +14,14 @@ use super::sweep::Total;
 use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::id_index::keys_of;
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
-use crate::predicate::{RequiredColumns, TIME_COLUMNS};
+use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::shard::{Projection, RowRanges, ShardError, ShardMeta, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
 const ROWS_PER_LOOKUP: u64 = 32;
+/// Looking up more ids in a batch of some thousand rows costs more than reading all rows.
+const BATCH_LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 1_024 };
 
 /// Receives some rows of a view, and the location of each of them.
 pub type PlacedRowVisitor<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[RecordPlace]) + 'a;
@@ -125,26 +130,21 @@ impl Snapshot {
         let is_wanted = |view: &RecordsView<'_>, row: u32| {
             look.except.is_empty() || !look.except.contains(&view.time(row as usize))
         };
-        let batches = self.batches.iter().enumerate();
-        for (number, batch) in batches.filter(|(_, it)| look.wants(it.time_min, it.time_max)) {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            let view = batch.view();
-            let mut rows: Vec<u32> = if look.terms.len() < view.len() / 4 {
-                batch.rows_with(look.terms).into_iter().map(|row| row as u32).collect()
-            } else {
-                (0..view.len() as u32).collect()
-            };
-            let deleted = self.tombstones.rows_of_batch(batch);
-            rows.retain(|row| !deleted.contains(*row) && is_wanted(&view, *row));
-            pass(&view, &rows, (RecordSource::Memory(number), RowNumbers::Same), visit);
-        }
         let columns = RequiredColumns::default()
             .with(&TIME_COLUMNS)
             .with(look.columns)
             .with_attributes(look.attributes);
         let mut coverage = self.coverage_of_parts();
+        let batches = self.batches_where(|batch| look.wants(batch.times().0, batch.times().1));
+        let selection = match look.terms.len() <= BATCH_LOOKUPS_MAX {
+            true => Selection::WithIds(look.terms.into()),
+            false => Selection::Matching(Cow::Owned(Predicate::All)),
+        };
+        let read = BatchRead { batches, selection, columns: Some(&columns) };
+        self.read_batches(&read, cancelled, &mut coverage, &mut |number, view, rows, numbers| {
+            let rows: Vec<u32> = rows.iter().copied().filter(|row| is_wanted(view, *row)).collect();
+            pass(view, &rows, (RecordSource::Memory(number), numbers), visit);
+        })?;
         let mut searched = self.segments(&self.shards_for(look), &mut coverage)?;
         searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
         let find = |_: usize, reader: &ShardReader| self.candidates_for(look, reader);
@@ -188,8 +188,8 @@ impl Snapshot {
         Ok(rows.without(&self.tombstones.rows_of_shard(shard)?))
     }
 
-    /// Passes the header of the record at each location to `take`, with the index of the location.
-    /// The locations are ascending and distinct.
+    /// Passes the header of the record at each location to `take`, with the index of the location,
+    /// in no order. The locations are ascending and distinct.
     pub fn outlines_at(
         &self,
         places: &[RecordPlace],
@@ -198,15 +198,12 @@ impl Snapshot {
         take: &mut dyn FnMut(usize, Record),
     ) -> Result<Coverage, ReadError> {
         let mut coverage = self.coverage();
-        let mut first = 0;
+        let (mut first, mut rows, mut firsts) = (0, BTreeMap::new(), BTreeMap::new());
         for run in places.chunk_by(|one, other| one.source() == other.source()) {
             match run[0].source() {
                 RecordSource::Memory(number) => {
-                    let view = self.batches[number].view();
-                    let mut reader = view.outline_reader(outline.attributes(view.signal));
-                    for (at, place) in (first..).zip(run) {
-                        take(at, reader.record(place.row as usize));
-                    }
+                    rows.insert(number, run.iter().map(|place| place.row).collect());
+                    firsts.insert(number, first);
                 }
                 RecordSource::Shard(shard, segment) => {
                     let attributes = outline.attributes(self.shards[shard].signal);
@@ -233,6 +230,16 @@ impl Snapshot {
                 return Err(ReadError::Cancelled);
             }
         }
+        let columns = RequiredColumns::of_outline(outline.log_attributes)
+            .with_attributes(outline.span_attributes);
+        let batches = rows.keys().copied().collect();
+        let read = BatchRead { batches, selection: Selection::At(rows), columns: Some(&columns) };
+        self.read_batches(&read, cancelled, &mut coverage, &mut |number, view, rows, _| {
+            let mut reader = view.outline_reader(outline.attributes(view.signal));
+            for (at, row) in (firsts[&number]..).zip(rows) {
+                take(at, reader.record(*row as usize));
+            }
+        })?;
         Ok(coverage)
     }
 }

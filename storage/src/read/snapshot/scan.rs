@@ -101,6 +101,30 @@ pub(super) enum ScanOrder {
 const FIRST_PAGES: usize = 2;
 const PAGES_MAX: usize = 64;
 
+/// The matching rows of a batch in memory that are not deleted, ascending.
+pub(super) fn matching(
+    batch: &MemBatch,
+    tombstones: &Tombstones,
+    predicate: &Predicate,
+    cancelled: &dyn Fn() -> bool,
+) -> Result<Vec<u32>, ReadError> {
+    if !predicate.may_match_between(batch.time_min, batch.time_max) {
+        return Ok(Vec::new());
+    }
+    let candidates = batch.candidates(predicate);
+    if candidates.is_empty() {
+        return Ok(candidates);
+    }
+    // Fields that no record of the batch has are removed from the predicate.
+    let known = predicate.looks_within().then(|| predicate.simplify_for(batch.fields()));
+    let predicate = known.as_ref().unwrap_or(predicate);
+    let mut rows = matching_among(predicate, &batch.view(), candidates, cancelled)
+        .ok_or(ReadError::Cancelled)?;
+    let deleted = tombstones.rows_of_batch(batch);
+    rows.retain(|row| !deleted.contains(*row));
+    Ok(rows)
+}
+
 /// Passes every matching row of a batch in memory that is not deleted to a sink.
 pub(super) fn live(
     batch: &MemBatch,
@@ -109,21 +133,11 @@ pub(super) fn live(
     cancelled: &dyn Fn() -> bool,
     sink: &mut dyn RowSink,
 ) -> Result<(), ReadError> {
-    if !predicate.may_match_between(batch.time_min, batch.time_max) {
-        return Ok(());
-    }
-    let candidates = batch.candidates(predicate);
-    if candidates.is_empty() {
+    let rows = matching(batch, tombstones, predicate, cancelled)?;
+    if rows.is_empty() {
         return Ok(());
     }
     let view = batch.view();
-    let deleted = tombstones.rows_of_batch(batch);
-    // Fields that no record of the batch has are removed from the predicate.
-    let known = predicate.looks_within().then(|| predicate.simplify_for(batch.fields()));
-    let mut rows =
-        matching_among(known.as_ref().unwrap_or(predicate), &view, candidates, cancelled)
-            .ok_or(ReadError::Cancelled)?;
-    rows.retain(|row| !deleted.contains(*row));
     if sink.bounds_suffice(batch.time_min, batch.time_max) {
         sink.take_between(&view, &rows, batch.time_min, batch.time_max);
     } else {
@@ -137,7 +151,7 @@ pub(super) struct Scan<'a> {
     pub(super) predicate: &'a Predicate,
     conditions: FilterSteps<'a>,
     /// The columns to read of matching rows.
-    columns: RequiredColumns,
+    pub(super) columns: RequiredColumns,
     tombstones: &'a Tombstones,
     pub(super) sweep: ScanOrder,
 }

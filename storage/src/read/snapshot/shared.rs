@@ -1,7 +1,9 @@
 //! Lets the query nodes of a cluster share a scan. The node that was asked sends each other node
-//! the segments that it [owns](super::parts), and merges its answer like the part of a thread. It
-//! reads the segments itself if the other node fails.
+//! the segments that it [owns](super::parts) and the batches that it [holds](super::batches), and
+//! merges its answer like the part of a thread. It reads them itself if the other node fails.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -9,9 +11,11 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::batches::Batch;
 use super::parts::{SnapshotPart, owner_of};
-use super::segments::Segment;
+use super::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
+use crate::memtable::{LogBatch, MemBatch};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
 /// How often a waiting scan asks whether it should stop.
@@ -26,6 +30,10 @@ pub(crate) trait ScanPeers: Send + Sync {
     /// Sends a request to a node, and returns the pieces of its response. They end early if the
     /// node fails.
     fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> Receiver<Bytes>;
+    /// The other node that holds a batch, or is next in rank after a failure. None for this node.
+    fn holder(&self, batch: &LogBatch) -> Option<String>;
+    /// The records of a batch, from the memory of this node or else from its log object.
+    fn load(&self, batch: &LogBatch) -> Result<Option<Arc<MemBatch>>, String>;
 }
 
 /// The parameters of a scan that another node can run.
@@ -33,7 +41,7 @@ pub(super) trait SharedScan: Serialize + DeserializeOwned {
     const NAME: &'static str;
     type Answer: Serialize + DeserializeOwned;
 
-    /// The answer for some segments. None if it has reached a limit, and so cannot be merged.
+    /// The answer for a part. None if it has reached a limit, and so cannot be merged.
     fn answer(
         &self,
         part: &Snapshot,
@@ -50,13 +58,13 @@ pub(super) struct Request<S> {
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Response<A> {
-    /// None if the caller has to read the segments.
+    /// None if the caller has to read the part.
     pub(super) answer: Option<A>,
     pub(super) covered: Option<CoveredTime>,
 }
 
 type Encode<'a> = dyn Fn(SnapshotPart, Option<Duration>) -> Vec<u8> + 'a;
-type Merge<'a, T> = dyn Fn(&mut T, &[u8], &[Segment]) -> Option<Option<CoveredTime>> + 'a;
+type Merge<'a, T> = dyn Fn(&mut T, &[u8], &PartSources) -> Option<Option<CoveredTime>> + 'a;
 
 /// How other nodes contribute to the total of a scan.
 pub(super) struct Sharing<'a, T> {
@@ -65,32 +73,38 @@ pub(super) struct Sharing<'a, T> {
     merge: Box<Merge<'a, T>>,
 }
 
-/// The segments that another node reads, by latest time.
+/// The sources that another node reads, in the order that they have in its snapshot.
+#[derive(Default)]
+pub(super) struct PartSources {
+    batches: Vec<Source>,
+    segments: Vec<Source>,
+}
+
 pub(super) struct RemotePart {
-    segments: Vec<Segment>,
+    sources: PartSources,
     call: Receiver<Bytes>,
 }
 
-/// The segments of another node that are not in the total.
+/// The sources of another node that are not in the total.
 pub(super) enum Remainder {
     /// The node has had no time for them.
-    Late(Vec<Segment>),
+    Late(Vec<Source>),
     /// It has given no answer.
-    Unanswered(Vec<Segment>),
+    Unanswered(Vec<Source>),
 }
 
 impl<'a, T: 'a> Sharing<'a, T> {
-    /// `merge` also gets the segments of the answer, for [`place_among`].
+    /// `merge` also gets the sources of the answer, for [`PartSources::place_of`].
     pub(super) fn new<S: SharedScan>(
         scan: &'a S,
-        merge: fn(&mut T, S::Answer, &[Segment]),
+        merge: fn(&mut T, S::Answer, &PartSources),
     ) -> Sharing<'a, T> {
         let encode = move |part, timeout| {
             serde_json::to_vec(&Request { scan, part, timeout }).expect("its maps have text keys")
         };
-        let merge = move |total: &mut T, response: &[u8], segments: &[Segment]| {
+        let merge = move |total: &mut T, response: &[u8], sources: &PartSources| {
             let Response { answer, covered } = serde_json::from_slice(response).ok()?;
-            merge(total, answer?, segments);
+            merge(total, answer?, sources);
             Some(covered)
         };
         Sharing { name: S::NAME, encode: Box::new(encode), merge: Box::new(merge) }
@@ -99,63 +113,88 @@ impl<'a, T: 'a> Sharing<'a, T> {
     /// Waits for the answer of another node, unless `stops` is true, and merges it.
     pub(super) fn finish(
         &self,
-        RemotePart { mut segments, call }: RemotePart,
+        RemotePart { sources, call }: RemotePart,
         stops: &dyn Fn() -> bool,
         total: &mut T,
     ) -> Remainder {
-        let mut response = Vec::new();
-        loop {
-            match call.recv_timeout(if stops() { Duration::ZERO } else { POLL }) {
-                Ok(piece) => response.extend_from_slice(&piece),
-                Err(RecvTimeoutError::Timeout) if !stops() => {}
-                Err(_) => break,
-            }
-        }
         // A response without its end is no valid JSON.
-        let Some(covered) = (self.merge)(total, &response, &segments) else {
-            return Remainder::Unanswered(segments);
-        };
-        segments.retain(|Segment { meta, .. }| match covered {
+        let merged = (self.merge)(total, &response_of(&call, stops), &sources);
+        let mut sources = [sources.batches, sources.segments].concat();
+        let Some(covered) = merged else { return Remainder::Unanswered(sources) };
+        sources.retain(|source| match covered {
             None => false,
-            Some(CoveredTime::From(time)) => meta.time_max < time,
-            Some(CoveredTime::Until(time)) => meta.time_min >= time,
+            Some(CoveredTime::From(time)) => source.bounds().1 < time,
+            Some(CoveredTime::Until(time)) => source.bounds().0 >= time,
         });
-        Remainder::Late(segments)
+        Remainder::Late(sources)
+    }
+}
+
+/// What another node sends until it has finished or failed, or until `stops` is true.
+pub(super) fn response_of(call: &Receiver<Bytes>, stops: &dyn Fn() -> bool) -> Vec<u8> {
+    let mut response = Vec::new();
+    loop {
+        match call.recv_timeout(if stops() { Duration::ZERO } else { POLL }) {
+            Ok(piece) => response.extend_from_slice(&piece),
+            Err(RecvTimeoutError::Timeout) if !stops() => {}
+            Err(_) => return response,
+        }
     }
 }
 
 impl Snapshot {
-    /// Sends the segments that other nodes own to them, if there are enough rows.
-    pub(super) fn share<T>(&self, all: &[&Segment], sharing: &Sharing<'_, T>) -> Vec<RemotePart> {
-        let Some(peers) = &self.peers else { return Vec::new() };
-        let nodes = peers.nodes(all.iter().map(|segment| segment.meta.rows).sum());
-        let mut owned = vec![Vec::new(); nodes.len()];
-        for segment in all.iter().filter(|_| nodes.len() > 1) {
-            owned[owner_of(&segment.meta, &nodes)].push((*segment).clone());
+    /// Sends other nodes the batches that they hold. If there are enough rows, it also sends them
+    /// the segments that they own. Returns the sources that remain for this node.
+    pub(super) fn share<T>(
+        &self,
+        all: Vec<Source>,
+        sharing: &Sharing<'_, T>,
+    ) -> (Vec<Source>, Vec<RemotePart>) {
+        let Some(peers) = self.peers.as_ref().filter(|_| !self.is_part) else {
+            return (all, Vec::new());
+        };
+        // A node that does not reach the catalog would wait for the list of nodes.
+        let rows = all.iter().map(Source::stored_rows).sum();
+        let nodes = if self.is_outdated { Vec::new() } else { peers.nodes(rows) };
+        let (mut own, mut others) = (Vec::new(), BTreeMap::<String, PartSources>::new());
+        for source in all {
+            let list = match &source {
+                Source::Memory(_, batch) => match self.holder_of(batch) {
+                    Some((node, _)) => &mut others.entry(node).or_default().batches,
+                    None => &mut own,
+                },
+                Source::Segment(segment) => match owner_of(&segment.meta, &nodes) {
+                    0 => &mut own,
+                    node => &mut others.entry(nodes[node].clone()).or_default().segments,
+                },
+            };
+            list.push(source);
         }
         let timeout = self.deadline.map(|end| (end - Instant::now()).mul_f64(REMOTE_TIME_SHARE));
-        let others = nodes.iter().zip(owned).skip(1).filter(|(_, segments)| !segments.is_empty());
-        let send = |(node, mut segments): (&String, Vec<Segment>)| {
-            // In this order they are the shards of the other node's snapshot.
-            segments.sort_by_key(|segment| segment.meta.time_max);
-            let part = self.part_of(segments.iter().map(|it| it.meta.clone()).collect());
-            let call = peers.call(node, sharing.name, (sharing.encode)(part, timeout));
-            RemotePart { segments, call }
+        let send = |(node, mut sources): (String, PartSources)| {
+            sources.segments.sort_by_key(|segment| segment.bounds().1);
+            let mut part = self.empty_part();
+            for source in sources.batches.iter().chain(&sources.segments) {
+                match source {
+                    Source::Memory(_, Batch::InLog(batch)) => part.batches.push(batch.clone()),
+                    Source::Memory(_, Batch::Here(_)) => unreachable!("it has no other holder"),
+                    Source::Segment(segment) => part.shards.push(segment.meta.clone()),
+                }
+            }
+            let call = peers.call(&node, sharing.name, (sharing.encode)(part, timeout));
+            RemotePart { sources, call }
         };
-        others.map(send).collect()
+        (own, others.into_iter().map(send).collect())
     }
 }
 
-impl RemotePart {
-    pub(super) fn sources(&self) -> impl Iterator<Item = RecordSource> {
-        self.segments.iter().map(|segment| segment.source)
-    }
-}
-
-/// The place in this snapshot of a record that another node has found in some segments.
-pub(super) fn place_among(segments: &[Segment], remote: RecordPlace) -> RecordPlace {
-    match remote.source() {
-        RecordSource::Shard(number, _) => RecordPlace::of(segments[number].source, remote.row),
-        RecordSource::Memory(_) => unreachable!("a part has no records in memory"),
+impl PartSources {
+    /// The place in this snapshot of a record that the other node has found.
+    pub(super) fn place_of(&self, remote: RecordPlace) -> RecordPlace {
+        let source = match remote.source() {
+            RecordSource::Memory(number) => &self.batches[number],
+            RecordSource::Shard(number, _) => &self.segments[number],
+        };
+        RecordPlace::of(source.place(), remote.row)
     }
 }

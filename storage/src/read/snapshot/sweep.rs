@@ -3,17 +3,18 @@
 //! The result of a scan is a *total*. Another thread reads a source into a *part*, which is merged
 //! into the total in the order of the sources.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
 use std::time::Instant;
 
+use super::batches::{Batch, BatchRead, Selection};
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
-use super::segments::{Candidates, Segment};
-use super::shared::{Remainder, RemotePart, Sharing};
+use super::segments::Candidates;
+use super::shared::{Remainder, Sharing};
+use super::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
-use crate::memtable::MemBatch;
 use crate::model::UnixNanos;
 use crate::model::field_stats::FieldCounts;
 use crate::predicate::{Predicate, RequiredColumns};
@@ -54,52 +55,7 @@ pub(super) type Target<'a, T> = (&'a mut T, Option<&'a Sharing<'a, T>>);
 /// Reads sources on this node. Returns those that remain at the deadline.
 type ReadHere<'a, T> = dyn FnMut(Vec<Source>, &mut T) -> Result<Vec<Source>, ReadError> + 'a;
 
-/// Records that one thread reads. Until its directory is read, a compound shard is one segment.
-#[derive(Clone)]
-pub(super) enum Source {
-    Memory(usize, Arc<MemBatch>),
-    Segment(Segment),
-}
-
 impl Source {
-    /// Its earliest and its latest time.
-    pub(super) fn bounds(&self) -> (UnixNanos, UnixNanos) {
-        match self {
-            Source::Memory(_, batch) => (batch.time_min, batch.time_max),
-            Source::Segment(Segment { meta, .. }) => (meta.time_min, meta.time_max),
-        }
-    }
-
-    fn place(&self) -> RecordSource {
-        match self {
-            Source::Memory(at, _) => RecordSource::Memory(*at),
-            Source::Segment(segment) => segment.source,
-        }
-    }
-
-    fn shard(&self) -> Option<usize> {
-        match self.place() {
-            RecordSource::Memory(_) => None,
-            RecordSource::Shard(shard, _) => Some(shard),
-        }
-    }
-
-    fn segment(&self) -> Option<&Segment> {
-        match self {
-            Source::Memory(..) => None,
-            Source::Segment(segment) => Some(segment),
-        }
-    }
-
-    /// The rows of a shard or a segment.
-    fn stored_rows(&self) -> u64 {
-        self.segment().map_or(0, |segment| segment.meta.rows)
-    }
-
-    fn is_compound(&self) -> bool {
-        matches!(self, Source::Segment(segment) if segment.meta.is_compound())
-    }
-
     fn is_needed(&self, total: &mut impl Total) -> bool {
         let (time_min, time_max) = self.bounds();
         total.needs(time_min, time_max)
@@ -110,7 +66,6 @@ impl Source {
 pub(super) struct Sources<'a> {
     pub(super) predicate: &'a Predicate,
     pub(super) candidates: Candidates,
-    pub(super) with_memory: bool,
     pub(super) share: ScanPartition,
     pub(super) order: ScanOrder,
 }
@@ -178,7 +133,10 @@ impl Snapshot {
         let mut candidates = self.candidates(predicate.required_keys().as_deref());
         candidates.shards.retain(|shard| may_match(predicate, &self.shards[*shard]));
         let segments = self.segments(&candidates, &mut coverage)?.into_iter().map(Source::Segment);
-        for source in self.memory_sources().chain(segments) {
+        let (in_log, here) =
+            self.memory_sources().partition::<Vec<_>, _>(|it| self.is_asked_for(it));
+        self.scan_in_log(&scan, &in_log, cancelled, sink, &mut coverage)?;
+        for source in here.into_iter().chain(segments) {
             note(&mut coverage, &source, self.scan_source(&scan, &source, sink, cancelled))?;
         }
         Ok(coverage)
@@ -188,7 +146,7 @@ impl Snapshot {
     pub(super) fn sources<'a>(&self, predicate: &'a Predicate, order: ScanOrder) -> Sources<'a> {
         let candidates = self.candidates(predicate.required_keys().as_deref());
         let share = ScanPartition { number: 0, of: 1 };
-        Sources { predicate, candidates, with_memory: true, share, order }
+        Sources { predicate, candidates, share, order }
     }
 
     pub(super) fn sources_of<'a>(&self, scan: &Scan<'a>) -> Sources<'a> {
@@ -205,14 +163,46 @@ impl Snapshot {
         scan: &Scan<'_>,
         sources: &Sources<'_>,
         cancelled: &dyn Fn() -> bool,
-        target: Target<'_, T>,
+        (total, sharing): Target<'_, T>,
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
+        if sharing.is_none() {
+            let mut in_log: Vec<Source> = self.memory_sources().collect();
+            in_log.retain(|source| self.is_asked_for(source) && sources.is_in_share(source));
+            self.scan_in_log(scan, &in_log, cancelled, total, coverage)?;
+        }
         let reads: (&Read<'_, T>, &Read<'_, T::Part>) = (
             &|source, total, cancelled| self.scan_source(scan, source, total, cancelled),
             &|source, part, cancelled| self.scan_source(scan, source, part, cancelled),
         );
-        self.read_sources(sources, reads, cancelled, target, coverage)
+        self.read_sources(sources, reads, cancelled, (total, sharing), coverage)
+    }
+
+    /// Whether a scan that is not shared asks another node for the rows of a source.
+    fn is_asked_for(&self, source: &Source) -> bool {
+        !self.is_part && matches!(source, Source::Memory(_, Batch::InLog(_)))
+    }
+
+    fn scan_in_log(
+        &self,
+        scan: &Scan<'_>,
+        sources: &[Source],
+        cancelled: &dyn Fn() -> bool,
+        sink: &mut dyn RowSink,
+        coverage: &mut Coverage,
+    ) -> Result<(), ReadError> {
+        let wanted = sources.iter().filter_map(|source| {
+            let (Source::Memory(number, batch), (min, max)) = (source, source.bounds()) else {
+                return None;
+            };
+            (batch.may_match(scan.predicate) && sink.wants(min, max)).then_some(*number)
+        });
+        let selection = Selection::Matching(Cow::Borrowed(scan.predicate));
+        let read = BatchRead { batches: wanted.collect(), selection, columns: Some(&scan.columns) };
+        self.read_batches(&read, cancelled, coverage, &mut |number, view, rows, numbers| {
+            sink.begin(RecordSource::Memory(number));
+            sink.take(view, rows, numbers);
+        })
     }
 
     fn scan_source(
@@ -230,16 +220,17 @@ impl Snapshot {
         }
         sink.begin(source.place());
         match source {
-            Source::Memory(_, batch) => {
-                live(batch, &self.tombstones, scan.predicate, cancelled, sink)
+            Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
+                live(&batch, &self.tombstones, scan.predicate, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
-            }
+            }),
             Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
         }
     }
 
     /// Reads some sources into a total, up to the deadline. It reads them in *waves*, each of which
-    /// begins with the directories of its compound shards.
+    /// begins with the directories of its compound shards. Without sharing, the caller reads the
+    /// batches of other nodes.
     pub(super) fn read_sources<T: Total>(
         &self,
         sources: &Sources<'_>,
@@ -248,7 +239,9 @@ impl Snapshot {
         (total, sharing): Target<'_, T>,
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
-        let mut rest = self.listed(sources, total).into_iter();
+        let mut listed = self.listed(sources, total);
+        listed.retain(|source| sharing.is_some() || !self.is_asked_for(source));
+        let mut rest = listed.into_iter();
         let (has_read, is_late) = (Cell::new(false), Cell::new(false));
         let stops = || {
             let deadline = self.deadline.filter(|_| has_read.get());
@@ -302,38 +295,45 @@ impl Snapshot {
         (total, sharing): (&mut T, &Sharing<'_, T>),
         read_here: &mut ReadHere<'_, T>,
     ) -> Result<Vec<Source>, ReadError> {
-        // Most searches find enough in their first segment.
+        let mut read_together = |sources: Vec<Source>, total: &mut T, is_shared: bool| {
+            let (own, parts) =
+                if is_shared { self.share(sources, sharing) } else { (sources, Vec::new()) };
+            let mut unread = read_here(own, total)?;
+            for part in parts {
+                match sharing.finish(part, stops, total) {
+                    Remainder::Late(late) => unread.extend(late),
+                    Remainder::Unanswered(mut own) => {
+                        self.sort(&mut own, order);
+                        unread.extend(read_here(own, total)?);
+                    }
+                }
+            }
+            Ok(unread)
+        };
+        // Most searches find enough in the batches before their first segment, or in that.
         if order != ScanOrder::Whole
-            && let Some(first) = wave.iter().position(|source| source.segment().is_some())
+            && let Some(batches) = wave.iter().position(|source| source.segment().is_some())
         {
-            let unread = read_here(wave.drain(..=first).collect(), total)?;
+            let mut later = wave.split_off(batches);
+            let mut unread = read_together(wave, total, true)?;
+            if unread.is_empty() {
+                unread = read_together(later.drain(..1).collect(), total, false)?;
+            }
             if !unread.is_empty() {
-                return Ok([unread, wave].concat());
+                return Ok([unread, later].concat());
             }
-            wave.retain(|source| source.is_needed(total));
+            later.retain(|source| source.is_needed(total));
+            wave = later;
         }
-        let parts = self.share(&Vec::from_iter(wave.iter().filter_map(Source::segment)), sharing);
-        let remote: BTreeSet<RecordSource> = parts.iter().flat_map(RemotePart::sources).collect();
-        wave.retain(|source| !remote.contains(&source.place()));
-        let mut unread = read_here(wave, total)?;
-        for part in parts {
-            match sharing.finish(part, stops, total) {
-                Remainder::Late(segments) => {
-                    unread.extend(segments.into_iter().map(Source::Segment));
-                }
-                Remainder::Unanswered(segments) => {
-                    let mut own = Vec::from_iter(segments.into_iter().map(Source::Segment));
-                    self.sort(&mut own, order);
-                    unread.extend(read_here(own, total)?);
-                }
-            }
-        }
-        Ok(unread)
+        read_together(wave, total, true)
     }
 
     /// The needed batches and shards, in the order of the scan.
     fn listed(&self, sources: &Sources<'_>, total: &mut impl Total) -> Vec<Source> {
-        let mut all: Vec<Source> = self.memory_sources().filter(|_| sources.with_memory).collect();
+        let mut all: Vec<Source> = self.memory_sources().collect();
+        all.retain(
+            |it| matches!(it, Source::Memory(_, batch) if batch.may_match(sources.predicate)),
+        );
         for at in sources.candidates.shards.iter().copied() {
             let shard = &self.shards[at];
             if total.needs(shard.time_min, shard.time_max) && may_match(sources.predicate, shard) {
@@ -459,7 +459,7 @@ fn note(
 ) -> Result<(), ReadError> {
     match source {
         Source::Segment(segment) => coverage.note(&segment.meta, outcome),
-        Source::Memory(..) => outcome.map_err(|_| ReadError::Cancelled),
+        Source::Memory(..) => coverage.note_batch(outcome).map(drop),
     }
 }
 

@@ -9,6 +9,8 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 use super::fields::Fields;
 use super::recording::Recording;
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use super::shared::{SharedScan, Sharing};
+use super::source::Source;
 use super::sweep::{Sources, Total};
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
@@ -66,15 +68,39 @@ impl Snapshot {
     ) -> Result<(FieldCounts, Coverage), ReadError> {
         let mut sink =
             Fields { start: None, end: None, counts: FieldCounts::default(), of_parts: false };
-        self.batches.iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
         let mut coverage = self.coverage_of_parts();
         let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let predicate = Predicate::All;
         let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
-        let shards = Sources { with_memory: false, ..self.sources_of(&scan) };
-        self.scan_sources(&scan, &shards, cancelled, (&mut sink, None), &mut coverage)?;
+        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
+            Source::Memory(_, batch) => self.load(batch).map(|batch| {
+                batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
+            }),
+            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
+        };
+        let sharing =
+            Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));
+        let (sources, target) = (self.sources_of(&scan), (&mut sink, Some(&sharing)));
+        self.read_sources(&sources, (&read, &read), cancelled, target, &mut coverage)?;
         Ok((sink.counts, coverage))
+    }
+}
+
+/// The scan of [`Snapshot::known_fields`].
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct KnownFields;
+
+impl SharedScan for KnownFields {
+    const NAME: &'static str = "known-fields";
+    type Answer = FieldCounts;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        part.known_fields(cancelled).map(|(counts, coverage)| (Some(counts), coverage))
     }
 }
 

@@ -15,8 +15,9 @@ use crate::shard::{Projection, ShardMeta};
 
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
 use super::segments::Segment;
-use super::shared::{SharedScan, Sharing, place_among};
-use super::sweep::{Source, Total};
+use super::shared::{PartSources, SharedScan, Sharing};
+use super::source::Source;
+use super::sweep::Total;
 use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
@@ -120,9 +121,11 @@ impl Snapshot {
         match source {
             _ if cancelled() => Err(ScanError::Cancelled),
             _ if !counting.overlaps(time_min, time_max) => Ok(()),
-            Source::Memory(at, batch) => counting
-                .add_batch(batch, *at, &self.tombstones, cancelled)
-                .map_err(|ReadError::Cancelled| ScanError::Cancelled),
+            Source::Memory(_, batch) if batch.signal() == Signal::Spans => Ok(()),
+            Source::Memory(at, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
+                let added = counting.add_batch(&batch, *at, &self.tombstones, cancelled);
+                added.map_err(|ReadError::Cancelled| ScanError::Cancelled)
+            }),
             Source::Segment(segment) if segment.meta.signal == Signal::Spans => Ok(()),
             Source::Segment(segment) => self.templates_of_shard(segment, counting, cancelled),
         }
@@ -267,11 +270,11 @@ impl SharedScan for TemplateScan {
 }
 
 impl TemplateCollector<'_, TemplateCounts> {
-    fn add_remote(&mut self, (templates, services): RemoteTemplates, segments: &[Segment]) {
+    fn add_remote(&mut self, (templates, services): RemoteTemplates, sources: &PartSources) {
         let numbers: Vec<u32> = services.iter().map(|name| self.services.number(name)).collect();
         for LogTemplate { text, merged_tokens, mut counts } in templates {
             counts.services.iter_mut().for_each(|(it, _)| *it = numbers[*it as usize]);
-            counts.newest.iter_mut().for_each(|(.., place)| *place = place_among(segments, *place));
+            counts.newest.iter_mut().for_each(|(.., place)| *place = sources.place_of(*place));
             self.gathered.add_merged(&text, &merged_tokens, counts);
         }
     }

@@ -8,8 +8,7 @@ use crate::model::{RecordId, RecordsView, UnixNanos};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
 use super::scan::{RowNumbers, RowSink};
-use super::segments::Segment;
-use super::shared::{SharedScan, place_among};
+use super::shared::{PartSources, SharedScan};
 use super::sweep::Total;
 use super::{Coverage, ReadError, Search, Snapshot};
 
@@ -93,9 +92,9 @@ impl<'a> TopK<'a> {
     }
 
     /// Adds the hits of another node.
-    pub(super) fn add_remote(&mut self, hits: Vec<(OrderKey, RecordPlace)>, segments: &[Segment]) {
+    pub(super) fn add_remote(&mut self, hits: Vec<(OrderKey, RecordPlace)>, sources: &PartSources) {
         self.hits.extend(hits.into_iter().map(|(place, remote)| {
-            let own = place_among(segments, remote);
+            let own = sources.place_of(remote);
             PendingHit { place, source: own.source(), row: own.row }
         }));
     }

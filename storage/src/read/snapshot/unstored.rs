@@ -8,6 +8,7 @@ use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 
 use super::Snapshot;
+use super::batches::Batch;
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{MemBatch, ShardList};
 use crate::metrics::Metrics;
@@ -37,6 +38,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         deadline: None,
         progress: None,
         peers: None,
+        is_part: false,
         _catalog_version: Arc::default(),
     }
 });
@@ -50,7 +52,7 @@ impl Snapshot {
         let last = records.iter().map(|record| record.common().record_id.0).max();
         let batches = records.chunks(BATCH_RECORDS).flat_map(MemBatch::of_records);
         Snapshot {
-            batches: batches.map(Arc::new).collect(),
+            batches: batches.map(Arc::new).map(Batch::Here).collect(),
             next_record: RecordId(last.map_or(0, |last| last.saturating_add(1))),
             ..EMPTY.clone()
         }

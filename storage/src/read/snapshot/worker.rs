@@ -3,11 +3,13 @@
 use std::time::Instant;
 
 use super::fields::FieldScan;
+use super::row_transfer::RowRequest;
 use super::shared::{Request, Response, SharedScan};
+use super::table::KnownFields;
 use super::{Histogram, RecordSets, Search, Snapshot, TemplateScan};
 
 impl Snapshot {
-    /// The response to the request of a scan with this name. It reads the segments of the request
+    /// The response to the request of a scan with this name. It reads the records of the request
     /// with the caches of this snapshot.
     pub fn scan_for_peer(
         &self,
@@ -21,6 +23,11 @@ impl Snapshot {
             FieldScan::NAME => self.respond::<FieldScan>(request, cancelled),
             TemplateScan::NAME => self.respond::<TemplateScan>(request, cancelled),
             RecordSets::NAME => self.respond::<RecordSets>(request, cancelled),
+            KnownFields::NAME => self.respond::<KnownFields>(request, cancelled),
+            RowRequest::NAME => {
+                let request = serde_json::from_slice::<RowRequest<'_>>(request);
+                request.map_err(|error| error.to_string())?.respond(self, cancelled)
+            }
             _ => Err(format!("this version has no scan {name:?}")),
         }
     }

@@ -11,12 +11,13 @@ use object_store::{ObjectStore, ObjectStoreExt as _, PutMode};
 
 use super::admin::ClusterAdmin;
 use super::flush_note;
-use super::postgres::changes::LogObject;
+use super::log::unlisted::UnlistedObject;
 use super::settings::ClusterSettings;
 use crate::catalog::{Catalog, Checkpoint, Deletion, FlushCommit, SqliteCatalog};
 use crate::compaction::{LocalNumbers, ShardNumbers};
 use crate::disk::LocalDisk;
 use crate::local_object_store::DurableLocalStore;
+use crate::memtable::LogObject;
 use crate::metadata::{self, FolderMetadata, MemoryMetadata};
 use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos, ValueKind};
 use crate::retention::Retention;
@@ -41,8 +42,8 @@ pub fn of_cluster(settings: &ClusterSettings) -> Outcome {
     let cluster = ClusterAdmin::connect(settings)?;
     let catalog = cluster.catalog.as_ref();
     let session = catalog.open_session(&cluster.settings, None)?;
-    let logged = catalog.commit_log_object(session, 1, 0, &[])?.ok_or("closed")?.version;
-    let again = catalog.commit_log_object(session, 1, 0, &[])?.ok_or("closed")?.version;
+    let logged = catalog.commit_log_object([session, 1, 0], &[], &[])?.ok_or("closed")?.version;
+    let again = catalog.commit_log_object([session, 1, 0], &[], &[])?.ok_or("closed")?.version;
     assert_eq!(again, logged, "a repeated commit has the outcome of the first");
     let object = &catalog.read_changes(0)?.log_objects[0];
     let lost = LogObject { number: 7, ..object.clone() };
@@ -61,7 +62,11 @@ pub fn of_cluster(settings: &ClusterSettings) -> Outcome {
     metadata::contract::check(catalog)?;
     let (merged, before) = (shard("of a closed session", catalog)?, catalog.shards()?);
     catalog.close_session()?;
-    assert!(catalog.commit_log_object(session, 2, 0, &[])?.is_none());
+    assert!(catalog.commit_log_object([session, 2, 0], &[], &[])?.is_none());
+    let later = UnlistedObject { session, number: 3, is_garbage: false, silent_for: None };
+    catalog.adopt(&later, 0, &[])?;
+    let skipped = catalog.commit_log_object([session, 2, 0], &[], &[]);
+    assert!(skipped.is_err(), "an object that was passed over is not acknowledged");
     catalog.open_session(&cluster.settings, None)?;
     assert!(catalog.replace(Some(&merged), &[&before[0]]).is_err());
     assert_eq!(catalog.shards()?, before);

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::log::commit::{self, LoggedRequest};
-use super::postgres::catalog::{PostgresCatalog, insert_run, insert_shard};
-use super::postgres::changes::LogObject;
+use super::postgres::catalog::{PostgresCatalog, insert_run};
 use super::postgres::database::{CallError, Connection};
 use super::postgres::history::CommitId;
+use super::postgres::shards;
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
+use crate::memtable::LogObject;
 use crate::model::RecordId;
 use crate::shard::ShardMeta;
 use crate::wal::{Frame, RequestDigest};
@@ -59,11 +60,11 @@ impl PostgresCatalog {
     ) -> Result<(), CatalogError> {
         let installed = self.database.transaction_within(INSTALL_TIMEOUT, async |connection| {
             let version = begin_history(connection, lineage, journalled, contents).await?;
-            for shard in &contents.shards {
-                insert_shard(connection, shard, version).await?;
+            for page in contents.shards.chunks(shards::PAGE_ROWS) {
+                connection.execute(&shards::insert(page)).await?;
             }
             for run in &contents.runs {
-                insert_run(connection, run, version).await?;
+                connection.execute(&insert_run(run)).await?;
             }
             let discarding = "insert into drafts select unnest($1), 0 on conflict do nothing";
             connection.query(discarding, &[&contents.garbage]).await?;
@@ -157,7 +158,9 @@ async fn fill_log(connection: &mut Connection, contents: &NewContents) -> Result
     }
     for (object, frames) in &contents.new_log_objects {
         let requests: Vec<LoggedRequest> = frames.iter().map(LoggedRequest::of_frame).collect();
-        commit::list(connection, object.map(|number| number as i64), &requests).await?;
+        let object = object.map(|number| number as i64);
+        let listing = commit::listing(connection, object, &requests, None).await?;
+        connection.execute(&listing).await?;
     }
     connection.run(COUNT_UNFLUSHED).await
 }

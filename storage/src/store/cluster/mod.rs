@@ -6,8 +6,8 @@
 //! - An *index node* claims log objects and flushes their records to shards (`log/claim.rs`,
 //!   `log/flush.rs`). One of them also merges shards and deletes what is no longer needed
 //!   (`garbage.rs`, and the maintenance of `store/`).
-//! - A *query node* follows the catalog: it knows all shards, and holds the newest records that
-//!   are in none yet (`log/follow.rs`, `log/unflushed.rs`).
+//! - A *query node* follows the catalog: it knows all shards, and holds its share of the newest
+//!   records that are in none yet (`log/follow.rs`, `log/unflushed.rs`).
 //!
 //! Three rules carry the design. Every change that queries can see raises one *version*, in the
 //! order of commits (`postgres/schema.rs`). Each object is written by one process, under a name
@@ -33,15 +33,15 @@ mod objects;
 mod open;
 mod outage;
 mod postgres;
+mod query_nodes;
 mod requests;
 mod scan_peers;
 mod session;
 mod settings;
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -51,6 +51,7 @@ use prometheus_client::registry::Registry;
 
 use crate::disk::LocalDisk;
 use crate::ownership::{Place, UnfinishedCopy};
+use crate::settings::StoreSettings;
 use crate::store::open::OpenError;
 use crate::wal::SharedDecoder;
 pub use access::{AccessMarks, AccessRecord};
@@ -62,6 +63,7 @@ pub(crate) use install::NewContents;
 use journal::Journal;
 pub(crate) use journal::{JournalError, JournalState};
 use lineage::{Marker, WRONG_CATALOG, WRONG_STORE};
+use log::decoded::DecodedObjects;
 use log::follow::Follower;
 use log::log_object::Decoders;
 pub use log::peers::PeerSettings;
@@ -73,8 +75,9 @@ pub(crate) use objects::deletion::delete_all;
 pub(crate) use open::{lock_cache, open};
 pub use postgres::address::catalog_without_password;
 pub(crate) use postgres::catalog::PostgresCatalog;
-pub(crate) use postgres::changes::{Changes, LogObject};
+pub(crate) use postgres::changes::Changes;
 pub use postgres::documents::cluster_metadata;
+use query_nodes::QueryNodes;
 pub use scan_peers::SCAN_HEARTBEAT;
 use session::Session;
 pub use session::{ClusterReport, NodeReport};
@@ -92,18 +95,18 @@ pub(crate) struct Node {
     cached: Arc<CachedStore>,
     decoders: Decoders,
     session: Session,
-    /// Each write of a log object moves this forward by `commit_interval_ms`.
-    writes_paid_until: Mutex<Instant>,
     journal: Journal,
     /// When this node last looked for log objects that the catalog does not list.
     log_listed_at: Mutex<Option<Instant>>,
     /// Rounds of maintenance that have failed while a caller waits for a merge.
     failed_rounds: AtomicU32,
     follower: Follower,
+    decoded: DecodedObjects,
+    /// Whether the object store has left a read without an answer, and has answered none since.
+    is_store_slow: AtomicBool,
     backlog: Mutex<Backlog>,
     peers: Peers,
-    /// When the part of a scan has last failed on other query nodes, by their address.
-    failed_peers: Arc<Mutex<HashMap<String, Instant>>>,
+    query_nodes: Arc<QueryNodes>,
     network: Arc<Network>,
     cache: CacheCounts,
     metrics: ClusterMetrics,
@@ -118,6 +121,7 @@ impl fmt::Debug for Node {
 impl Node {
     /// Connects to the object store and the catalog, and registers this process as a node.
     pub(crate) fn join(
+        store: &StoreSettings,
         settings: &ClusterSettings,
         peers: &PeerSettings,
         folder: &std::path::Path,
@@ -159,15 +163,16 @@ impl Node {
             objects: cached.clone(),
             cached,
             decoders: Decoders::new(decoder),
-            writes_paid_until: Mutex::new(Instant::now()),
             journal,
             log_listed_at: Mutex::default(),
             failed_rounds: AtomicU32::new(0),
             session: Session::new(session, advertised),
             follower: Follower::default(),
+            decoded: DecodedObjects::new(store.memtable_bytes_max as u64 / 2),
+            is_store_slow: AtomicBool::new(false),
             backlog: Mutex::default(),
             peers: Peers::new(peers).map_err(OpenError::Cluster)?,
-            failed_peers: Arc::default(),
+            query_nodes: Arc::default(),
             network,
             cache,
             metrics,

@@ -10,6 +10,7 @@ use super::log::unlisted;
 use super::objects::FAIL_FAST_FOR;
 use crate::compaction::MergeMode;
 use crate::metrics::Step;
+use crate::read::snapshot::ScanPeers;
 use crate::store::StoreInner;
 use crate::store::group_commit::PendingWrite;
 use crate::store::maintenance::MaintenanceRound;
@@ -49,6 +50,10 @@ impl Mode for Node {
         true
     }
 
+    fn peers(self: Arc<Self>) -> Option<Arc<dyn ScanPeers>> {
+        Some(self)
+    }
+
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         self.commit_group(store, group);
     }
@@ -57,8 +62,8 @@ impl Mode for Node {
         self.backlog_refusal(store)
     }
 
-    fn gather(&self, store: &StoreInner) {
-        self.wait_for_next_write(store);
+    fn commit_all(&self, store: &StoreInner) {
+        self.write_all(store);
     }
 
     fn catch_up(&self, store: &StoreInner) {

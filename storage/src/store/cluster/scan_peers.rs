@@ -1,23 +1,23 @@
 //! Calls the other query nodes for their parts of a scan.
 //!
 //! A scan may take long, and a frozen node keeps its connections open. So a node that works sends a
-//! blank every [`SCAN_HEARTBEAT`] before its JSON, and one that is silent has failed.
+//! blank every [`SCAN_HEARTBEAT`] before its response, and one that is silent has failed.
 
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use reqwest::RequestBuilder;
 use tokio::time::timeout;
 
 use super::Node;
+use crate::memtable::{LogBatch, MemBatch};
 use crate::read::snapshot::ScanPeers;
 
 /// How often a node shows that it still works on a scan of another.
 pub const SCAN_HEARTBEAT: Duration = Duration::from_millis(500);
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// After a failure, the nodes that are next in rank own the segments of a node for so long.
-const AVOIDED_FOR: Duration = Duration::from_secs(10);
 /// The query ends a call earlier, at its own timeout.
 const CALL_MAX: Duration = Duration::from_secs(86_400);
 
@@ -26,27 +26,36 @@ impl ScanPeers for Node {
         if rows < self.settings.distributed_rows_min.max(1) {
             return Vec::new();
         }
-        let mut nodes = self.query_nodes().unwrap_or_default();
-        let mut failed = self.failed_peers.lock();
-        failed.retain(|_, at| at.elapsed() < AVOIDED_FOR);
-        nodes.retain(|node| !failed.contains_key(node));
-        nodes
+        self.read_query_nodes().unwrap_or_default()
     }
 
     fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> Receiver<Bytes> {
+        let (pieces, response) = channel();
+        // A query with several requests for one node waits for its silence once.
+        if self.query_nodes.has_failed(node) {
+            return response;
+        }
         let request =
             self.peers.post(&format!("{node}/scan/{scan}")).timeout(CALL_MAX).body(request);
-        let (node, failed) = (node.to_owned(), self.failed_peers.clone());
-        let ((pieces, response), failures) = (channel(), self.metrics.failed_scan_parts.clone());
+        let (node, nodes) = (node.to_owned(), self.query_nodes.clone());
+        let failures = self.metrics.failed_scan_parts.clone();
         self.metrics.scan_parts.inc();
         self.network.handle().spawn(async move {
             if let Err(error) = receive(request, &pieces).await {
                 tracing::warn!(node, %error, "a node has failed; others scan its part");
                 failures.inc();
-                failed.lock().insert(node, Instant::now());
+                nodes.note_failure(node);
             }
         });
         response
+    }
+
+    fn holder(&self, batch: &LogBatch) -> Option<String> {
+        self.query_nodes.other_holder(&batch.object)
+    }
+
+    fn load(&self, batch: &LogBatch) -> Result<Option<Arc<MemBatch>>, String> {
+        self.load_batch(batch)
     }
 }
 

@@ -2,6 +2,7 @@
 //! long is closed by another: it may have missed that objects were deleted. It notices, and starts
 //! again as a new one.
 
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -22,8 +23,12 @@ pub(super) const SIGNS_PER_LEASE: u32 = 12;
 #[derive(Debug)]
 pub(super) struct Session {
     /// Where others reach this node.
-    advertised: Option<String>,
+    pub(super) advertised: Option<String>,
     current: Mutex<(u64, u64)>,
+    /// Disconnects when the last log object is listed or has failed.
+    last_write: Mutex<Option<mpsc::Receiver<()>>>,
+    /// When and why a commit has last failed.
+    pub(super) commit_failure: Mutex<Option<(Instant, String)>>,
     /// The last object whose write failed, until the catalog knows of it.
     pub(super) refused: Mutex<Option<(u64, u64)>>,
     /// Since when each sign of life was accepted; none after a failure.
@@ -35,17 +40,35 @@ impl Session {
         Session {
             advertised,
             current: Mutex::new((session, 1)),
+            last_write: Mutex::default(),
+            commit_failure: Mutex::default(),
             refused: Mutex::default(),
             alive_since: Mutex::new(Some(Instant::now())),
         }
     }
 
     /// The session and the number of the next log object. No number is given out twice.
-    pub(super) fn next_object(&self) -> (u64, u64) {
-        let mut current = self.current.lock();
-        let (session, number) = *current;
+    pub(super) fn next_object(&self) -> WriteTurn {
+        let (mut current, (_running, ended)) = (self.current.lock(), mpsc::channel());
+        let (name, previous) = (*current, self.last_write.lock().replace(ended));
         current.1 += 1;
-        (session, number)
+        WriteTurn { name, previous, _running }
+    }
+}
+
+/// The right to write a log object. Objects are listed in the order of their numbers, so the next
+/// write waits until this is dropped.
+pub(super) struct WriteTurn {
+    /// The session and the number of the object.
+    pub(super) name: (u64, u64),
+    previous: Option<mpsc::Receiver<()>>,
+    _running: mpsc::Sender<()>,
+}
+
+impl WriteTurn {
+    /// Waits until all earlier objects are listed or have failed.
+    pub(super) fn wait(&self) {
+        self.previous.iter().for_each(|previous| _ = previous.recv());
     }
 }
 
@@ -119,21 +142,6 @@ impl Node {
         Ok(())
     }
 
-    /// The addresses of the query nodes that can share a query, this node first. None if it has no
-    /// address. They run the same version, because plans are not portable between versions.
-    pub(crate) fn query_nodes(&self) -> Result<Vec<String>, CatalogError> {
-        let Some(own) = &self.session.advertised else { return Ok(Vec::new()) };
-        let silent_s = (self.settings.lease() / 2).as_secs_f64();
-        self.catalog.transaction(async |connection| {
-            let others = "select distinct peer from nodes
-                where closed is null and roles like '%query%' and peer <> $1 and program = $2
-                    and renewed > now() - $3 * interval '1 second'";
-            let rows =
-                connection.query(others, &[own, &env!("CARGO_PKG_VERSION"), &silent_s]).await?;
-            Ok([own.clone()].into_iter().chain(rows.iter().map(|row| row.get(0))).collect())
-        })
-    }
-
     /// After a failed write, tells the catalog that the senders of its object got an error. Starts
     /// a new session if this one is closed.
     pub(super) fn settle_refused(&self) -> Result<(), CatalogError> {
@@ -163,6 +171,10 @@ impl Node {
             Some(backlog) => {
                 self.metrics.unflushed_age.set(backlog.age.as_secs_f64());
                 *self.backlog.lock() = backlog;
+                // Without new log objects, no round notices that their holder is gone.
+                if self.settings.roles.query && backlog.bytes > 0 {
+                    self.read_query_nodes()?;
+                }
             }
         }
         let alive_since = *self.session.alive_since.lock().get_or_insert_with(Instant::now);

@@ -22,7 +22,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::group_commit;
 use crate::compaction::{FlushError, FlushOutput, MergeMode, TrustedClock};
 use crate::id_index::ShardKeys;
 use crate::layout::SYSTEM_DIR;
@@ -112,7 +111,7 @@ impl StoreInner {
     /// Commits until the queue is closed. After a panic it is unknown what is on disk, so nothing
     /// is accepted any more.
     pub(crate) fn run_commit_loop(shared: &StoreInner) {
-        if catch_unwind(AssertUnwindSafe(|| group_commit::run(shared))).is_err() {
+        if catch_unwind(AssertUnwindSafe(|| shared.mode.commit_all(shared))).is_err() {
             let reason = shared.poisoned.get_or_init(|| "the commit thread failed".to_owned());
             tracing::error!(%reason, "no more records are accepted until a restart");
             shared.queue.close();

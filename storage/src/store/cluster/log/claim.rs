@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::catalog::CatalogError;
+use crate::memtable::LogObject;
 use crate::store::cluster::postgres::catalog::{PostgresCatalog, is_open, unsigned};
-use crate::store::cluster::postgres::changes::LogObject;
 
 /// Log objects that this node flushes.
 #[derive(Clone, Debug)]

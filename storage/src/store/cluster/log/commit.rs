@@ -1,5 +1,5 @@
 //! Stores a group of requests: first their object, then one transaction of the catalog, then the
-//! answers to the senders.
+//! answers to the senders. Several objects are written at once, and are listed in order.
 //!
 //! What follows if a process dies, or if an answer is lost:
 //!
@@ -11,15 +11,18 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
+use tokio_postgres::Row;
+use tokio_postgres::error::SqlState;
 
 use super::log_object;
 use crate::catalog::CatalogError;
+use crate::memtable::BatchSummary;
 use crate::model::RecordId;
 use crate::store::StoreInner;
 use crate::store::cluster::Node;
 use crate::store::cluster::objects::write_wait;
 use crate::store::cluster::postgres::catalog::{LOST, PostgresCatalog, unsigned};
-use crate::store::cluster::postgres::database::{CallError, Connection};
+use crate::store::cluster::postgres::database::{CallError, Connection, Statement};
 use crate::store::group_commit::{PendingWrite, refuse};
 use crate::store::write_request::AppendError;
 use crate::wal::{Frame, RequestDigest, SeqNo};
@@ -30,11 +33,6 @@ use crate::wal::{Frame, RequestDigest, SeqNo};
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(5);
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(4);
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-
-/// How many log objects a node that was idle writes without waiting for `commit_interval_ms`.
-const BURST_WRITES: u32 = 240;
-/// Requests do not wait for more when their records take this much memory.
-const GATHERED_BYTES_MAX: usize = 8 << 20;
 
 /// One request of a log object.
 pub(crate) struct LoggedRequest {
@@ -66,16 +64,6 @@ pub(crate) struct Committed {
 }
 
 impl Node {
-    /// Lets requests gather after a write, because object stores charge for each write.
-    pub(crate) fn wait_for_next_write(&self, store: &StoreInner) {
-        let interval = Duration::from_millis(self.settings.commit_interval_ms);
-        let (now, burst) = (Instant::now(), interval * BURST_WRITES);
-        let mut paid_until = self.writes_paid_until.lock();
-        *paid_until = (*paid_until).clamp(now, now + burst) + interval;
-        let wait = (*paid_until - now).saturating_sub(burst);
-        store.queue.wait_for_bytes(GATHERED_BYTES_MAX.min(store.settings.flush_bytes), now + wait);
-    }
-
     /// Stores a group of requests and answers their senders.
     pub(crate) fn commit_group(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         match self.write(&group) {
@@ -101,25 +89,24 @@ impl Node {
             // First, so that an outage of the catalog leaves one object in doubt, and not one for
             // each retry of a sender.
             self.settle_refused().map_err(|error| error.to_string())?;
-            let (session, number) = self.session.next_object();
-            let written = self.write_as(session, number, group);
-            if !matches!(written, Ok(Some(_))) {
-                *self.session.refused.lock() = Some((session, number));
-            }
-            if let Some(committed) = written? {
-                return Ok(committed);
+            let (turn, began) = (self.session.next_object(), Instant::now());
+            let size = self.put(turn.name, group);
+            turn.wait();
+            match size.and_then(|size| self.list(turn.name, size, group, began)) {
+                Ok(Some(committed)) => return Ok(committed),
+                failed => {
+                    *self.session.refused.lock() = Some(turn.name);
+                    failed?;
+                    // Within its turn, because a closed session settles its objects one by one.
+                    self.settle_refused().map_err(|error| error.to_string())?;
+                }
             }
         }
         Err("the other nodes gave this one up twice: retry".to_owned())
     }
 
-    /// Writes a log object and lists it; none if the session is closed.
-    fn write_as(
-        &self,
-        session: u64,
-        number: u64,
-        group: &[PendingWrite],
-    ) -> Result<Option<Committed>, String> {
+    /// Writes a log object. Returns its length.
+    fn put(&self, (session, number): (u64, u64), group: &[PendingWrite]) -> Result<u64, String> {
         let path = log_object::path(session, number);
         let frames = group.iter().map(|pending| &pending.frame);
         let bytes = Bytes::from(log_object::encode(&self.decoders.own_description, frames));
@@ -133,6 +120,23 @@ impl Node {
             Err(_) => return Err("the object store does not answer".to_owned()),
         };
         self.peers.keep(session, number, bytes);
+        Ok(size)
+    }
+
+    /// Lists a log object whose write `began` at this time; none if the session is closed.
+    fn list(
+        &self,
+        (session, number): (u64, u64),
+        size: u64,
+        group: &[PendingWrite],
+        began: Instant,
+    ) -> Result<Option<Committed>, String> {
+        // Its senders have waited for one failure of the catalog already.
+        if let Some((_, reason)) =
+            self.session.commit_failure.lock().clone().filter(|it| it.0 > began)
+        {
+            return Err(reason);
+        }
         let requests: Vec<LoggedRequest> = group
             .iter()
             .map(|pending| LoggedRequest {
@@ -141,7 +145,11 @@ impl Node {
                 memory: pending.batch.bytes as u64,
             })
             .collect();
-        self.catalog.commit_log_object(session, number, size, &requests)
+        let batches = BatchSummary::of_all(group.iter().map(|pending| &pending.batch));
+        let listed = self.catalog.commit_log_object([session, number, size], &requests, &batches);
+        listed.inspect_err(|reason| {
+            *self.session.commit_failure.lock() = Some((Instant::now(), reason.clone()));
+        })
     }
 
     fn acknowledge(&self, store: &StoreInner, group: Vec<PendingWrite>, committed: Committed) {
@@ -178,25 +186,26 @@ impl Node {
 
 impl PostgresCatalog {
     /// Lists a log object, numbers its records, and finds the requests in it that were stored
-    /// before, by any node. None if the session is closed.
+    /// before, by any node. The object is given by its session, its number and its length. None if
+    /// the session is closed.
     pub(crate) fn commit_log_object(
         &self,
-        session: u64,
-        number: u64,
-        bytes: u64,
+        object: [u64; 3],
         requests: &[LoggedRequest],
+        batches: &[BatchSummary],
     ) -> Result<Option<Committed>, String> {
-        let object = [session as i64, number as i64, bytes as i64];
+        let object = object.map(|number| number as i64);
         let deadline = Instant::now() + COMMIT_WAIT_MAX;
         loop {
             let committed = self.database.transaction_within(COMMIT_WAIT_MAX, async |connection| {
                 match writer(connection, object[0]).await? {
                     // An earlier try has lost its answer, or another node has listed the object.
                     Writer { settled, .. } if settled >= object[1] => {
-                        listed(connection, object, requests.len()).await.map(Some)
+                        listed(connection, object).await.map(Some)
                     }
                     Writer { is_open: true, .. } => {
-                        list(connection, object, requests).await.map(Some)
+                        let listing = listing(connection, object, requests, Some(batches)).await?;
+                        commit_listing(connection, object, listing).await.map(Some)
                     }
                     Writer { is_open: false, .. } => Ok(None),
                 }
@@ -259,36 +268,55 @@ pub(crate) async fn settle(
     Ok(!connection.query(settling, &[&session, &number]).await?.is_empty())
 }
 
-/// The object is given by its session, its number and its length.
-pub(crate) async fn list(
+/// The statement that lists an object, which is given by its session, its number and its length.
+pub(crate) async fn listing(
     connection: &mut Connection,
     [session, number, bytes]: [i64; 3],
     requests: &[LoggedRequest],
-) -> Result<Committed, CallError> {
+    batches: Option<&[BatchSummary]>,
+) -> Result<Statement, CallError> {
     let repeated = repeated(connection, requests).await?;
     let stored = || (0..).zip(requests).filter(|(place, _)| !repeated.contains(place));
     let records = stored().map(|(_, request)| request.records).sum::<u64>() as i64;
     let memory = stored().map(|(_, request)| request.memory).sum::<u64>() as i64;
+    let batches = batches.map(|it| serde_json::to_string(it).expect("a summary is a plain struct"));
+    // While writes are stopped, the version is null. That fails, so the commit behind it does too.
     let listing = "with next as (
             update head set version = version + 1, next_record = next_record + $4,
                 unflushed_bytes = unflushed_bytes + $5
             where not lost
             returning version, next_record - $4 as record_first, unflushed_bytes)
         insert into log_objects
-            (version, session, number, bytes, record_first, records, memory, repeated)
-        select version, $1, $2, $3, record_first, $4, $5, $6 from next
-        returning version, record_first, (select unflushed_bytes from next)";
-    let rows = connection
-        .query(listing, &[&session, &number, &bytes, &records, &memory, &repeated])
-        .await?;
-    let row = rows.into_iter().next().ok_or_else(|| CallError::Refused(LOST.to_owned()))?;
-    Ok(Committed {
+            (version, session, number, bytes, record_first, records, memory, repeated, batches)
+        values ((select version from next), $1, $2, $3, (select record_first from next),
+            $4, $5, $6, $7)
+        returning version, record_first, repeated, (select unflushed_bytes from next)";
+    let numbers = [session, number, bytes, records, memory].into_iter();
+    Ok(numbers.fold(Statement::new(listing), Statement::with).with(repeated).with(batches))
+}
+
+/// Ends a transaction with the statement of [`listing`].
+pub(crate) async fn commit_listing(
+    connection: &mut Connection,
+    object: [i64; 3],
+    listing: Statement,
+) -> Result<Committed, CallError> {
+    match connection.commit_with(&[listing]).await {
+        Err(error) if error.is(&SqlState::NOT_NULL_VIOLATION) => {
+            Err(CallError::Refused(LOST.to_owned()))
+        }
+        rows => Ok(committed(object, &rows?[0])),
+    }
+}
+
+fn committed([session, number, _]: [i64; 3], row: &Row) -> Committed {
+    Committed {
         name: (session as u64, number as u64),
-        version: unsigned(&row, 0),
-        record_first: RecordId(unsigned(&row, 1)),
-        repeated: repeated.into_iter().map(|place| place as u64).collect(),
-        unflushed_bytes: unsigned(&row, 2),
-    })
+        version: unsigned(row, 0),
+        record_first: RecordId(unsigned(row, 1)),
+        repeated: row.get::<_, Vec<i64>>(2).into_iter().map(|place| place as u64).collect(),
+        unflushed_bytes: unsigned(row, 3),
+    }
 }
 
 /// Remembers the digests of requests. Returns the places of those that are known. If another node
@@ -313,27 +341,16 @@ async fn repeated(
     Ok((0..).zip(requests).filter(|(_, request)| is_repeated(request)).map(|(at, _)| at).collect())
 }
 
-/// What the catalog says of an object that it has listed. If it has forgotten the object, its
-/// records are in shards, and all its requests count as stored before.
-async fn listed(
-    connection: &mut Connection,
-    [session, number, _]: [i64; 3],
-    requests: usize,
-) -> Result<Committed, CallError> {
-    let reading = "select coalesce(log_objects.version, 0), coalesce(record_first, 0), repeated,
-            unflushed_bytes, lost
+/// What the catalog says of an object that is settled. If it does not list it, its records may be
+/// in shards. Or another node has listed a later object before this one was written: then it is
+/// garbage. So its senders have to repeat their requests.
+async fn listed(connection: &mut Connection, object: [i64; 3]) -> Result<Committed, CallError> {
+    let reading = "select log_objects.version, record_first, repeated, unflushed_bytes, lost
         from head left join log_objects on session = $1 and number = $2";
-    let row = connection.one(reading, &[&session, &number]).await?;
-    if row.get(4) {
-        return Err(CallError::Refused(LOST.to_owned()));
+    let row = connection.one(reading, &[&object[0], &object[1]]).await?;
+    match (row.get(4), row.get::<_, Option<i64>>(0)) {
+        (true, _) => Err(CallError::Refused(LOST.to_owned())),
+        (false, None) => Err(CallError::Refused("this node was silent for too long".to_owned())),
+        (false, Some(_)) => Ok(committed(object, &row)),
     }
-    let repeated: Option<Vec<i64>> = row.get(2);
-    let repeated = repeated.unwrap_or_else(|| (0..requests as i64).collect());
-    Ok(Committed {
-        name: (session as u64, number as u64),
-        version: unsigned(&row, 0),
-        record_first: RecordId(unsigned(&row, 1)),
-        repeated: repeated.into_iter().map(|place| place as u64).collect(),
-        unflushed_bytes: unsigned(&row, 3),
-    })
 }

@@ -15,12 +15,11 @@ use super::log_object;
 use super::unflushed::{FlushRule, Flushable};
 use crate::catalog::{Catalog as _, Checkpoint, FlushCommit};
 use crate::compaction::{FlushError, FlushOutput, ShardNumbers as _};
-use crate::memtable::ImmutableMemtable;
+use crate::memtable::{ImmutableMemtable, LogObject};
 use crate::metrics::Step;
 use crate::store::StoreInner;
 use crate::store::cluster::Node;
 use crate::store::cluster::flush_note::{self, FlushNote};
-use crate::store::cluster::postgres::changes::LogObject;
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::SeqNo;
 
@@ -134,9 +133,10 @@ impl Node {
             return Ok(objects);
         }
         let mut failed = Vec::new();
-        for (object, read) in self.read_log_objects(&unread, Duration::MAX) {
+        self.learn_writers(&unread);
+        for (object, bytes) in self.fetch(&Vec::from_iter(&unread), Duration::MAX) {
             let at = objects.partition_point(|(other, _)| other.version < object.version);
-            match read {
+            match self.decode(object, bytes) {
                 Ok(batches) => objects[at].1 = Some(batches),
                 Err(reason) => failed.push((object, reason)),
             }
@@ -166,7 +166,9 @@ impl Node {
         let (objects, batches): (Vec<_>, Vec<_>) = objects.into_iter().unzip();
         let number = SeqNo(claim.number);
         let next_record = store.state.read().next_record;
-        let batches = batches.into_iter().flatten().flatten().collect();
+        let batches: Option<Vec<_>> = batches.into_iter().collect();
+        // The publication marks every object of the claim as flushed.
+        let batches = batches.expect("unread objects were given back").concat();
         // Shards are named by their first and last frame, so that no two have one name. Here the
         // claim, whose number is used once, takes the place of both.
         let frozen = ImmutableMemtable {

@@ -7,32 +7,25 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use chrono::DateTime;
-use futures::stream::{self, StreamExt as _};
-use object_store::ObjectStoreExt as _;
 use parking_lot::Mutex;
 
 use super::commit::Committed;
 use super::log_object;
-use super::unflushed::{Batches, FlushRule, Flushable, UnflushedLog};
+use super::read::PATIENCE;
+use super::unflushed::{FlushRule, Flushable, UnflushedLog};
 use crate::catalog::CatalogError;
-use crate::memtable::MemBatch;
+use crate::memtable::{MemBatch, StoreState};
 use crate::metrics::Step;
 use crate::model::{RecordId, UnixNanos};
 use crate::shard::ShardMeta;
 use crate::store::StoreInner;
 use crate::store::cluster::Node;
-use crate::store::cluster::postgres::changes::{Changes, LogObject};
+use crate::store::cluster::postgres::changes::Changes;
 use crate::store::cluster::postgres::database::CALL_TIMEOUT;
 
-/// Log objects that are read at once.
-const READS_AT_ONCE: usize = 16;
-/// How long a query waits for an answer of the catalog or of the object store. Later queries do not
-/// wait for the same one, until it answers again.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Enough for the node that wrote a log object to send it.
-const PEER_PATIENCE: Duration = Duration::from_millis(300);
+/// Every query node holds a log object with fewer records: that costs less than asking for them.
+const SHARED_RECORDS_MIN: u64 = 256;
 /// How often a node tries again to read an object.
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often a node looks for changes when no query does: tails show new records that fast.
@@ -50,8 +43,6 @@ pub(crate) struct Follower {
     own: Mutex<HashMap<(u64, u64), OwnObject>>,
     /// Whether the last round has failed.
     is_outdated: AtomicBool,
-    /// Whether the object store has left a read without an answer, and has answered none since.
-    is_store_slow: AtomicBool,
     /// The versions that snapshots may still read.
     read_versions: Mutex<Vec<Weak<u64>>>,
     /// Whether the next round reads the whole catalog.
@@ -179,7 +170,9 @@ impl Node {
         if self.follower.is_forgotten.swap(false, Ordering::AcqRel) {
             copy.version = 0;
         }
-        let Some(changes) = self.catalog.changes(copy.version, patience)? else { return Ok(()) };
+        let Some(mut changes) = self.catalog.changes(copy.version, patience)? else {
+            return Ok(());
+        };
         let since = store.shard_writer.clock.monotonic();
         if changes.is_whole {
             copy.log_objects = UnflushedLog::default();
@@ -192,14 +185,19 @@ impl Node {
             let own =
                 own.filter(|own| own.version == object.version && own.first == object.record_first);
             let batches = own.map(|own| Ok(log_object::join(own.batches)));
-            copy.log_objects.insert(object.clone(), since, batches);
+            let summaries = changes.batches.remove(&object.version).unwrap_or_default();
+            let is_shared =
+                object.records >= SHARED_RECORDS_MIN.min(self.settings.distributed_rows_min);
+            let summaries = if is_shared { summaries } else { Vec::new() };
+            copy.log_objects.insert(object.clone(), summaries, since, batches);
         }
         self.backlog.lock().bytes = copy.log_objects.bytes();
         if self.settings.roles.query {
-            let unread = copy.log_objects.keep_newest(store.settings.memtable_bytes_max as u64);
-            let is_slow = self.follower.is_store_slow.load(Ordering::Acquire);
-            let patience = if is_slow { PEER_PATIENCE } else { PATIENCE };
-            copy.log_objects.set_batches(self.read_log_objects(&unread, patience));
+            changes.query_nodes.take().into_iter().for_each(|nodes| self.set_query_nodes(nodes));
+            self.learn_writers(&changes.log_objects);
+            let bytes_max = store.settings.memtable_bytes_max as u64;
+            let unread = copy.log_objects.keep_newest(bytes_max, &self.query_nodes.all());
+            copy.log_objects.set_batches(self.read_for_queries(&unread, self.patience()));
         }
         self.install(store, copy, changes);
         Ok(())
@@ -209,24 +207,25 @@ impl Node {
     pub(crate) fn run_reread_loop(&self, store: &StoreInner) {
         while !store.is_closing() {
             store.closed_within(RETRY_AFTER);
-            if self.follower.is_store_slow.load(Ordering::Acquire) && self.store_answers() {
-                self.follower.is_store_slow.store(false, Ordering::Release);
+            if self.is_store_slow.load(Ordering::Acquire) && self.store_answers() {
+                self.is_store_slow.store(false, Ordering::Release);
             }
             // The journal also shows that another catalog has taken over from this one.
             if let Err(error) = self.journal.verify(self.settings.lease() / 2) {
                 tracing::debug!(%error, "the catalog is not compared with the journal yet");
                 store.metrics.count_failure(Step::Journal);
             }
+            self.decoded.drop_unused();
             let unread = self.follower.copy.lock().log_objects.unread();
             if !unread.is_empty() {
-                let read = self.read_log_objects(&unread, Duration::MAX);
+                let read = self.read_for_queries(&unread, Duration::MAX);
                 if read.iter().any(|(_, batches)| batches.is_err()) {
                     store.metrics.count_failure(Step::CatchUp);
                 }
                 let mut copy = self.follower.copy.lock();
                 copy.log_objects.set_batches(read);
                 let mut state = store.state.write();
-                copy.log_objects.install(&mut state);
+                self.install_log(&copy, &mut state);
                 store.measure(&state);
             }
             if let Err(error) = store.shard_writer.id_index.open_remaining() {
@@ -236,42 +235,10 @@ impl Node {
         }
     }
 
-    /// Reads and decodes log objects. It gives up when none has arrived for `patience`.
-    pub(super) fn read_log_objects<'a>(
-        &self,
-        objects: &'a [LogObject],
-        patience: Duration,
-    ) -> Vec<(&'a LogObject, Batches)> {
-        if let Err(error) = self.peers.learn(&self.catalog, objects.iter().map(|one| one.session)) {
-            tracing::debug!(%error, "the addresses of other nodes are unknown");
-        }
-        let reads = objects.iter().map(async |one| (one, self.read(one.session, one.number).await));
-        let (mut reads, mut read) =
-            (stream::iter(reads).buffer_unordered(READS_AT_ONCE), Vec::new());
-        self.network.wait(async {
-            while let Ok(Some(next)) = tokio::time::timeout(patience, reads.next()).await {
-                read.push(next);
-            }
-        });
-        if read.len() < objects.len() {
-            self.follower.is_store_slow.store(true, Ordering::Release);
-        }
-        let decoded = read.into_iter().map(|(object, bytes)| {
-            let bytes = bytes.map_err(|error| error.to_string());
-            (
-                object,
-                bytes.and_then(|bytes| self.decoders.decode(bytes, object)).map(log_object::join),
-            )
-        });
-        decoded.collect()
-    }
-
-    /// Reads a log object from the node that wrote it, or else from the object store.
-    async fn read(&self, session: u64, number: u64) -> Result<Bytes, object_store::Error> {
-        match self.peers.ask(session, number).await {
-            Some(object) => Ok(object),
-            None => self.objects.get(&log_object::path(session, number)).await?.bytes().await,
-        }
+    /// Makes the records of the log visible to the queries of all nodes.
+    fn install_log(&self, copy: &CatalogCopy, state: &mut StoreState) {
+        self.decoded.hold(copy.log_objects.held(), self.query_nodes.all().len() > 1);
+        copy.log_objects.install(state);
     }
 
     /// Makes a new state of the catalog visible to queries: all of it at once.
@@ -305,17 +272,16 @@ impl Node {
             }
             state.next_record = changes.next_record;
             state.catalog_version = version;
-            copy.log_objects.install(&mut state);
+            self.install_log(copy, &mut state);
             store.measure(&state);
         }
         // After the shards, because merges drop flushes that belong to no shard.
-        let (began, may_read) =
-            (Instant::now(), !self.follower.is_store_slow.load(Ordering::Acquire));
+        let (began, may_read) = (Instant::now(), !self.is_store_slow.load(Ordering::Acquire));
         let id_index = &store.shard_writer.id_index;
         let is_read =
             id_index.follow(changes.is_whole, &changes.runs, &changes.removed_runs, may_read);
         if !is_read && began.elapsed() >= PATIENCE {
-            self.follower.is_store_slow.store(true, Ordering::Release);
+            self.is_store_slow.store(true, Ordering::Release);
         }
         changes.removed_shards.iter().for_each(|path| store.cache.close(path));
         store.accepted.send_if_modified(|next| {

@@ -18,9 +18,8 @@ use object_store::path::Path;
 use parking_lot::Mutex;
 
 use crate::layout::SYSTEM_DIR;
-use crate::memtable::MemBatch;
+use crate::memtable::{LogObject, MemBatch};
 use crate::model::RecordId;
-use crate::store::cluster::postgres::changes::LogObject;
 use crate::wal::{Frame, FrameReadResult, SeqNo, SharedDecoder};
 
 const MAGIC: &[u8; 8] = b"NDLOBJ01";

@@ -3,9 +3,12 @@
 
 mod claim;
 pub(super) mod commit;
+pub(super) mod decoded;
 mod flush;
 pub(super) mod follow;
 pub(crate) mod log_object;
 pub(super) mod peers;
+mod read;
 mod unflushed;
 pub(crate) mod unlisted;
+mod write;

@@ -1,16 +1,18 @@
 //! Lists the log objects that are in no shard, and decides which of them a node keeps in memory.
 //!
-//! A query node keeps the newest that fit its memory, and its answers say that they lack the
-//! others. An index node reads only what it has claimed.
+//! Each object has one *holder* among the query nodes. A node keeps the newest of its objects that
+//! fit its memory, and all answers say that they lack the others. An index node reads only what it has claimed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::log_object;
-use crate::memtable::{DataGap, MemBatch, StoreState};
+use crate::memtable::{BatchSummary, DataGap, LogBatch, LogObject, MemBatch, StoreState};
 use crate::model::RecordId;
-use crate::store::cluster::postgres::changes::LogObject;
+use crate::store::cluster::query_nodes::{QueryNode, holder_of};
+
+pub(super) const SILENT_STORE: &str = "the object store does not answer";
 
 /// The records of a log object, or why they cannot be read.
 pub(super) type Batches = Result<Vec<Arc<MemBatch>>, String>;
@@ -26,6 +28,9 @@ struct Entry {
     since: Duration,
     /// None if the node does not keep its records.
     batches: Option<Batches>,
+    /// What is in it. Empty if every query node holds it.
+    listed: Vec<Arc<LogBatch>>,
+    is_held_by_other: bool,
     /// If a flush could not read it, when the next may try.
     retry_at: Option<Duration>,
 }
@@ -43,8 +48,18 @@ pub(super) struct FlushRule {
 }
 
 impl UnflushedLog {
-    pub(super) fn insert(&mut self, object: LogObject, since: Duration, batches: Option<Batches>) {
-        self.0.insert(object.version, Entry { object, since, batches, retry_at: None });
+    pub(super) fn insert(
+        &mut self,
+        object: LogObject,
+        summaries: Vec<BatchSummary>,
+        since: Duration,
+        batches: Option<Batches>,
+    ) {
+        let listed = |summary| Arc::new(LogBatch { object: object.clone(), summary });
+        let listed = summaries.into_iter().map(listed).collect();
+        let entry =
+            Entry { object, since, batches, listed, is_held_by_other: false, retry_at: None };
+        self.0.insert(entry.object.version, entry);
     }
 
     pub(super) fn remove(&mut self, version: u64) {
@@ -56,21 +71,37 @@ impl UnflushedLog {
         self.0.values().map(|entry| entry.object.memory).sum()
     }
 
-    /// Keeps the newest objects that fit into some bytes, and at least one. Returns those of them
-    /// that have to be read.
-    pub(super) fn keep_newest(&mut self, bytes_max: u64) -> Vec<LogObject> {
-        let (mut bytes, mut unread) = (0, Vec::new());
+    /// Gives each of the query nodes its newest objects that fit into some bytes, and at least one.
+    /// The first node is this one. Returns those of its objects that have to be read.
+    pub(super) fn keep_newest(&mut self, bytes_max: u64, nodes: &[QueryNode]) -> Vec<LogObject> {
+        let (mut held, mut held_by_all) = (vec![0; nodes.len().max(1)], 0);
+        let (mut room, mut unread) = (bytes_max.saturating_mul(held.len() as u64), Vec::new());
         for entry in self.0.values_mut().rev() {
-            let is_first = bytes == 0;
-            bytes += entry.object.memory;
-            if bytes > bytes_max && !is_first {
+            let (mut holder, mut fits) = (0, false);
+            // A long backlog is not hashed again in each round.
+            if room > 0 {
+                let is_shared = !entry.listed.is_empty();
+                holder = if is_shared { holder_of(&entry.object, nodes.iter()) } else { 0 };
+                let before = held_by_all + held[holder];
+                fits = before == 0 || before + entry.object.memory <= bytes_max;
+                *(if is_shared { &mut held[holder] } else { &mut held_by_all }) +=
+                    entry.object.memory;
+                room = room.saturating_sub(entry.object.memory);
+            }
+            entry.is_held_by_other = fits && holder > 0;
+            if !fits || holder > 0 {
                 entry.batches = None;
             } else if entry.batches.is_none() {
-                entry.batches = Some(Err("the object store does not answer".to_owned()));
+                entry.batches = Some(Err(SILENT_STORE.to_owned()));
                 unread.push(entry.object.clone());
             }
         }
         unread
+    }
+
+    /// The objects that this node has in memory.
+    pub(super) fn held(&self) -> impl Iterator<Item = (&LogObject, &Vec<Arc<MemBatch>>)> {
+        self.0.values().filter_map(|it| Some((&it.object, it.batches.as_ref()?.as_ref().ok()?)))
     }
 
     /// The kept objects that could not be read.
@@ -133,7 +164,8 @@ impl UnflushedLog {
     pub(super) fn install(&self, state: &mut StoreState) {
         let (mut batches, mut gaps, mut waiting) = (Vec::new(), Vec::new(), 0);
         state.first_unread = None;
-        for Entry { object, batches: own, .. } in self.0.values() {
+        state.held_by_others.clear();
+        for Entry { object, batches: own, listed, is_held_by_other, .. } in self.0.values() {
             match own {
                 Some(Ok(own)) => {
                     batches.extend(own.iter().cloned());
@@ -142,6 +174,11 @@ impl UnflushedLog {
                 Some(Err(reason)) => {
                     let path = log_object::path(object.session, object.number);
                     gaps.push(format!("{path} cannot be read: {reason}"));
+                }
+                None if *is_held_by_other => {
+                    state.held_by_others.extend(listed.iter().cloned());
+                    state.first_unread.get_or_insert(object.record_first);
+                    continue;
                 }
                 None => waiting += object.records,
             }
@@ -152,7 +189,7 @@ impl UnflushedLog {
         gaps.extend((waiting > 0).then(|| {
             format!(
                 "{waiting} records wait for an index node, and are not searched until then: they \
-                 exceed storage.memtable_bytes_max of this node"
+                 exceed storage.memtable_bytes_max of the query nodes"
             )
         }));
         state.accepted.current = batches;
@@ -164,6 +201,7 @@ impl UnflushedLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::{Signal, Tenant, UnixNanos};
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -181,7 +219,10 @@ mod tests {
                 memory: 100,
                 repeated: Vec::new(),
             };
-            log.insert(object, SECOND * version as u32, None);
+            let (tenant, signal, time) = (Tenant::default(), Signal::Logs, UnixNanos(version));
+            let summary =
+                BatchSummary { tenant, signal, time_min: time, time_max: time, bytes: 100 };
+            log.insert(object, vec![summary], SECOND * version as u32, None);
         }
         log
     }
@@ -190,7 +231,7 @@ mod tests {
     fn a_node_keeps_the_newest_objects_and_says_what_it_lacks() {
         let (mut log, mut state) = (log(), StoreState::default());
         let mut keep = |bytes_max| {
-            let unread = log.keep_newest(bytes_max);
+            let unread = log.keep_newest(bytes_max, &[]);
             log.set_batches(unread.iter().map(|object| (object, Ok(Vec::new()))).collect());
             log.install(&mut state);
             let lacking = state.unreadable.first().map(|gap| gap.reason[..2].to_owned());
@@ -199,6 +240,23 @@ mod tests {
         assert_eq!(keep(250), (vec![5, 4], Some("30".to_owned()), Some(RecordId(10))));
         assert_eq!(keep(1), (vec![], Some("40".to_owned()), Some(RecordId(10))));
         assert_eq!(keep(500), (vec![4, 3, 2, 1], None, None));
+    }
+
+    #[test]
+    fn each_object_has_one_holder_and_the_memory_of_all_nodes_counts() {
+        let view = |sessions: [u64; 2], bytes_max| {
+            let (mut log, mut state) = (log(), StoreState::default());
+            let own = log.keep_newest(bytes_max, &sessions.map(QueryNode::of_session));
+            log.set_batches(own.iter().map(|object| (object, Ok(Vec::new()))).collect());
+            log.install(&mut state);
+            let others = state.held_by_others.iter().rev().map(|batch| batch.object.version);
+            let own = Vec::from_iter(own.iter().map(|object| object.version));
+            (own, others.collect::<Vec<_>>(), state.unreadable.is_empty())
+        };
+        let ((own, others, is_complete), other_view) = (view([7, 8], 400), view([8, 7], 400));
+        assert!(is_complete && own.len() + others.len() == 5, "{own:?} {others:?}");
+        assert_eq!(other_view, (others, own, true));
+        assert_eq!(view([7, 1], 400), (vec![], vec![5, 4, 3, 2], false), "the writer holds them");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Decides about log objects that are in the object store and not in the catalog.
 //!
-//! An ingest node writes its objects one after the other, and the catalog notes up to which number
+//! An ingest node lists its objects one after the other, and the catalog notes up to which number
 //! they are *settled*: listed, or refused to their senders. An unlisted object up to that number
 //! is garbage. One above it is *in doubt*: its node died before the commit, or it was acknowledged
 //! and the catalog lost the commit. Such an object is listed, because deleting it could lose
@@ -151,7 +151,8 @@ impl PostgresCatalog {
             if !commit::settle(connection, name[0], name[1]).await? {
                 return Ok(0);
             }
-            let repeated = commit::list(connection, name, &requests).await?.repeated;
+            let listing = commit::listing(connection, name, &requests, None).await?;
+            let repeated = commit::commit_listing(connection, name, listing).await?.repeated;
             let new = (0..).zip(&requests).filter(|(place, _)| !repeated.contains(place));
             Ok(new.map(|(_, request)| request.records).sum())
         })

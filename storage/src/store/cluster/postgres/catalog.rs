@@ -8,18 +8,18 @@ use std::time::Duration;
 use tokio_postgres::Row;
 
 use super::address::CatalogAddress;
-use super::database::{CallError, Connection, Database, Head};
+use super::database::{CallError, Connection, Database, Head, Statement};
 use super::history::CommitId;
-use super::{history, schema};
+use super::{history, schema, shards};
 use crate::catalog::{
     Catalog, CatalogError, Deletion, FlushCommit, Tombstone, column_of, column_text,
 };
 use crate::compaction::{ShardName, ShardNumbers};
 use crate::id_index::{RunRegistry, RunSize};
 use crate::layout::ID_INDEX_DIR;
-use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
+use crate::model::{IdTerm, RecordId, Tenant};
 use crate::retention::Retention;
-use crate::shard::{ColumnType, FlushIdSet, FooterRegion, ShardMeta};
+use crate::shard::{ColumnType, ShardMeta};
 use crate::store::cluster::flush_note;
 use crate::store::cluster::metrics::ClusterMetrics;
 use crate::store::cluster::network::Network;
@@ -34,13 +34,6 @@ pub(crate) const NEXT_VERSION: &str = "update head set version = version + 1 ret
 pub(crate) const LOST: &str = "it lacks transactions that were committed, perhaps after a failover \
     or a restore, or a copy is filling it: unless `needle migrate` or `needle restore` is running, \
     run `needle repair` with --store and --catalog";
-
-const INSERT_SHARD: &str = "insert into shards values
-    ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)";
-/// The shards that were added after a version and are still there.
-pub(crate) const SELECT_SHARDS: &str = "select path, id, tenant, signal, time_min, time_max,
-    record_min, record_max, rows, bytes, format, footer_offset, footer_crc32, flush_ids
-    from shards where added > $1 and removed is null order by time_max";
 
 /// The catalog, as one session of a node uses it.
 #[derive(Debug)]
@@ -171,8 +164,8 @@ impl PostgresCatalog {
     /// Lists a shard that is in the object store and in no table.
     pub(crate) fn relist(&self, shard: &ShardMeta) -> Result<(), CatalogError> {
         self.transaction(async |connection| {
-            let version: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
-            insert_shard(connection, shard, version).await
+            let inserting = shards::insert(std::slice::from_ref(shard));
+            connection.commit_with(&[Statement::new(NEXT_VERSION), inserting]).await.map(drop)
         })
     }
 
@@ -217,9 +210,7 @@ impl PostgresCatalog {
 
 impl Catalog for PostgresCatalog {
     fn shards(&self) -> Result<Vec<ShardMeta>, CatalogError> {
-        self.transaction(async |connection| {
-            connection.query(SELECT_SHARDS, &[&0_i64]).await?.iter().map(shard).collect()
-        })
+        self.snapshot(async |connection| shards::added_after(connection, 0).await)
     }
 
     /// Publishes the shards of a claim. If another node has taken the claim over, nothing changes.
@@ -229,14 +220,10 @@ impl Catalog for PostgresCatalog {
         drafts.extend(publication.shards.iter().map(|shard| shard.path.clone()));
         drafts.extend(publication.id_run.map(|run| run_prefix(run.run)));
         self.publishing(&drafts, async |connection| {
-            let version = end_claim(connection, claim).await?;
-            for shard in &publication.shards {
-                insert_shard(connection, shard, version).await?;
-            }
-            match &publication.id_run {
-                Some(run) => insert_run(connection, run, version).await,
-                None => Ok(()),
-            }
+            let mut last =
+                vec![end_claim(connection, claim).await?, shards::insert(&publication.shards)];
+            last.extend(publication.id_run.as_ref().map(insert_run));
+            connection.commit_with(&last).await.map(drop)
         })
     }
 
@@ -245,7 +232,7 @@ impl Catalog for PostgresCatalog {
         written: Option<&ShardMeta>,
         replaced: &[&ShardMeta],
     ) -> Result<(), CatalogError> {
-        let paths: Vec<&str> = replaced.iter().map(|shard| shard.path.as_str()).collect();
+        let paths: Vec<String> = replaced.iter().map(|shard| shard.path.clone()).collect();
         let drafts = Vec::from_iter(written.map(|shard| shard.path.clone()));
         self.publishing(&drafts, async |connection| {
             let locking = "select path from shards where path = any($1) and removed is null
@@ -255,13 +242,14 @@ impl Catalog for PostgresCatalog {
                     "another node has replaced the same shards".to_owned(),
                 ));
             }
-            let version: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
-            let removing = "update shards set removed = $1 where path = any($2)";
-            connection.query(removing, &[&version, &paths]).await?;
-            if let Some(shard) = written {
-                insert_shard(connection, shard, version).await?;
-            }
-            Ok(())
+            let removing =
+                "update shards set removed = (select version from head) where path = any($1)";
+            let last = [
+                Statement::new(NEXT_VERSION),
+                Statement::new(removing).with(paths),
+                shards::insert(written.map_or(&[], std::slice::from_ref)),
+            ];
+            connection.commit_with(&last).await.map(drop)
         })
     }
 
@@ -385,18 +373,19 @@ impl RunRegistry for PostgresCatalog {
         let replaced: Vec<i64> = replaced.iter().map(|run| *run as i64).collect();
         let drafts = Vec::from_iter(written.map(|run| run_prefix(run.run)));
         let done = self.publishing(&drafts, async |connection| {
-            let version: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
-            let removing = "update id_runs set removed = $1 where run = any($2) and removed is null
-                returning run";
-            if connection.query(removing, &[&version, &replaced]).await?.len() < replaced.len() {
+            let locking = "select run from id_runs where run = any($1) and removed is null
+                order by run for update";
+            if connection.query(locking, &[&replaced]).await?.len() < replaced.len() {
                 return Err(CallError::Refused(
                     "another node has merged the same runs of the id index".to_owned(),
                 ));
             }
-            match written {
-                Some(run) => insert_run(connection, run, version).await,
-                None => Ok(()),
-            }
+            let removing =
+                "update id_runs set removed = (select version from head) where run = any($1)";
+            let mut last =
+                vec![Statement::new(NEXT_VERSION), Statement::new(removing).with(replaced)];
+            last.extend(written.map(insert_run));
+            connection.commit_with(&last).await.map(drop)
         });
         done.map_err(|error| error.to_string())
     }
@@ -413,9 +402,9 @@ pub(crate) async fn is_open(connection: &mut Connection, session: i64) -> Result
     Ok(!connection.query(open, &[&session]).await?.is_empty())
 }
 
-/// Marks the log objects of a claim as flushed, in the transaction that adds their shards. Returns
-/// the version of the transaction.
-async fn end_claim(connection: &mut Connection, claim: i64) -> Result<i64, CallError> {
+/// Ends a claim in the transaction that adds its shards. Returns the statement that raises the
+/// version and marks its log objects as flushed.
+async fn end_claim(connection: &mut Connection, claim: i64) -> Result<Statement, CallError> {
     let locking = "select version from log_objects where claim = $1 and flushed is null
         order by version for update";
     let held = connection.query(locking, &[&claim]).await?.len() as u64;
@@ -426,55 +415,23 @@ async fn end_claim(connection: &mut Connection, claim: i64) -> Result<i64, CallE
             "claim {claim} expired, and another node flushes its records"
         )));
     }
-    let version: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
-    let flushing = "with flushed as (
-            update log_objects set flushed = $1 where claim = $2 and flushed is null
-            returning memory)
-        update head set unflushed_bytes =
-            unflushed_bytes - (select coalesce(sum(memory), 0)::bigint from flushed)";
-    connection.query(flushing, &[&version, &claim]).await?;
-    Ok(version)
+    let flushing = "with next as (
+            update head set version = version + 1, unflushed_bytes = unflushed_bytes -
+                (select coalesce(sum(memory), 0)::bigint from log_objects
+                    where claim = $1 and flushed is null)
+            returning version)
+        update log_objects set flushed = (select version from next)
+        where claim = $1 and flushed is null";
+    Ok(Statement::new(flushing).with(claim))
 }
 
-pub(crate) async fn insert_shard(
-    connection: &mut Connection,
-    shard: &ShardMeta,
-    version: i64,
-) -> Result<(), CallError> {
-    connection
-        .query(
-            INSERT_SHARD,
-            &[
-                &shard.path,
-                &shard.id,
-                &shard.tenant.as_str(),
-                &shard.signal.as_str(),
-                &shard.time_min.saturating_i64(),
-                &shard.time_max.saturating_i64(),
-                &(shard.record_min.0 as i64),
-                &(shard.record_max.0 as i64),
-                &(shard.rows as i64),
-                &(shard.bytes as i64),
-                &(shard.format as i32),
-                &(shard.footer.offset as i64),
-                &i64::from(shard.footer.crc32),
-                &shard.flush_ids.to_string(),
-                &version,
-            ],
-        )
-        .await
-        .map(drop)
-}
-
-pub(crate) async fn insert_run(
-    connection: &mut Connection,
-    run: &RunSize,
-    version: i64,
-) -> Result<(), CallError> {
-    let adding = "insert into id_runs values ($1, $2, $3, $4, $5)";
-    let (number, bytes) = (run.run as i64, run.bytes as i64);
-    let (pieces, piece_bytes) = (run.pieces as i32, run.piece_bytes as i64);
-    connection.query(adding, &[&number, &bytes, &pieces, &piece_bytes, &version]).await.map(drop)
+/// Lists a run at the version that this transaction has given to `head`.
+pub(crate) fn insert_run(run: &RunSize) -> Statement {
+    Statement::new("insert into id_runs select $1, $2, $3, $4, version from head")
+        .with(run.run as i64)
+        .with(run.bytes as i64)
+        .with(run.pieces as i32)
+        .with(run.piece_bytes as i64)
 }
 
 /// Tells every node that the tombstones have changed.
@@ -497,42 +454,9 @@ fn tombstone(row: &Row) -> Result<Tombstone, CallError> {
     })
 }
 
-fn tenant(row: &Row, column: usize) -> Result<Tenant, CallError> {
+pub(super) fn tenant(row: &Row, column: usize) -> Result<Tenant, CallError> {
     Tenant::new(row.get(column))
         .map_err(|error| CallError::Refused(format!("it names an impossible tenant: {error}")))
-}
-
-/// A shard from the columns of [`SELECT_SHARDS`].
-pub(crate) fn shard(row: &Row) -> Result<ShardMeta, CallError> {
-    let signal: &str = row.get(3);
-    let damaged = |what: String| CallError::Refused(format!("a shard has {what}"));
-    // A column saturates in the year 2262; later times sort after everything else.
-    let time_max = match row.get(5) {
-        i64::MAX => UnixNanos::MAX,
-        nanos => UnixNanos::from_column(nanos),
-    };
-    Ok(ShardMeta {
-        path: row.get(0),
-        offset: 0,
-        id: row.get(1),
-        tenant: tenant(row, 2)?,
-        signal: Signal::ALL
-            .into_iter()
-            .find(|known| known.as_str() == signal)
-            .ok_or_else(|| damaged(format!("the unknown signal {signal:?}")))?,
-        time_min: UnixNanos::from_column(row.get(4)),
-        time_max,
-        record_min: RecordId(unsigned(row, 6)),
-        record_max: RecordId(unsigned(row, 7)),
-        rows: unsigned(row, 8),
-        bytes: unsigned(row, 9),
-        format: row.get::<_, i32>(10) as u32,
-        footer: FooterRegion { offset: unsigned(row, 11), crc32: unsigned(row, 12) as u32 },
-        flush_ids: row
-            .get::<_, &str>(13)
-            .parse::<FlushIdSet>()
-            .map_err(|error| damaged(error.to_string()))?,
-    })
 }
 
 pub(crate) fn unsigned(row: &Row, column: usize) -> u64 {

@@ -1,32 +1,20 @@
 //! Reads what changed in the catalog since a version.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::{LOST, PostgresCatalog, SELECT_SHARDS, shard, tombstones, unsigned};
+use super::catalog::{LOST, PostgresCatalog, tombstones, unsigned};
 use super::database::{CallError, Connection};
 use super::history::CommitId;
+use super::shards;
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
+use crate::memtable::{BatchSummary, LogObject};
 use crate::model::RecordId;
 use crate::shard::ShardMeta;
-
-/// Requests of senders that an ingest node wrote as one object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LogObject {
-    pub(crate) version: u64,
-    pub(crate) session: u64,
-    pub(crate) number: u64,
-    pub(crate) bytes: u64,
-    pub(crate) record_first: RecordId,
-    pub(crate) records: u64,
-    /// Memory that its records take on a node.
-    pub(crate) memory: u64,
-    /// Requests in it that were stored before, by their place.
-    pub(crate) repeated: Vec<u64>,
-}
+use crate::store::cluster::query_nodes::{self, QueryNode};
 
 /// The state of the catalog, as the difference to an earlier version. The journal stores it as
 /// JSON.
@@ -48,6 +36,12 @@ pub(crate) struct Changes {
     pub(crate) is_whole: bool,
     /// New log objects that are not in shards.
     pub(crate) log_objects: Vec<LogObject>,
+    /// What is in them, by their version, as far as the catalog knows.
+    #[serde(skip)]
+    pub(crate) batches: HashMap<u64, Vec<BatchSummary>>,
+    /// If there are new log objects, the nodes that hold them.
+    #[serde(skip)]
+    pub(crate) query_nodes: Option<Vec<QueryNode>>,
     /// The versions of log objects that are in shards now.
     pub(crate) flushed: Vec<u64>,
     pub(crate) shards: Vec<ShardMeta>,
@@ -130,24 +124,8 @@ pub(crate) async fn read(connection: &mut Connection, since: u64) -> Result<Chan
         is_whole,
         ..Changes::default()
     };
-    let unflushed = "select version, session, number, record_first, repeated, bytes, records,
-            memory
-        from log_objects where version > $1 and flushed is null order by version";
-    for row in connection.query(unflushed, &[&known]).await? {
-        changes.log_objects.push(LogObject {
-            version: unsigned(&row, 0),
-            session: unsigned(&row, 1),
-            number: unsigned(&row, 2),
-            record_first: RecordId(unsigned(&row, 3)),
-            bytes: unsigned(&row, 5),
-            records: unsigned(&row, 6),
-            memory: unsigned(&row, 7),
-            repeated: row.get::<_, Vec<i64>>(4).into_iter().map(|place| place as u64).collect(),
-        });
-    }
-    for row in connection.query(SELECT_SHARDS, &[&known]).await? {
-        changes.shards.push(shard(&row)?);
-    }
+    read_log(connection, known, &mut changes).await?;
+    changes.shards = shards::added_after(connection, known).await?;
     let runs = "select run, bytes, pieces, piece_bytes from id_runs
         where added > $1 and removed is null order by run";
     for row in connection.query(runs, &[&known]).await? {
@@ -173,4 +151,34 @@ pub(crate) async fn read(connection: &mut Connection, since: u64) -> Result<Chan
         changes.tombstones = Some(tombstones(connection).await?);
     }
     Ok(changes)
+}
+
+/// Adds the unflushed log objects that were listed after a version.
+async fn read_log(
+    connection: &mut Connection,
+    known: i64,
+    changes: &mut Changes,
+) -> Result<(), CallError> {
+    let unflushed = "select version, session, number, record_first, repeated, bytes, records,
+            memory, batches
+        from log_objects where version > $1 and flushed is null order by version";
+    for row in connection.query(unflushed, &[&known]).await? {
+        let version = unsigned(&row, 0);
+        changes.log_objects.push(LogObject {
+            version,
+            session: unsigned(&row, 1),
+            number: unsigned(&row, 2),
+            record_first: RecordId(unsigned(&row, 3)),
+            bytes: unsigned(&row, 5),
+            records: unsigned(&row, 6),
+            memory: unsigned(&row, 7),
+            repeated: row.get::<_, Vec<i64>>(4).into_iter().map(|place| place as u64).collect(),
+        });
+        let batches = row.get::<_, Option<&str>>(8).and_then(|it| serde_json::from_str(it).ok());
+        changes.batches.extend(batches.map(|batches| (version, batches)));
+    }
+    if !changes.log_objects.is_empty() {
+        changes.query_nodes = Some(query_nodes::read(connection).await?);
+    }
+    Ok(())
 }

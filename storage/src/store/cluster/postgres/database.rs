@@ -3,11 +3,14 @@
 //! closed, which rolls the transaction back.
 
 use std::fmt;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::{join, try_join_all};
 use tokio::sync::Semaphore;
+use tokio::time::error::Elapsed;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Row, SimpleQueryMessage};
 
@@ -103,6 +106,8 @@ pub(crate) struct Database {
     for_clients: Semaphore,
     /// Whether the last call that ended had no answer.
     is_silent: AtomicBool,
+    /// How many pages of long results have arrived.
+    pages: Arc<AtomicU64>,
     metrics: ClusterMetrics,
 }
 
@@ -116,11 +121,55 @@ impl fmt::Debug for Database {
 pub(crate) struct Connection {
     pooled: Pooled,
     metrics: ClusterMetrics,
+    pages: Arc<AtomicU64>,
+    /// The state at the commit, once the transaction has ended.
+    committed: Option<Head>,
+}
+
+/// A statement with its parameters, to be sent later.
+pub(crate) struct Statement {
+    sql: &'static str,
+    parameters: Vec<Box<dyn Parameter>>,
+}
+
+impl Statement {
+    pub(crate) fn new(sql: &'static str) -> Statement {
+        Statement { sql, parameters: Vec::new() }
+    }
+
+    /// Adds the next parameter.
+    pub(crate) fn with(mut self, parameter: impl Parameter + 'static) -> Statement {
+        self.parameters.push(Box::new(parameter));
+        self
+    }
 }
 
 impl Connection {
+    pub(crate) async fn execute(&self, statement: &Statement) -> Result<Vec<Row>, CallError> {
+        let parameters: Vec<_> = statement.parameters.iter().map(AsRef::as_ref).collect();
+        self.query(statement.sql, &parameters).await
+    }
+
+    /// Sends the last statements of the transaction together with its commit, so that the rows
+    /// which they lock wait for no round trip. After an error the server skips the rest. Returns the
+    /// rows of the last statement.
+    pub(crate) async fn commit_with(&mut self, last: &[Statement]) -> Result<Vec<Row>, CallError> {
+        // Requests are sent in the order in which their futures are first polled
+        // (<https://docs.rs/tokio-postgres/0.7/tokio_postgres/#pipelining>).
+        let statements = try_join_all(last.iter().map(|statement| self.execute(statement)));
+        let (rows, head) = join(statements, self.head_between("", &[], "commit")).await;
+        let rows = rows?.pop().unwrap_or_default();
+        self.committed = Some(head?.0);
+        Ok(rows)
+    }
+
+    /// Reads the next rows of a cursor. A transaction has no timeout while pages arrive.
+    pub(crate) async fn page(&self, fetch: &'static str) -> Result<Vec<Row>, CallError> {
+        self.query(fetch, &[]).await.inspect(|_| _ = self.pages.fetch_add(1, Ordering::Relaxed))
+    }
+
     pub(crate) async fn query(
-        &mut self,
+        &self,
         sql: &'static str,
         parameters: &[&dyn Parameter],
     ) -> Result<Vec<Row>, CallError> {
@@ -153,7 +202,7 @@ impl Connection {
     /// Reads the head between two lists of statements, in one round trip. Returns also whether the
     /// catalog lacks one of these commits.
     async fn head_between(
-        &mut self,
+        &self,
         before: &str,
         commits: &[CommitId],
         after: &str,
@@ -197,6 +246,7 @@ impl Database {
             seen: SeenCommits::default(),
             for_clients: Semaphore::new(connections_max.div_ceil(2)),
             is_silent: AtomicBool::new(false),
+            pages: Arc::default(),
             metrics,
         }
     }
@@ -251,7 +301,16 @@ impl Database {
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
-        self.wait(CALL_TIMEOUT, self.run(BEGIN_SNAPSHOT, work))
+        self.finish(CALL_TIMEOUT, async {
+            let mut call = pin!(self.run(BEGIN_SNAPSHOT, work));
+            loop {
+                let pages = self.pages.load(Ordering::Relaxed);
+                let called = tokio::time::timeout(CALL_TIMEOUT, &mut call).await;
+                if called.is_ok() || self.pages.load(Ordering::Relaxed) == pages {
+                    return called;
+                }
+            }
+        })
     }
 
     /// Runs a transaction that does not rely on the tables of this version.
@@ -285,7 +344,10 @@ impl Database {
         let seen = self.seen.list();
         let (mut connection, begun) = self.begin(&format!("{begin}; {SETTINGS}"), &seen).await?;
         let result = work(&mut connection).await?;
-        let (ended, _) = connection.head_between("", &[], "commit").await?;
+        let ended = match connection.committed {
+            Some(head) => head,
+            None => connection.head_between("", &[], "commit").await?.0,
+        };
         self.end(connection, &seen, Head { is_lost: begun.is_lost, ..ended });
         Ok(result)
     }
@@ -326,7 +388,8 @@ impl Database {
 
     async fn connection(&self) -> Result<Connection, CallError> {
         let pooled = self.pool.take().await.map_err(CallError::Connect)?;
-        Ok(Connection { pooled, metrics: self.metrics.clone() })
+        let (metrics, pages) = (self.metrics.clone(), self.pages.clone());
+        Ok(Connection { pooled, metrics, pages, committed: None })
     }
 
     fn wait<T>(
@@ -334,7 +397,15 @@ impl Database {
         timeout: Duration,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
-        let called = self.network.wait(async { tokio::time::timeout(timeout, call).await });
+        self.finish(timeout, async { tokio::time::timeout(timeout, call).await })
+    }
+
+    fn finish<T>(
+        &self,
+        timeout: Duration,
+        call: impl Future<Output = Result<Result<T, CallError>, Elapsed>>,
+    ) -> Result<T, CallError> {
+        let called = self.network.wait(call);
         self.is_silent.store(called.is_err(), Ordering::Relaxed);
         let called = called.unwrap_or_else(|_| {
             // The other connections lead to the same server.

@@ -10,3 +10,4 @@ pub(super) mod history;
 mod parameter;
 mod pool;
 mod schema;
+pub(super) mod shards;

@@ -17,6 +17,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("migrations/0001_tables.sql"),
     include_str!("migrations/0002_history.sql"),
     include_str!("migrations/0003_documents.sql"),
+    include_str!("migrations/0004_batches.sql"),
 ];
 
 /// Any number, the same in every version: of two nodes that start at once, one migrates.

@@ -1,0 +1,271 @@
+//! Reads rows of the batches of a snapshot: the records that are in no shard yet.
+//!
+//! In a cluster, most batches are in the memory of another node, their *holder*. The holder selects
+//! the rows, and sends only the needed columns. If it fails, this node decodes the batch itself.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::row_transfer::{self, RowRequest, SelectedRows};
+use super::scan::{self, RowNumbers, ScanError};
+use super::shared::response_of;
+use super::{Coverage, ReadError, Snapshot};
+use crate::memtable::{LogBatch, MemBatch, Tombstones};
+use crate::model::{IdTerm, RecordId, RecordsView, Signal, UnixNanos, logs_schema, spans_schema};
+use crate::predicate::{Predicate, RequiredColumns};
+use crate::scan_threads::{self, ALONE_MAX};
+
+/// A predicate may select all rows, so one request is for batches of at most this size.
+const REQUEST_BYTES_MAX: usize = 8 << 20;
+const REQUESTS_AT_ONCE: usize = 16;
+
+/// Records of one signal that are in no shard.
+#[derive(Clone)]
+pub(super) enum Batch {
+    Here(Arc<MemBatch>),
+    InLog(Arc<LogBatch>),
+}
+
+impl Batch {
+    /// Its earliest and its latest time.
+    pub(super) fn times(&self) -> (UnixNanos, UnixNanos) {
+        match self {
+            Batch::Here(batch) => (batch.time_min, batch.time_max),
+            Batch::InLog(batch) => (batch.summary.time_min, batch.summary.time_max),
+        }
+    }
+
+    /// No record has an id below the first or above the second.
+    pub(super) fn record_ids(&self) -> (RecordId, RecordId) {
+        match self {
+            Batch::Here(batch) => (batch.record_first(), batch.record_last()),
+            Batch::InLog(batch) => {
+                let first = batch.object.record_first;
+                (first, RecordId(first.0 + batch.object.records.saturating_sub(1)))
+            }
+        }
+    }
+
+    pub(super) fn signal(&self) -> Signal {
+        match self {
+            Batch::Here(batch) => batch.signal,
+            Batch::InLog(batch) => batch.summary.signal,
+        }
+    }
+
+    pub(super) fn may_match(&self, predicate: &Predicate) -> bool {
+        let (time_min, time_max) = self.times();
+        predicate.may_match_between(time_min, time_max) && !predicate.excludes_signal(self.signal())
+    }
+}
+
+/// Which rows are read.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) enum Selection<'a> {
+    /// Those that match and are not deleted.
+    Matching(Cow<'a, Predicate>),
+    /// Those that have one of the ids and are not deleted.
+    WithIds(Cow<'a, [IdTerm]>),
+    /// These, by the number of their batch.
+    At(BTreeMap<usize, Vec<u32>>),
+}
+
+impl Selection<'_> {
+    pub(super) fn rows(
+        &self,
+        (number, batch): (usize, &MemBatch),
+        tombstones: &Tombstones,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Vec<u32>, ReadError> {
+        match self {
+            Selection::Matching(predicate) => {
+                scan::matching(batch, tombstones, predicate, cancelled)
+            }
+            Selection::WithIds(terms) => {
+                let mut rows = Vec::from_iter(batch.rows_with(terms).iter().map(|row| *row as u32));
+                if !rows.is_empty() {
+                    let deleted = tombstones.rows_of_batch(batch);
+                    rows.retain(|row| !deleted.contains(*row));
+                }
+                Ok(rows)
+            }
+            Selection::At(rows) => Ok(rows.get(&number).cloned().unwrap_or_default()),
+        }
+    }
+
+    /// The same for some batches only.
+    fn of(&self, batches: &[(usize, Arc<LogBatch>)]) -> Selection<'_> {
+        match self {
+            Selection::Matching(predicate) => Selection::Matching(Cow::Borrowed(predicate)),
+            Selection::WithIds(terms) => Selection::WithIds(Cow::Borrowed(terms)),
+            Selection::At(rows) => {
+                let own = batches.iter().filter_map(|(at, _)| Some((*at, rows.get(at)?.clone())));
+                Selection::At(own.collect())
+            }
+        }
+    }
+}
+
+/// Rows to read of some batches.
+pub(super) struct BatchRead<'a> {
+    /// The numbers of the batches.
+    pub(super) batches: Vec<usize>,
+    pub(super) selection: Selection<'a>,
+    /// None for all columns.
+    pub(super) columns: Option<&'a RequiredColumns>,
+}
+
+/// Receives the number of a batch, and its selected rows in their order.
+pub(super) type BatchVisitor<'a> = dyn FnMut(usize, &RecordsView<'_>, &[u32], RowNumbers<'_>) + 'a;
+
+/// The address of a node, and some of the batches that it holds.
+type HeldBatches = (String, Vec<(usize, Arc<LogBatch>)>);
+
+impl Snapshot {
+    /// The numbers of the wanted batches.
+    pub(super) fn batches_where(&self, mut is_wanted: impl FnMut(&Batch) -> bool) -> Vec<usize> {
+        (0..self.batches.len()).filter(|number| is_wanted(&self.batches[*number])).collect()
+    }
+
+    /// The other node that holds a batch; none if this one reads it.
+    pub(super) fn holder_of<'b>(&self, batch: &'b Batch) -> Option<(String, &'b Arc<LogBatch>)> {
+        let Batch::InLog(batch) = batch else { return None };
+        Some((self.peers.as_ref().filter(|_| !self.is_part)?.holder(batch)?, batch))
+    }
+
+    /// The records of a batch, decoded on this node; none if it has none.
+    pub(super) fn load(&self, batch: &Batch) -> Result<Option<Arc<MemBatch>>, ScanError> {
+        match batch {
+            Batch::Here(batch) => Ok(Some(batch.clone())),
+            Batch::InLog(batch) => {
+                let peers = self.peers.as_ref().expect("only a cluster has log objects");
+                peers.load(batch).map_err(ScanError::Unreadable)
+            }
+        }
+    }
+
+    /// Calls `visit` for each batch with selected rows, in no order. Those that cannot be read go
+    /// into the coverage.
+    pub(super) fn read_batches(
+        &self,
+        read: &BatchRead<'_>,
+        cancelled: &dyn Fn() -> bool,
+        coverage: &mut Coverage,
+        visit: &mut BatchVisitor<'_>,
+    ) -> Result<(), ReadError> {
+        let (own, requests) = self.by_holder(read);
+        let mut calls = requests.into_iter().map(|(node, batches)| {
+            let request = RowRequest {
+                selection: read.selection.of(&batches),
+                batches: Cow::Borrowed(&batches),
+                columns: read.columns.map(column_names),
+                tombstones: self.tombstones.iter().cloned().collect(),
+            };
+            let request = serde_json::to_vec(&request).expect("its maps have simple keys");
+            let peers = self.peers.as_ref().expect("it has named the holder");
+            (peers.call(&node, RowRequest::NAME, request), batches)
+        });
+        let mut running: VecDeque<_> = calls.by_ref().take(REQUESTS_AT_ONCE).collect();
+        self.read_here(&own, read, cancelled, coverage, visit)?;
+        while let Some((call, batches)) = running.pop_front() {
+            let response = response_of(&call, cancelled);
+            running.extend(calls.next());
+            let Some(found) = row_transfer::decode(&response) else {
+                let numbers: Vec<usize> = batches.iter().map(|(number, _)| *number).collect();
+                self.read_here(&numbers, read, cancelled, coverage, visit)?;
+                continue;
+            };
+            for SelectedRows { batch, numbers, records } in found {
+                let view = RecordsView::new(self.batches[batch].signal(), &records);
+                let rows = Vec::from_iter(0..numbers.len() as u32);
+                visit(batch, &view, &rows, RowNumbers::Of(&numbers));
+            }
+        }
+        Ok(())
+    }
+
+    /// The batches that this node reads, and the requests for the others.
+    fn by_holder(&self, read: &BatchRead<'_>) -> (Vec<usize>, Vec<HeldBatches>) {
+        let is_limited = matches!(read.selection, Selection::Matching(_));
+        let (mut own, mut full) = (Vec::new(), Vec::new());
+        let mut open = BTreeMap::<String, (usize, Vec<_>)>::new();
+        for number in read.batches.iter().copied() {
+            let Some((node, batch)) = self.holder_of(&self.batches[number]) else {
+                own.push(number);
+                continue;
+            };
+            let (bytes, batches) = open.entry(node.clone()).or_default();
+            if is_limited && *bytes > 0 && *bytes + batch.summary.bytes > REQUEST_BYTES_MAX {
+                *bytes = 0;
+                full.push((node, std::mem::take(batches)));
+            }
+            *bytes += batch.summary.bytes;
+            batches.push((number, batch.clone()));
+        }
+        full.extend(open.into_iter().map(|(node, (_, batches))| (node, batches)));
+        (own, full)
+    }
+
+    fn read_here(
+        &self,
+        numbers: &[usize],
+        read: &BatchRead<'_>,
+        cancelled: &dyn Fn() -> bool,
+        coverage: &mut Coverage,
+        visit: &mut BatchVisitor<'_>,
+    ) -> Result<(), ReadError> {
+        self.for_each_loaded(numbers, cancelled, coverage, &mut |number, batch| {
+            let rows = read.selection.rows((number, batch), &self.tombstones, cancelled)?;
+            if !rows.is_empty() {
+                visit(number, &batch.view(), &rows, RowNumbers::Same);
+            }
+            Ok(())
+        })
+    }
+
+    /// Calls `take` with the records of some batches, in order. Log objects are read side by side.
+    pub(super) fn for_each_loaded(
+        &self,
+        numbers: &[usize],
+        cancelled: &dyn Fn() -> bool,
+        coverage: &mut Coverage,
+        take: &mut dyn FnMut(usize, &MemBatch) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
+        let load = |job: usize| self.load(&self.batches[numbers[job]]);
+        let mut finish = |job: usize, loaded: Option<_>| {
+            if cancelled() {
+                return Err(ReadError::Cancelled);
+            }
+            let batch = coverage.note_batch(loaded.unwrap_or_else(|| load(job)))?;
+            batch.flatten().map_or(Ok(()), |batch| take(numbers[job], &batch))
+        };
+        // Most batches are decoded already, and take less time than a thread needs to start.
+        let (began, mut first) = (Instant::now(), 0);
+        while let Some(next) = numbers.get(first)
+            && (self.is_on_one_thread
+                || matches!(self.batches[*next], Batch::Here(_))
+                || began.elapsed() < ALONE_MAX)
+        {
+            finish(first, None)?;
+            first += 1;
+        }
+        let prepare = |job: usize, _: &dyn Fn() -> bool| {
+            let loaded = load(first + job);
+            let bytes = loaded.iter().flatten().map(|batch| batch.bytes).sum();
+            Some((loaded, bytes))
+        };
+        let jobs = numbers.len() - first;
+        scan_threads::in_order(jobs, cancelled, &prepare, &mut |job, loaded| {
+            finish(first + job, loaded)
+        })
+    }
+}
+
+/// The names of some columns in a batch in memory.
+fn column_names(columns: &RequiredColumns) -> Vec<String> {
+    let schemas = [logs_schema(), spans_schema()];
+    let names = schemas.iter().flat_map(|schema| schema.fields()).map(|field| field.name());
+    names.filter(|name| columns.contain(name)).cloned().collect()
+}

@@ -1,0 +1,117 @@
+//! Sends selected rows of [batches](super::batches) from their holder to the node that was asked.
+//!
+//! ```text
+//! size  field of the response (little-endian)
+//!    1  "R", after any number of blanks
+//!       for each batch with selected rows:
+//!    4    its number
+//!    4    the length of the stream
+//!         an Arrow IPC stream: the columns, and last the numbers of the rows
+//!    4  all bits set
+//! ```
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray as _, RecordBatch, UInt32Array};
+use arrow::compute::take;
+use arrow::datatypes::UInt32Type;
+use arrow::error::ArrowError;
+use arrow::ipc::reader::StreamReader;
+use arrow::ipc::writer::StreamWriter;
+use bytes::Buf as _;
+use serde::{Deserialize, Serialize};
+
+use super::batches::Selection;
+use super::{Coverage, Snapshot, SnapshotPart};
+use crate::catalog::Tombstone;
+use crate::memtable::{LogBatch, MemBatch};
+
+const BEGIN: &[u8] = b"R";
+const END: u32 = u32::MAX;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct RowRequest<'a> {
+    /// With their numbers in the snapshot of the caller.
+    pub(super) batches: Cow<'a, [(usize, Arc<LogBatch>)]>,
+    pub(super) selection: Selection<'a>,
+    /// None for all columns.
+    pub(super) columns: Option<Vec<String>>,
+    pub(super) tombstones: Vec<Tombstone>,
+}
+
+/// The selected rows of one batch.
+pub(super) struct SelectedRows {
+    pub(super) batch: usize,
+    /// The number of each row in the whole batch.
+    pub(super) numbers: Vec<u32>,
+    pub(super) records: RecordBatch,
+}
+
+impl RowRequest<'_> {
+    pub(super) const NAME: &'static str = "rows";
+
+    /// The response. It is empty if this node cannot read a batch: the caller may be able to, and
+    /// otherwise reports it.
+    pub(super) fn respond(
+        self,
+        node: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, String> {
+        let RowRequest { batches, selection, columns, tombstones } = self;
+        let (numbers, batches): (Vec<usize>, Vec<_>) = batches.into_owned().into_iter().unzip();
+        let part = node.with_part(SnapshotPart { shards: Vec::new(), batches, tombstones }, false);
+        let (mut response, mut coverage) = (BEGIN.to_vec(), Coverage::default());
+        let (all, mut written) = (part.batches_where(|_| true), Ok(()));
+        let read = part.for_each_loaded(&all, cancelled, &mut coverage, &mut |at, batch| {
+            let rows = selection.rows((numbers[at], batch), &part.tombstones, cancelled)?;
+            if !rows.is_empty() && written.is_ok() {
+                written = stream_of(batch, rows, columns.as_deref()).map(|stream| {
+                    response.extend((numbers[at] as u32).to_le_bytes());
+                    response.extend((stream.len() as u32).to_le_bytes());
+                    response.extend(stream);
+                });
+            }
+            Ok(())
+        });
+        read.map_err(|error| error.to_string())?;
+        written.map_err(|error| error.to_string())?;
+        response.extend(END.to_le_bytes());
+        Ok(if coverage.failures.is_empty() { response } else { Vec::new() })
+    }
+}
+
+fn stream_of(
+    batch: &MemBatch,
+    rows: Vec<u32>,
+    names: Option<&[String]>,
+) -> Result<Vec<u8>, ArrowError> {
+    let (rows, mut columns) = (UInt32Array::from(rows), Vec::<(&str, ArrayRef)>::new());
+    for (field, column) in batch.records.schema_ref().fields().iter().zip(batch.records.columns()) {
+        if names.is_none_or(|names| names.contains(field.name())) {
+            columns.push((field.name(), take(column, &rows, None)?));
+        }
+    }
+    columns.push(("row", Arc::new(rows)));
+    let records = RecordBatch::try_from_iter(columns)?;
+    let mut writer = StreamWriter::try_new(Vec::new(), records.schema_ref())?;
+    writer.write(&records)?;
+    writer.into_inner()
+}
+
+/// The rows in a response; none unless it is complete.
+pub(super) fn decode(response: &[u8]) -> Option<Vec<SelectedRows>> {
+    let (mut rest, mut found) = (response.trim_ascii_start().strip_prefix(BEGIN)?, Vec::new());
+    loop {
+        let batch = match rest.try_get_u32_le().ok()? {
+            END => return Some(found),
+            number => number as usize,
+        };
+        let length = rest.try_get_u32_le().ok()? as usize;
+        let stream = rest.split_off(..length)?;
+        let mut records = StreamReader::try_new(stream, None).ok()?.next()?.ok()?;
+        let numbers = records.remove_column(records.num_columns().checked_sub(1)?);
+        let numbers = numbers.as_primitive_opt::<UInt32Type>()?.values().to_vec();
+        found.push(SelectedRows { batch, numbers, records });
+    }
+}
