@@ -12,7 +12,7 @@ use needle_storage::MetadataStore;
 use parking_lot::Mutex;
 
 use super::metrics::AuthMetrics;
-use super::reloader::Reloader;
+use super::reloader::{DocumentChanges, Reloader};
 use super::sessions::{self, Sessions};
 use crate::tokens::{
     Admission, InvalidToken, MARKS_POLL_INTERVAL, POLL_INTERVAL, ParsedToken, Principal, TokenStore,
@@ -52,23 +52,26 @@ impl Credentials {
         sessions: Arc<dyn MetadataStore>,
         metrics: &AuthMetrics,
     ) -> io::Result<Credentials> {
+        let [of_tokens, of_sessions] = [(); 2].map(|()| DocumentChanges::of(sessions.clone()));
         let (tokens, sessions) = (Arc::new(tokens), Arc::new(Sessions::new(sessions)));
         let (store, in_order) = (tokens.clone(), metrics.token_file_readable.clone());
         in_order.set(i64::from(store.is_in_order()));
-        let token_reloader = Reloader::start("needle-tokens", POLL_INTERVAL, move || {
-            let is_read = store.reload();
+        let token_reloader = Reloader::start("needle-tokens", POLL_INTERVAL, move |is_wanted| {
+            let is_read = of_tokens.read(is_wanted, || store.reload());
+            store.end_expired();
             in_order.set(i64::from(store.is_in_order()));
             is_read
         })?;
         // Apart from the tokens, so that a silent catalog or object store does not delay the other.
         let marks_reloader = tokens.is_of_cluster().then(|| tokens.clone()).map(|store| {
-            Reloader::start("needle-marks", MARKS_POLL_INTERVAL, move || {
+            Reloader::start("needle-marks", MARKS_POLL_INTERVAL, move |_| {
                 store.reload_marks();
                 true
             })
         });
         let open = sessions.clone();
-        let reload = move || open.reload(Timestamp::now()).is_ok();
+        let reload =
+            move |is_wanted| of_sessions.read(is_wanted, || open.reload(Timestamp::now()).is_ok());
         Ok(Credentials {
             tokens,
             token_reloader,

@@ -152,8 +152,14 @@ impl TokenStore {
                 self.anonymous_ended.cancel();
             }
         }
+        drop(known);
+        self.end_expired();
+    }
+
+    /// Ends the clients of tokens that are no longer valid.
+    pub(crate) fn end_expired(&self) {
         let now = Timestamp::now();
-        for token in known.tokens.values().filter(|token| !token.entry.is_valid(now)) {
+        for token in self.known.read().tokens.values().filter(|token| !token.entry.is_valid(now)) {
             token.ended.cancel();
         }
     }

@@ -43,15 +43,18 @@ pub(crate) fn choose_compound<'s>(
         MergeMode::Full => first_run(&|_| true, SEGMENTS_MAX),
         MergeMode::Background => first_run(&|shard| !shard.is_compound(), ROLLUP_SEGMENTS_MAX)
             .or_else(|| {
-                let is_small = |shard: &ShardMeta| shard.is_compound() && limits.is_small(shard);
+                let is_small = |shard: &ShardMeta| {
+                    shard.is_compound() && limits.is_small(shard.rows, shard.bytes)
+                };
                 first_run(&is_small, SEGMENTS_MAX / ROLLUP_SEGMENTS_MAX)
             }),
     }
 }
 
 impl CompoundLimits {
-    fn is_small(&self, shard: &ShardMeta) -> bool {
-        shard.rows <= self.rows_max / SMALL_SHARE && shard.bytes <= self.bytes_max / SMALL_SHARE
+    /// Whether a compound shard of this size is joined with others.
+    pub(crate) fn is_small(&self, rows: u64, bytes: u64) -> bool {
+        rows <= self.rows_max / SMALL_SHARE && bytes <= self.bytes_max / SMALL_SHARE
     }
 
     /// How many of the first shards fit into one.

@@ -92,6 +92,12 @@ impl FlushGroups {
         })
     }
 
+    /// The flush ids of at most so many ranges, evenly spread.
+    pub(super) fn sample(&self, ranges_max: usize) -> impl Iterator<Item = FlushId> + '_ {
+        let ranges = self.ranges.iter().step_by(self.ranges.len().div_ceil(ranges_max).max(1));
+        ranges.flat_map(|range| (range.first..=range.last).map(FlushId))
+    }
+
     /// The flush ids of these groups.
     pub(super) fn members<'a>(
         &'a self,

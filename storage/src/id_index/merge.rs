@@ -26,6 +26,8 @@ use super::{FlushId, IdIndexError};
 pub(crate) const RUNS_MAX: usize = 7;
 /// The number of runs that are merged at once: each needs about 100 KiB of memory during the merge.
 const PARTS_MAX: usize = 32;
+/// So many ranges of flush ids tell which share of a run is expired, to a few percent.
+const SAMPLED_RANGES: usize = 1_024;
 /// After how many keys a merge checks whether it should stop.
 const KEYS_PER_ASK: u64 = 4_096;
 
@@ -40,11 +42,13 @@ pub(super) fn choose_runs(
     runs: &[Arc<Run>],
     place: impl Fn(FlushId) -> Option<FlushId>,
 ) -> Option<MergePlan> {
-    let weigh = |run: &Arc<Run>| RunStats {
-        generation: run.header.generation,
-        flush_ids: run.flush_groups.count(),
-        live: run.flush_groups.iter().filter(|(flush_id, _)| place(*flush_id).is_some()).count()
-            as u64,
+    let weigh = |run: &Arc<Run>| {
+        let sample = || run.flush_groups.sample(SAMPLED_RANGES);
+        RunStats {
+            generation: run.header.generation,
+            flush_ids: sample().count() as u64,
+            live: sample().filter(|flush_id| place(*flush_id).is_some()).count() as u64,
+        }
     };
     let (parts, generation) = choose_by_stats(&runs.iter().map(weigh).collect::<Vec<_>>())?;
     Some(MergePlan {

@@ -122,6 +122,11 @@ impl MeteredIdIndex {
         self.index.size().runs > RUNS_MAX
     }
 
+    /// Whether [`MeteredIdIndex::tick_merge`] has runs to merge.
+    pub(crate) fn is_merge_due(&self, place: impl Fn(u32) -> Option<u32>) -> bool {
+        self.index.is_merge_due(|FlushId(flush_id)| place(flush_id).map(FlushId))
+    }
+
     /// Merges the next runs of the id index. `place` returns the shard of a flush, identified by
     /// any of its flushes; flushes without a shard are removed. Returns whether there was anything
     /// to merge.

@@ -106,9 +106,7 @@ struct Runs {
 
 impl Runs {
     fn of(all: Vec<Arc<Run>>) -> Runs {
-        let covered = crate::shard::FlushIdSet::union(
-            &all.iter().map(|run| run.flush_groups.covered()).collect::<Vec<_>>(),
-        );
+        let covered = crate::shard::FlushIdSet::union(all.iter().map(|run| &run.covered));
         Runs { all, covered }
     }
 }
@@ -381,6 +379,11 @@ impl IdIndex {
         let mut writer = RunWriter::new(&self.folder, self.name(0)?, table, entries.len() as u64);
         entries.into_iter().try_for_each(|entry| writer.push(entry))?;
         Ok(Some(writer.finish()?))
+    }
+
+    /// Whether [`IdIndex::tick_merge`] has runs to merge.
+    pub(crate) fn is_merge_due(&self, place: impl Fn(FlushId) -> Option<FlushId>) -> bool {
+        merge::choose_runs(&self.runs().all, place).is_some()
     }
 
     /// Merges the next runs. Returns whether there were any; then there may be more. `place`

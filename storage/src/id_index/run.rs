@@ -9,6 +9,7 @@ use super::flush_groups::FlushGroups;
 use super::header::{HEADER_BYTES, Header, HeaderError, VERSION};
 use super::run_store::{RunFiles, RunStore, damaged};
 use super::{FlushId, IdIndexError};
+use crate::shard::FlushIdSet;
 
 /// The number of blocks that an iterator reads at once.
 const WALK_BLOCKS: u32 = 16;
@@ -18,6 +19,8 @@ const WALK_BLOCKS: u32 = 16;
 pub(super) struct Run {
     pub(super) header: Header,
     pub(super) flush_groups: FlushGroups,
+    /// The flush ids of all groups.
+    pub(super) covered: FlushIdSet,
     /// The first key of every block.
     pub(super) index: Vec<u64>,
     folder: RunStore,
@@ -31,7 +34,7 @@ impl Run {
         flush_groups: FlushGroups,
         index: Vec<u64>,
     ) -> Run {
-        Run { header, flush_groups, index, folder }
+        Run { header, covered: flush_groups.covered(), flush_groups, index, folder }
     }
 
     /// Reads and verifies the header and the tables of a run, and checks that all its objects
@@ -81,6 +84,7 @@ impl Run {
             flush_groups.ok_or_else(|| damaged(&path, "its tables do not match their checksum"))?;
         Ok(Run {
             header,
+            covered: flush_groups.covered(),
             flush_groups,
             index: index.chunks_exact(KEY_BYTES).map(key_of).collect(),
             folder: folder.clone(),

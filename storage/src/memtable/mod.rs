@@ -9,7 +9,7 @@ mod word_filter;
 
 pub(crate) use log_batch::{BatchSummary, LogBatch, LogObject};
 pub(crate) use mem_batch::MemBatch;
-pub(crate) use shard_list::ShardList;
+pub(crate) use shard_list::{Extent, ShardList};
 pub(crate) use state::{
     DataGap, ImmutableMemtable, ReplayProgress, StoreState, TombstonesByTenant,
 };

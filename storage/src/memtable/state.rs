@@ -10,7 +10,7 @@ use object_store::path::Path;
 
 use super::log_batch::LogBatch;
 use super::mem_batch::MemBatch;
-use super::shard_list::ShardList;
+use super::shard_list::{Extent, ShardList};
 use super::tombstones::Tombstones;
 use crate::catalog::Tombstone;
 use crate::model::{RecordId, Tenant, UnixNanos};
@@ -247,13 +247,17 @@ impl StoreState {
     }
 
     /// Whether a shard is not in the catalog yet.
-    fn is_unpublished(&self, shard: &ShardMeta) -> bool {
+    pub(crate) fn is_unpublished(&self, shard: &ShardMeta) -> bool {
         self.unpublished.shards.iter().any(|unpublished| unpublished.path == shard.path)
     }
 
-    /// The shards that the catalog lists: only these are merged and purged.
-    pub(crate) fn published(&self) -> Vec<Arc<ShardMeta>> {
-        self.shards.iter().filter(|shard| !self.is_unpublished(shard)).cloned().collect()
+    /// The wanted shards that the catalog lists: only these are merged and purged.
+    pub(crate) fn published(
+        &self,
+        is_wanted: impl Fn(&Extent) -> bool + Copy,
+    ) -> Vec<Arc<ShardMeta>> {
+        let wanted = self.shards.select(is_wanted).map(|(_, shard)| shard);
+        wanted.filter(|shard| !self.is_unpublished(shard)).cloned().collect()
     }
 
     /// Replaces the immutable batches of accepted records by their shards.
@@ -269,34 +273,37 @@ impl StoreState {
     }
 
     fn add_shards(&mut self, flushed: Vec<ShardMeta>) {
-        let mut shards: Vec<Arc<ShardMeta>> = self.shards.to_vec();
-        shards.retain(|old| !flushed.iter().any(|new| new.path == old.path));
-        shards.extend(flushed.into_iter().map(Arc::new));
-        self.set_shards(shards);
+        let repeated: Vec<_> =
+            flushed.iter().filter_map(|it| self.shards.find(it)).cloned().collect();
+        self.change_shards(&repeated, &Vec::from_iter(flushed.into_iter().map(Arc::new)));
     }
 
-    /// Replaces shards by the one that was written from them, or by none.
-    pub(crate) fn replace(&mut self, written: Option<ShardMeta>, replaced: &[Arc<ShardMeta>]) {
-        let mut shards: Vec<Arc<ShardMeta>> = self.shards.to_vec();
-        shards.retain(|old| !replaced.iter().any(|gone| gone.path == old.path));
-        shards.extend(written.map(Arc::new));
-        self.set_shards(shards);
+    /// Replaces all shards that queries read.
+    pub(crate) fn set_shards(&mut self, shards: &[Arc<ShardMeta>]) {
+        (self.shards, self.tenants) = Default::default();
+        self.change_shards(&[], shards);
     }
 
-    /// Sets the list of shards that queries read.
-    pub(crate) fn set_shards(&mut self, shards: Vec<Arc<ShardMeta>>) {
-        let mut tenants: HashMap<Tenant, Vec<Arc<ShardMeta>>> = HashMap::new();
-        for shard in &shards {
-            match tenants.get_mut(&shard.tenant) {
-                Some(own) => own.push(shard.clone()),
-                None => _ = tenants.insert(shard.tenant.clone(), vec![shard.clone()]),
-            }
+    /// Removes and adds shards. The lists of other tenants stay the same.
+    pub(crate) fn change_shards(&mut self, removed: &[Arc<ShardMeta>], added: &[Arc<ShardMeta>]) {
+        if removed.is_empty() && added.is_empty() {
+            return;
         }
-        self.tenants = tenants
-            .into_iter()
-            .map(|(tenant, own)| (tenant, Arc::new(ShardList::new(own))))
-            .collect();
-        self.shards = Arc::new(ShardList::new(shards));
+        let mut changes: HashMap<&Tenant, [Vec<Arc<ShardMeta>>; 2]> = HashMap::new();
+        for (side, shards) in [removed, added].into_iter().enumerate() {
+            shards
+                .iter()
+                .for_each(|it| changes.entry(&it.tenant).or_default()[side].push(it.clone()));
+        }
+        for (tenant, [removed, added]) in changes {
+            let own = self.tenants.remove(tenant).unwrap_or_default().changed(&removed, &added);
+            self.tenants.extend((!own.is_empty()).then(|| (tenant.clone(), Arc::new(own))));
+        }
+        // With one tenant, both lists are one.
+        self.shards = match self.tenants.values().next() {
+            Some(only) if self.tenants.len() == 1 => only.clone(),
+            _ => Arc::new(self.shards.changed(removed, added)),
+        };
     }
 
     /// A tenant's shards.
@@ -363,11 +370,8 @@ impl StoreState {
     /// The time of the newest record that is not later than `now`, as precisely as it is known
     /// without reading records.
     pub(crate) fn newest(&self, now: UnixNanos) -> Option<UnixNanos> {
-        let times = self
-            .batches()
-            .map(|batch| batch.time_max)
-            .chain(self.shards.iter().map(|shard| shard.time_max));
-        times.filter(|time| *time <= now).max()
+        let flushed = self.shards.iter().map(|shard| shard.time_max).rfind(|time| *time <= now);
+        self.batches().map(|batch| batch.time_max).filter(|time| *time <= now).chain(flushed).max()
     }
 
     /// Every batch in memory, in order of acceptance.

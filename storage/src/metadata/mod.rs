@@ -35,6 +35,12 @@ pub trait MetadataStore: Send + Sync + Debug {
         content: Option<&[u8]>,
     ) -> Result<bool, MetadataError>;
 
+    /// A number that changes within a second after any document has. None if it is unknown, or if
+    /// reading the documents costs as little.
+    fn revision(&self) -> Option<u64> {
+        None
+    }
+
     /// Where a document is, for messages.
     fn place(&self, key: &DocumentKey) -> String;
 }

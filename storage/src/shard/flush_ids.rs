@@ -24,8 +24,13 @@ impl FlushIdSet {
 
     /// Whether the set contains a flush id.
     pub(crate) fn contains(&self, number: u32) -> bool {
-        let at = self.ranges.partition_point(|range| *range.end() < number);
-        self.ranges.get(at).is_some_and(|range| range.contains(&number))
+        self.contains_all(&(number..=number))
+    }
+
+    /// Whether the set contains all flush ids of a range.
+    pub(crate) fn contains_all(&self, numbers: &RangeInclusive<u32>) -> bool {
+        let at = self.ranges.partition_point(|range| range.end() < numbers.end());
+        self.ranges.get(at).is_some_and(|range| range.start() <= numbers.start())
     }
 
     /// Whether the set is empty.

@@ -556,7 +556,7 @@ impl StoreInner {
         self.metrics
             .tombstones
             .set(state.tombstones.values().map(|own| own.iter().count() as i64).sum());
-        self.metrics.shard_bytes.set(state.shards.iter().map(|shard| shard.bytes as i64).sum());
+        self.metrics.shard_bytes.set(state.shards.extent().map_or(0, |all| all.bytes as i64));
         if live_bytes >= self.settings.flush_bytes {
             self.flush_wakeup.notify();
         }

@@ -1,6 +1,7 @@
 //! Defines what differs between one machine and a node of a cluster: where a request becomes
 //! durable, who flushes it, and how queries learn of changes.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -8,6 +9,7 @@ use super::StoreInner;
 use super::group_commit::PendingWrite;
 use super::maintenance::MaintenanceRound;
 use super::write_request::AppendError;
+use crate::catalog::CatalogError;
 use crate::read::snapshot::ScanPeers;
 use crate::wal::SeqNo;
 
@@ -63,6 +65,15 @@ pub(crate) trait Mode: Send + Sync {
     fn begin_maintenance(&self, _round: &mut MaintenanceRound<'_>) -> bool {
         true
     }
+
+    /// Claims shards by their paths, or other work by its name, in place of all earlier claims. If
+    /// it cannot have them all, it claims nothing, and returns the names that are taken.
+    fn claim(&self, _names: &[&str]) -> Result<HashSet<String>, CatalogError> {
+        Ok(HashSet::new())
+    }
+
+    /// Ends the claims of this process.
+    fn release(&self) {}
 
     /// Waits until reads are sent again after one that began at this time has failed. Returns
     /// whether that read was slow.

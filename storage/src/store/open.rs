@@ -23,7 +23,7 @@ use crate::disk::{Disk, FolderLock, LocalDisk, LockError, is_bad_medium, is_own_
 use crate::id_index::{IdIndexError, MeteredIdIndex};
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, RESERVE_FILE, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::{DurableLocalStore, TEMPORARY_SUFFIX, spell_as_known};
-use crate::memtable::{DataGap, StoreState};
+use crate::memtable::{DataGap, ShardList, StoreState};
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::ownership::{UnfinishedCopy, shard_name};
@@ -418,7 +418,7 @@ fn state_of(
     let before = tombstones.iter().map(|tombstone| tombstone.before).max().unwrap_or_default();
     let mut state = StoreState::default();
     state.next_record = position.next_record.max(before);
-    state.set_shards(shards.into_iter().map(Arc::new).collect());
+    state.set_shards(&Vec::from_iter(shards.into_iter().map(Arc::new)));
     state.add_tombstones(tombstones);
     state
 }
@@ -493,7 +493,7 @@ struct CrashLeftovers {
 /// reported. So a lost or an old catalog makes records unsearchable, and deletes none.
 fn remove_leftovers(
     shard_writer: &ShardWriter,
-    known: &[Arc<ShardMeta>],
+    known: &ShardList,
     garbage: &[String],
     replayed: Option<RangeInclusive<SeqNo>>,
     postponed: &[PostponedFrame],

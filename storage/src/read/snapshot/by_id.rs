@@ -176,7 +176,7 @@ impl Snapshot {
                 count += earlier.count() as u64;
             });
         counted.expect("nothing cancels it");
-        let has_later = self.shards.iter().any(|shard| is_later(shard.record_max));
+        let has_later = self.shards.extent().is_some_and(|all| is_later(all.record_max));
         let later = ExcludedRecords(has_later.then_some(&is_later));
         let found = self.stored_rows_with(terms, &later, &|| false, &mut coverage);
         count += found.expect("nothing cancels it").1.iter().map(RowRanges::len).sum::<u64>();
@@ -191,7 +191,8 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         coverage: &mut Coverage,
     ) -> Result<(Vec<Segment>, Vec<RowRanges>), ReadError> {
-        let searched = self.segments(&self.candidates(Some(&keys_of(terms))), coverage)?;
+        let searched =
+            self.segments(&self.candidates(Some(&keys_of(terms))), |_| true, coverage)?;
         let needs_ids = known.0.is_some();
         let read = |_: usize, reader: &ShardReader| {
             let rows = self.shard_rows_with(reader, terms)?;

@@ -66,7 +66,8 @@ impl Snapshot {
     /// shards. Ids are not consecutive: other tenants use some, and a repair skips far ahead.
     pub fn first_accepted_from(&self, from: RecordId) -> RecordId {
         let live = self.batches.iter().map(Batch::record_ids);
-        let flushed = self.shards.iter().map(|shard| (shard.record_min, shard.record_max));
+        let flushed = self.shards.select(|it| it.record_max >= from);
+        let flushed = flushed.map(|(_, shard)| (shard.record_min, shard.record_max));
         let firsts = live.chain(flushed).filter(|(_, last)| *last >= from).map(|(first, _)| first);
         firsts.fold(self.accepted_until(from), Ord::min).max(from)
     }
@@ -164,9 +165,8 @@ impl Snapshot {
     ) -> Result<(), ReadError> {
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
-        let mut candidates = self.candidates(None);
-        candidates.shards.retain(|shard| self.shards[*shard].record_max >= from);
-        let segments = self.segments(&candidates, coverage)?;
+        let segments =
+            self.segments(&self.candidates(None), |it| it.record_max >= from, coverage)?;
         for Segment { source, meta } in segments.iter().filter(|it| it.meta.record_max >= from) {
             let mut sink = SinceCollector { from, source: *source, hits };
             coverage.note(meta, scan.shard(&self.cache, meta, &mut sink, &|| false))?;

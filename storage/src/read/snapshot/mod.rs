@@ -397,7 +397,7 @@ impl Snapshot {
     /// records.
     pub fn time_bounds(&self) -> Option<(UnixNanos, UnixNanos)> {
         let live = self.batches.iter().map(Batch::times);
-        let bounds = live.chain(self.shards.iter().map(|shard| (shard.time_min, shard.time_max)));
+        let bounds = live.chain(self.shards.extent().map(|all| all.times()));
         bounds.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 

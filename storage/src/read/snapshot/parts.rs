@@ -46,7 +46,7 @@ fn name_of(address: &str) -> &str {
 impl Snapshot {
     /// The number of records in all shards.
     pub fn shard_rows(&self) -> u64 {
-        self.shards.iter().map(|shard| shard.rows).sum()
+        self.shards.extent().map_or(0, |all| all.rows)
     }
 
     /// The number of records in the shards that a scan may read.
@@ -99,17 +99,16 @@ impl Snapshot {
     fn scanned(&self, scan: &TableScan) -> Vec<Arc<ShardMeta>> {
         let (start, end) = (scan.start.unwrap_or(UnixNanos::MIN), scan.end);
         let is_wanted = |shard: &ShardMeta| overlaps((shard.time_min, shard.time_max), start, end);
-        let mut candidates = self.candidates(scan.predicate.required_keys().as_deref());
-        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
-        let mut whole: BTreeSet<usize> = candidates.shards.iter().copied().collect();
+        let candidates = self.candidates(scan.predicate.required_keys().as_deref());
+        let shards = self.shards_among(&candidates, |it| overlaps(it.times(), start, end));
+        let mut whole: BTreeSet<usize> = shards.iter().copied().collect();
         let (mut segments, unread) = (Vec::new(), &mut Coverage::default());
-        let listed =
-            self.for_each_directory(&candidates.shards, &|| false, unread, &mut |at, it| {
-                if let Some(directory) = it {
-                    whole.remove(&at);
-                    segments.extend(candidates.within(at, directory).into_iter().map(|it| it.meta));
-                }
-            });
+        let listed = self.for_each_directory(&shards, &|| false, unread, &mut |at, it| {
+            if let Some(directory) = it {
+                whole.remove(&at);
+                segments.extend(candidates.within(at, directory).into_iter().map(|it| it.meta));
+            }
+        });
         listed.expect("nothing cancels it");
         segments.retain(|segment| is_wanted(segment));
         whole.into_iter().map(|shard| self.shards[shard].clone()).chain(segments).collect()

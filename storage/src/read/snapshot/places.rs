@@ -9,14 +9,15 @@ use super::batches::{BatchRead, Selection};
 use super::column_scan::ColumnScan;
 use super::recording::Recording;
 use super::scan::{self, RowNumbers, RowSink};
-use super::segments::{Candidates, Segment};
+use super::segments::Segment;
 use super::sweep::Total;
 use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::id_index::keys_of;
+use crate::memtable::Extent;
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
-use crate::shard::{Projection, RowRanges, ShardError, ShardMeta, ShardReader};
+use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
 const ROWS_PER_LOOKUP: u64 = 32;
@@ -145,7 +146,7 @@ impl Snapshot {
             let rows: Vec<u32> = rows.iter().copied().filter(|row| is_wanted(view, *row)).collect();
             pass(view, &rows, (RecordSource::Memory(number), numbers), visit);
         })?;
-        let mut searched = self.segments(&self.shards_for(look), &mut coverage)?;
+        let mut searched = self.segments_for(look, &mut coverage)?;
         searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
         let find = |_: usize, reader: &ShardReader| self.candidates_for(look, reader);
         self.read_segments(&searched, cancelled, &mut coverage, &find, &mut |job, rows| {
@@ -165,13 +166,19 @@ impl Snapshot {
         Ok(coverage)
     }
 
-    fn shards_for(&self, look: &IdScan<'_>) -> Candidates {
-        let is_wanted = |shard: &ShardMeta| look.wants(shard.time_min, shard.time_max);
-        let rows = self.shards.iter().filter(|shard| is_wanted(shard)).map(|shard| shard.rows);
-        let keys = look.prefers_index(rows.sum()).then(|| keys_of(look.terms));
-        let mut candidates = self.candidates(keys.as_deref());
-        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
-        candidates
+    fn segments_for(
+        &self,
+        look: &IdScan<'_>,
+        coverage: &mut Coverage,
+    ) -> Result<Vec<Segment>, ReadError> {
+        let is_wanted = |it: &Extent| look.wants(it.time_min, it.time_max);
+        let mut rows = 0;
+        let has_many_rows = self.shards.select(is_wanted).any(|(_, shard)| {
+            rows += shard.rows;
+            look.prefers_index(rows)
+        });
+        let keys = has_many_rows.then(|| keys_of(look.terms));
+        self.segments(&self.candidates(keys.as_deref()), is_wanted, coverage)
     }
 
     fn candidates_for(

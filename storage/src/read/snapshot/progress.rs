@@ -66,11 +66,8 @@ impl Snapshot {
     pub fn start_of_newest(&self, (first, last): (UnixNanos, UnixNanos), share: f64) -> UnixNanos {
         let mut periods = Vec::new();
         for signal in Signal::ALL {
-            let shards = self.shards.iter().filter(|it| {
-                it.signal == signal && overlaps((it.time_min, it.time_max), first, Some(last))
-            });
-            let mut shards: Vec<_> = shards.collect();
-            shards.sort_by_key(|shard| shard.time_max);
+            let shards = self.shards.select(|it| overlaps(it.times(), first, Some(last)));
+            let shards = shards.map(|(_, shard)| shard).filter(|shard| shard.signal == signal);
             // One late record can make a shard begin long before the rest of its records.
             let mut previous = UnixNanos::MIN;
             for shard in shards {

@@ -74,13 +74,8 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<Rollup>, ReadError> {
         let is_wanted = |bounds| overlaps(bounds, start.unwrap_or(UnixNanos::MIN), end);
-        let mut shards = self.candidates(None).shards;
-        shards.retain(|at| {
-            let shard = &self.shards[*at];
-            self.derivation.is_none()
-                && shard.is_compound()
-                && is_wanted((shard.time_min, shard.time_max))
-        });
+        let mut shards = self.shards_among(&self.candidates(None), |it| is_wanted(it.times()));
+        shards.retain(|at| self.derivation.is_none() && self.shards[*at].is_compound());
         let mut rollups = Vec::new();
         // The scan of the other records reports a shard that cannot be read.
         self.for_each_directory(&shards, cancelled, &mut Coverage::default(), &mut |shard, it| {
@@ -153,18 +148,15 @@ impl Snapshot {
         let left_out: HashSet<(usize, usize)> = rollups.iter().map(|it| it.place).collect();
         let opened: BTreeMap<usize, &Arc<Directory>> =
             rollups.iter().map(|rollup| (rollup.place.0, &rollup.directory)).collect();
-        let mut shards = Vec::new();
-        for (number, shard) in self.shards.iter().enumerate() {
-            let Some(directory) = opened.get(&number) else {
-                shards.push(shard.clone());
-                continue;
-            };
+        let (mut compounds, mut shards) = (Vec::new(), Vec::new());
+        for (number, directory) in opened {
+            compounds.push(self.shards[number].clone());
             let others = directory.rollups.iter().enumerate();
             for (_, rollup) in others.filter(|(at, _)| !left_out.contains(&(number, *at))) {
                 shards.extend_from_slice(&directory.segments[rollup.segments.clone()]);
             }
         }
-        Snapshot { shards: Arc::new(ShardList::new(shards)), ..self.clone() }
+        Snapshot { shards: Arc::new(self.shards.changed(&compounds, &shards)), ..self.clone() }
     }
 
     /// A sample: the records in memory, and of the segments between two times the first of each
@@ -174,15 +166,14 @@ impl Snapshot {
         (start, end): (Option<UnixNanos>, Option<UnixNanos>),
         step: usize,
     ) -> Result<Snapshot, ReadError> {
-        let is_wanted = |it: &ShardMeta| {
-            overlaps((it.time_min, it.time_max), start.unwrap_or(UnixNanos::MIN), end)
-        };
-        let mut candidates = self.candidates(None);
-        candidates.shards.retain(|shard| is_wanted(&self.shards[*shard]));
-        let segments = self.segments(&candidates, &mut Coverage::default())?;
+        let is_wanted = |times| overlaps(times, start.unwrap_or(UnixNanos::MIN), end);
+        let (all, unread) = (self.candidates(None), &mut Coverage::default());
+        let segments = self.segments(&all, |it| is_wanted(it.times()), unread)?;
         let sample = Signal::ALL.into_iter().flat_map(|signal| {
             let all = segments.iter().map(|segment| &segment.meta);
-            all.filter(move |it| it.signal == signal && is_wanted(it)).step_by(step).cloned()
+            all.filter(move |it| it.signal == signal && is_wanted((it.time_min, it.time_max)))
+                .step_by(step)
+                .cloned()
         });
         Ok(Snapshot { shards: Arc::new(ShardList::new(sample.collect())), ..self.clone() })
     }
@@ -194,7 +185,7 @@ impl Snapshot {
             all.include(Coverage { shards_searched: 0, ..part });
         }
         if let Some(super::CoveredTime::From(time)) = all.covered {
-            all.shards_searched = self.shards.iter().filter(|shard| shard.time_max >= time).count();
+            all.shards_searched = self.shards.select(|it| it.time_max >= time).count();
         }
         all
     }

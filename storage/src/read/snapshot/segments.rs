@@ -8,6 +8,7 @@ use std::time::Instant;
 use super::scan::{self, ScanError};
 use super::{Coverage, ReadError, Snapshot};
 use crate::id_index::LookupResult;
+use crate::memtable::Extent;
 use crate::model::IdHash;
 use crate::read::record_place::RecordSource;
 use crate::scan_threads::{self, ALONE_MAX};
@@ -20,9 +21,8 @@ pub(super) struct Segment {
     pub(super) meta: Arc<ShardMeta>,
 }
 
-/// The shards that a read may need, by latest time.
+/// What the id index says of the shards that a read may need.
 pub(super) struct Candidates {
-    pub(super) shards: Vec<usize>,
     /// If each wanted record has one of some ids, the flushes that may have them.
     hits: Option<LookupResult>,
 }
@@ -48,21 +48,35 @@ impl Candidates {
 impl Snapshot {
     /// The shards that may have one of the keys; without keys, all.
     pub(super) fn candidates(&self, keys: Option<&[IdHash]>) -> Candidates {
-        let hits = keys.filter(|_| !self.shards.is_empty()).map(|keys| self.id_index.find(keys));
-        let all = || (0..self.shards.len()).collect();
-        let shards = hits.as_ref().map_or_else(all, |hits| self.shards.not_ruled_out(hits));
-        Candidates { shards, hits }
+        let keys = keys.filter(|_| !self.shards.is_empty());
+        Candidates { hits: keys.map(|keys| self.id_index.find(keys)) }
     }
 
-    /// The segments of all candidates. A directory that cannot be read goes into the coverage.
+    /// The numbers of the wanted candidates, by latest time.
+    pub(super) fn shards_among(
+        &self,
+        candidates: &Candidates,
+        is_wanted: impl Fn(&Extent) -> bool + Copy,
+    ) -> Vec<usize> {
+        let Some(hits) = &candidates.hits else {
+            return self.shards.select(is_wanted).map(|(number, _)| number).collect();
+        };
+        let mut shards = self.shards.not_ruled_out(hits);
+        shards.retain(|number| is_wanted(&Extent::of(&self.shards[*number])));
+        shards
+    }
+
+    /// The segments of the wanted candidates. A directory that cannot be read goes into the
+    /// coverage.
     pub(super) fn segments(
         &self,
         candidates: &Candidates,
+        is_wanted: impl Fn(&Extent) -> bool + Copy,
         coverage: &mut Coverage,
     ) -> Result<Vec<Segment>, ReadError> {
         let mut segments = Vec::new();
         self.for_each_directory(
-            &candidates.shards,
+            &self.shards_among(candidates, is_wanted),
             &|| false,
             coverage,
             &mut |shard, directory| match directory {

@@ -4,7 +4,7 @@
 //! into the total in the order of the sources.
 
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
@@ -15,6 +15,7 @@ use super::segments::Candidates;
 use super::shared::{Remainder, Sharing};
 use super::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
+use crate::memtable::Extent;
 use crate::model::UnixNanos;
 use crate::model::field_stats::FieldCounts;
 use crate::predicate::{Predicate, RequiredColumns};
@@ -130,9 +131,10 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
-        let mut candidates = self.candidates(predicate.required_keys().as_deref());
-        candidates.shards.retain(|shard| may_match(predicate, &self.shards[*shard]));
-        let segments = self.segments(&candidates, &mut coverage)?.into_iter().map(Source::Segment);
+        let candidates = self.candidates(predicate.required_keys().as_deref());
+        let may_match = |it: &Extent| predicate.may_match_between(it.time_min, it.time_max);
+        let segments = self.segments(&candidates, may_match, &mut coverage)?;
+        let segments = segments.into_iter().map(Source::Segment);
         let (in_log, here) =
             self.memory_sources().partition::<Vec<_>, _>(|it| self.is_asked_for(it));
         self.scan_in_log(&scan, &in_log, cancelled, sink, &mut coverage)?;
@@ -334,9 +336,13 @@ impl Snapshot {
         all.retain(
             |it| matches!(it, Source::Memory(_, batch) if batch.may_match(sources.predicate)),
         );
-        for at in sources.candidates.shards.iter().copied() {
-            let shard = &self.shards[at];
-            if total.needs(shard.time_min, shard.time_max) && may_match(sources.predicate, shard) {
+        let total = RefCell::new(total);
+        let is_needed = |&Extent { time_min, time_max, .. }: &Extent| {
+            total.borrow_mut().needs(time_min, time_max)
+                && sources.predicate.may_match_between(time_min, time_max)
+        };
+        for at in self.shards_among(&sources.candidates, is_needed) {
+            if !sources.predicate.excludes_signal(self.shards[at].signal) {
                 all.push(Source::Segment(self.only_segment(at)));
             }
         }
@@ -427,11 +433,6 @@ impl Snapshot {
             done(rest[job], outcome)
         })
     }
-}
-
-fn may_match(predicate: &Predicate, shard: &ShardMeta) -> bool {
-    predicate.may_match_between(shard.time_min, shard.time_max)
-        && !predicate.excludes_signal(shard.signal)
 }
 
 /// The next needed sources, with at most so many compound shards among them.

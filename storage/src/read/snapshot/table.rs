@@ -55,8 +55,8 @@ impl Snapshot {
 
     /// About the number of batches and segments, at least 1: more partitions are useless.
     pub fn parts(&self) -> usize {
-        let segments = self.shards.iter().map(|shard| shard.rows.div_ceil(SEGMENT_ROWS_MAX));
-        (self.batches.len() + segments.sum::<u64>() as usize).max(1)
+        let segments = self.shard_rows().div_ceil(SEGMENT_ROWS_MAX) as usize;
+        (self.batches.len() + segments.max(self.shards.len())).max(1)
     }
 
     /// The fields of all records and the types of their values, from the metadata of batches in

@@ -52,20 +52,19 @@ impl Node {
         }
     }
 
-    /// Brings the journal up to date, and then deletes garbage.
+    /// Deletes garbage. In an idle cluster that takes few statements.
     fn collect_garbage(&self, round: &mut MaintenanceRound<'_>) {
         let store = round.store;
-        let Some((version, trimmed)) = round.step(Step::Journal, || self.journal.write_and_trim())
-        else {
-            return;
-        };
-        round.step(Step::Garbage, || trimmed);
-        if let Some(horizon) = round.step(Step::Garbage, || self.horizon(version)) {
-            round.step(Step::Garbage, || self.delete_log_objects(horizon));
-            round.step(Step::Garbage, || self.delete_shards(horizon));
-            round.step(Step::Garbage, || self.delete_runs(store, horizon));
+        let commit =
+            self.catalog.database.recent_head().filter(|it| !it.is_lost).map(|it| it.commit);
+        let is_tidy = commit.is_some() && *self.tidy_at.lock() == commit;
+        if !(is_tidy && round.step(Step::Garbage, || self.has_garbage()) == Some(false)) {
+            *self.tidy_at.lock() = None;
+            if !self.delete_unused(round) {
+                return;
+            }
+            *self.tidy_at.lock() = commit.filter(|_| round.failure.is_none());
         }
-        round.step(Step::Garbage, || self.delete_drafts());
         let interval = self.settings.lease() / LISTINGS_PER_LEASE;
         if self.log_listed_at.lock().is_some_and(|last| last.elapsed() < interval) {
             return;
@@ -84,7 +83,36 @@ impl Node {
         }
         let refused = unlisted.iter().filter(|object| object.is_garbage).map(UnlistedObject::path);
         round.step(Step::Garbage, || delete_all(&self.objects, refused.collect()));
+    }
+
+    /// Brings the journal up to date, and then deletes what the catalog no longer needs. Returns
+    /// false if the journal has failed.
+    fn delete_unused(&self, round: &mut MaintenanceRound<'_>) -> bool {
+        let store = round.store;
+        let Some((version, trimmed)) = round.step(Step::Journal, || self.journal.write_and_trim())
+        else {
+            return false;
+        };
+        round.step(Step::Garbage, || trimmed);
+        if let Some(horizon) = round.step(Step::Garbage, || self.horizon(version)) {
+            round.step(Step::Garbage, || self.delete_log_objects(horizon));
+            round.step(Step::Garbage, || self.delete_shards(horizon));
+            round.step(Step::Garbage, || self.delete_runs(store, horizon));
+        }
+        round.step(Step::Garbage, || self.delete_drafts());
         round.step(Step::Garbage, || self.forget_history(version));
+        true
+    }
+
+    /// Whether the catalog lists something that has to be deleted, now or later.
+    fn has_garbage(&self) -> Result<bool, CatalogError> {
+        let any = "select exists (select from shards where removed is not null)
+            or exists (select from log_objects where flushed is not null)
+            or exists (select from id_runs where removed is not null)
+            or exists (select from drafts where session = 0)
+            or exists (select from nodes where closed < now() - $1 * interval '1 second')";
+        let seconds = (self.settings.lease() * LEASES_UNTIL_CLEANED).as_secs_f64();
+        self.catalog.transaction(async |c| Ok(c.one(any, &[&seconds]).await?.get(0)))
     }
 
     /// Objects that were removed up to this version are needed by nobody.

@@ -37,8 +37,10 @@ use crate::layout::SYSTEM_DIR;
 
 /// The version of an entry.
 const FORMAT: u32 = 1;
-/// The most entries that build on one with the whole state.
+/// So many entries build on one with the whole state, or one for so many of its bytes. So a change
+/// costs no more in a large catalog.
 const CHANGES_MAX: u64 = 64;
+const BASE_BYTES_PER_CHANGE: u64 = 64 << 10;
 /// How often a node starts again after another one has added or deleted entries.
 const TRIES_MAX: u32 = 16;
 
@@ -209,7 +211,10 @@ impl Journal {
         if let Some(newest) = newest {
             self.require_in_history(newest)?;
         }
-        let chain = newest.filter(|newest| newest.number - newest.base < CHANGES_MAX);
+        let chain = newest.filter(|newest| {
+            let base_bytes = listed.get(&newest.base).copied().unwrap_or(0);
+            newest.number - newest.base < CHANGES_MAX.max(base_bytes / BASE_BYTES_PER_CHANGE)
+        });
         let since = newest.map_or(0, |newest| newest.commit.version);
         let head = self.catalog.head(CALL_TIMEOUT)?;
         if head.is_lost && !is_forced {

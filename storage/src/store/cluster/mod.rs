@@ -4,8 +4,8 @@
 //! - An *ingest node* writes the requests of its senders as *log objects* and lists them in the
 //!   catalog. Then it acknowledges them (`log/commit.rs`).
 //! - An *index node* claims log objects and flushes their records to shards (`log/claim.rs`,
-//!   `log/flush.rs`). One of them also merges shards and deletes what is no longer needed
-//!   (`garbage.rs`, and the maintenance of `store/`).
+//!   `log/flush.rs`). It also claims shards to merge or purge them (`shard_claims.rs`, and the
+//!   maintenance of `store/`). One of them deletes what is no longer needed (`garbage.rs`).
 //! - A *query node* follows the catalog: it knows all shards, and holds its share of the newest
 //!   records that are in none yet (`log/follow.rs`, `log/unflushed.rs`).
 //!
@@ -38,6 +38,7 @@ mod requests;
 mod scan_peers;
 mod session;
 mod settings;
+mod shard_claims;
 
 use std::fmt;
 use std::sync::Arc;
@@ -77,6 +78,7 @@ pub use postgres::address::catalog_without_password;
 pub(crate) use postgres::catalog::PostgresCatalog;
 pub(crate) use postgres::changes::Changes;
 pub use postgres::documents::cluster_metadata;
+use postgres::history::CommitId;
 use query_nodes::QueryNodes;
 pub use scan_peers::SCAN_HEARTBEAT;
 use session::Session;
@@ -98,6 +100,8 @@ pub(crate) struct Node {
     journal: Journal,
     /// When this node last looked for log objects that the catalog does not list.
     log_listed_at: Mutex<Option<Instant>>,
+    /// The commit after which this node has last written the journal and deleted garbage.
+    tidy_at: Mutex<Option<CommitId>>,
     /// Rounds of maintenance that have failed while a caller waits for a merge.
     failed_rounds: AtomicU32,
     follower: Follower,
@@ -165,6 +169,7 @@ impl Node {
             decoders: Decoders::new(decoder),
             journal,
             log_listed_at: Mutex::default(),
+            tidy_at: Mutex::default(),
             failed_rounds: AtomicU32::new(0),
             session: Session::new(session, advertised),
             follower: Follower::default(),

@@ -1,5 +1,6 @@
 //! Gives the store the behaviour of a node.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Instant;
 use super::Node;
 use super::log::unlisted;
 use super::objects::FAIL_FAST_FOR;
+use crate::catalog::CatalogError;
 use crate::compaction::MergeMode;
 use crate::metrics::Step;
 use crate::read::snapshot::ScanPeers;
@@ -17,11 +19,11 @@ use crate::store::maintenance::MaintenanceRound;
 use crate::store::mode::{Mode, Thread, thread};
 use crate::store::write_request::AppendError;
 
-/// The name of the lease for maintenance. The catalog refuses `maintenance`, that of format 1.
-const LEASE: &str = "maintenance with journal";
 /// How often a round is repeated before the caller of a merge is told of its failure.
 const MERGE_RETRIES: u32 = 2;
 const MERGE_RETRY_AFTER: Duration = Duration::from_millis(500);
+/// How often a node looks whether others have finished their part of a merge that a caller wants.
+const MERGE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Mode for Node {
     fn threads(self: Arc<Self>, _store: &StoreInner) -> Vec<Thread> {
@@ -86,12 +88,17 @@ impl Mode for Node {
         is_slow
     }
 
-    /// One index node at a time maintains the shards.
-    fn begin_maintenance(&self, round: &mut MaintenanceRound<'_>) -> bool {
-        let taking = || self.catalog.lease(LEASE, self.settings.lease());
-        if round.step(Step::Lease, taking) != Some(true) {
-            return false;
+    fn claim(&self, names: &[&str]) -> Result<HashSet<String>, CatalogError> {
+        self.catalog.claim_work(names, self.settings.lease())
+    }
+
+    fn release(&self) {
+        if let Err(error) = self.catalog.release_work() {
+            tracing::debug!(%error, "a claim stays until the next one of this node");
         }
+    }
+
+    fn begin_maintenance(&self, round: &mut MaintenanceRound<'_>) -> bool {
         self.follow_now(round.store);
         // After a repair, an outdated copy may have shards of lost commits.
         if round.store.state.read().outdated.is_some() {
@@ -106,6 +113,11 @@ impl Mode for Node {
 
     fn end_maintenance(&self, round: &mut MaintenanceRound<'_>) {
         let Some(version) = round.requested_at.filter(|_| !round.has_more) else { return };
+        if round.waits_for_others {
+            round.store.closed_within(MERGE_POLL_INTERVAL);
+            round.has_more = true;
+            return;
+        }
         let failure = round.failure.clone();
         if failure.is_some() && self.failed_rounds.fetch_add(1, Ordering::Relaxed) < MERGE_RETRIES {
             round.store.closed_within(MERGE_RETRY_AFTER);

@@ -64,7 +64,9 @@ impl Node {
         let version =
             self.catalog.transaction(async |connection| connection.one(asking, &[]).await);
         let version: i64 = version.map_err(|error| error.to_string())?.get(0);
-        store.flush_wakeup.notify();
+        if self.settings.roles.index {
+            self.follow_now(store);
+        }
         let mut index_node_seen = Instant::now();
         while !store.is_closing() {
             let state = self.catalog.transaction(async |connection| {

@@ -72,6 +72,13 @@ impl WriteTurn {
     }
 }
 
+/// What a node learns with each sign of life.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Renewal {
+    backlog: Backlog,
+    is_another_silent: bool,
+}
+
 /// What `needle cluster` shows of a node.
 #[derive(Clone, Debug, serde::Serialize)]
 pub struct NodeReport {
@@ -166,9 +173,10 @@ impl Node {
         let reads = self.settings.roles.reads();
         let reads_from = if reads { self.follower.reads_from() } else { i64::MAX as u64 };
         let lease = self.settings.lease();
-        match self.catalog.renew_session(lease, reads_from, &self.cache)? {
+        let renewal = self.catalog.renew_session(lease, reads_from, &self.cache)?;
+        match renewal {
             None => self.start_again(self.catalog.session() as u64)?,
-            Some(backlog) => {
+            Some(Renewal { backlog, .. }) => {
                 self.metrics.unflushed_age.set(backlog.age.as_secs_f64());
                 *self.backlog.lock() = backlog;
                 // Without new log objects, no round notices that their holder is gone.
@@ -179,7 +187,7 @@ impl Node {
         }
         let alive_since = *self.session.alive_since.lock().get_or_insert_with(Instant::now);
         // After an outage of the catalog every node looks silent: each gets time to return.
-        if alive_since.elapsed() > lease {
+        if alive_since.elapsed() > lease && renewal.is_some_and(|it| it.is_another_silent) {
             self.catalog.close_silent_sessions()?;
         }
         Ok(())
@@ -216,7 +224,7 @@ impl PostgresCatalog {
         lease: Duration,
         reads_from: u64,
         cache: &super::cache::CacheCounts,
-    ) -> Result<Option<Backlog>, CatalogError> {
+    ) -> Result<Option<Renewal>, CatalogError> {
         let (session, seconds) = (self.session(), lease.as_secs_f64());
         let (hits, misses) = (cache.hits.get() as i64, cache.misses.get() as i64);
         self.transaction(async |connection| {
@@ -226,14 +234,16 @@ impl PostgresCatalog {
                 where session = $1 and closed is null
                 returning (select unflushed_bytes from head),
                     coalesce((select extract(epoch from now() - created)::float8 from log_objects
-                        where flushed is null order by version limit 1), 0)";
+                        where flushed is null order by version limit 1), 0),
+                    exists (select from nodes where closed is null and alive_until < now())";
             let reads_from = reads_from as i64;
             let renewed = connection
                 .query(renewing, &[&session, &seconds, &reads_from, &hits, &misses])
                 .await?;
-            Ok(renewed.first().map(|row| Backlog {
-                bytes: unsigned(row, 0),
-                age: Duration::try_from_secs_f64(row.get(1)).unwrap_or_default(),
+            Ok(renewed.first().map(|row| {
+                let age = Duration::try_from_secs_f64(row.get(1)).unwrap_or_default();
+                let backlog = Backlog { bytes: unsigned(row, 0), age };
+                Renewal { backlog, is_another_silent: row.get(2) }
             }))
         })
     }

@@ -61,7 +61,7 @@ impl StoreInner {
         if excess == 0 {
             return Ok(false);
         }
-        let mut shards = self.state.read().published();
+        let mut shards = self.state.read().published(|_| true);
         if !self.may_delete(&mut maintenance, &shards, excess) {
             return Ok(false);
         }

@@ -1,6 +1,7 @@
 //! Maintains the id index: adds shards that it does not cover, and merges its runs.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -16,6 +17,8 @@ use crate::store::StoreInner;
 /// The approximate number of hashes that are added at once: 8 MiB of them. More shards at once
 /// leave fewer runs to merge.
 const ADDED_KEYS_MAX: usize = 1 << 20;
+/// One process at a time changes the runs.
+const CLAIM: &str = "id index";
 
 impl StoreInner {
     /// Adds the next shards that the id index does not cover, and merges its next runs. Returns
@@ -23,24 +26,48 @@ impl StoreInner {
     pub(crate) fn tick_id_index(&self) -> Result<bool, IdIndexError> {
         let mut maintenance = self.maintenance.lock();
         maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
+        let _claim = if self.mode.is_shared() {
+            let has_uncovered =
+                self.uncovered().iter().any(|it| !maintenance.skipped.is_damaged(&it.path));
+            if !has_uncovered && !self.shard_writer.id_index.is_merge_due(self.shard_of_flush()) {
+                return Ok(false);
+            }
+            let claimed = self.claim(&mut maintenance, &[CLAIM]);
+            let claimed = claimed.map_err(|error| IdIndexError::Registry(error.to_string()))?;
+            let Some(claim) = claimed else { return Ok(false) };
+            // Another node may have just done it.
+            self.mode.catch_up(self);
+            Some(claim)
+        } else {
+            None
+        };
         let mut keys = Vec::new();
         let added = maintenance.run_step(|maintenance| self.read_uncovered(maintenance, &mut keys));
         self.shard_writer.id_index.add(&keys)?;
+        let merged =
+            self.shard_writer.id_index.tick_merge(self.shard_of_flush(), || self.is_closing())?;
+        Ok(merged || added.map_err(|error| IdIndexError::Shard(error.to_string()))?)
+    }
+
+    /// Tells the group of a flush in a merged run; none if its shard is gone.
+    fn shard_of_flush(&self) -> impl Fn(u32) -> Option<u32> + use<> {
         // A flush installs its shards before it adds them to the index. So only entries that exist
         // before the shards are listed can belong to a deleted shard.
         let known = self.shard_writer.id_index.covered();
         let shards = self.state.read().shards.clone();
-        let shard_of = |origin| match shards.of_flush(origin) {
+        move |origin| match shards.of_flush(origin) {
             // Its segments stay apart, so that a lookup opens only one of them.
             Some(shard) if shards[shard].is_compound() => Some(origin),
             Some(shard) => shards[shard].flush_ids.iter().next(),
             None => Some(origin).filter(|origin| !known.contains(*origin)),
-        };
-        let merged = self
-            .shard_writer
-            .id_index
-            .tick_merge(shard_of, || self.closing.load(Ordering::Relaxed))?;
-        Ok(merged || added.map_err(|error| IdIndexError::Shard(error.to_string()))?)
+        }
+    }
+
+    /// The shards with flushes that the id index does not cover.
+    fn uncovered(&self) -> Vec<Arc<ShardMeta>> {
+        let shards = self.state.read().shards.clone();
+        let numbers = shards.not_covered(&self.shard_writer.id_index.covered()).into_iter();
+        numbers.map(|at| &shards[at]).filter(|it| !it.flush_ids.is_empty()).cloned().collect()
     }
 
     /// The hashes of a segment belong to all its flushes. They are added under those flushes that
@@ -51,18 +78,17 @@ impl StoreInner {
         maintenance: &mut MaintenanceState,
         added: &mut Vec<ShardKeys>,
     ) -> Result<bool, FlushError> {
-        let shards = self.state.read().shards.clone();
-        let uncovered = shards.flush_ids().without(&self.shard_writer.id_index.covered());
+        let (shards, covered) = (self.uncovered(), self.shard_writer.id_index.covered());
         let mut count = 0;
-        for shard in shards.holding(uncovered.iter()).into_iter().map(|number| &shards[number]) {
+        for shard in &shards {
             if self.closing.load(Ordering::Relaxed) || count >= ADDED_KEYS_MAX {
                 break;
             }
-            if shard.flush_ids.is_empty() || maintenance.skipped.contains(&shard.path) {
+            if maintenance.skipped.contains(&shard.path) {
                 continue;
             }
             let began = Instant::now();
-            match self.keys_of(shard, &uncovered, ADDED_KEYS_MAX - count) {
+            match self.keys_of(shard, &shard.flush_ids.without(&covered), ADDED_KEYS_MAX - count) {
                 Ok(keys) => {
                     count += keys.iter().map(|(_, keys)| keys.len()).sum::<usize>();
                     added.extend(keys);

@@ -71,11 +71,12 @@ impl StoreInner {
             return Ok(None);
         }
         let is_older = |shard: &Arc<ShardMeta>| {
-            shard.format < crate::shard::FORMAT && !maintenance.skipped.contains(&shard.path)
+            !maintenance.is_unavailable(&shard.path) && !self.state.read().is_unpublished(shard)
         };
-        let shards = self.state.read().published();
-        match shards.iter().cloned().rfind(is_older) {
-            None => self.lacking_terms(maintenance, &shards),
+        let shards = self.state.read().shards.clone();
+        let older = shards.select(|it| it.format_min < crate::shard::FORMAT);
+        match older.map(|(_, shard)| shard.clone()).rfind(is_older) {
+            None => self.lacking_terms(maintenance),
             older => Ok(older),
         }
     }
@@ -86,24 +87,23 @@ impl StoreInner {
     fn lacking_terms(
         &self,
         maintenance: &mut MaintenanceState,
-        shards: &[Arc<ShardMeta>],
     ) -> Result<Option<Arc<ShardMeta>>, FlushError> {
         const FOOTERS_MAX: usize = 64;
         if !self.mode.is_shared() && !self.cache.saw_lacking_terms() {
             return Ok(None);
         }
-        // The segments of compound shards have the current format.
-        let plain = shards.iter().filter(|shard| !shard.is_compound());
-        let unexamined = maintenance
-            .unexamined
-            .get_or_insert_with(|| plain.map(|shard| shard.path.clone()).collect());
-        if unexamined.is_empty() {
+        if maintenance.unexamined.as_ref().is_some_and(Vec::is_empty) {
             return Ok(None);
         }
+        // The segments of compound shards have the current format.
+        let shards = self.state.read().published(|it| it.has_plain);
+        let paths = || shards.iter().map(|shard| shard.path.clone()).collect();
+        let mut unexamined = maintenance.unexamined.take().unwrap_or_else(paths);
         let by_path: HashMap<_, _> = shards.iter().map(|shard| (&shard.path, shard)).collect();
         unexamined.retain(|path| by_path.contains_key(path));
-        let next = unexamined.iter().rev().filter(|path| !maintenance.skipped.contains(path));
+        let next = unexamined.iter().rev().filter(|path| !maintenance.is_unavailable(path));
         let next: Vec<_> = next.take(FOOTERS_MAX).map(|path| by_path[path]).collect();
+        maintenance.unexamined = Some(unexamined);
         for shard in next {
             let open = || ShardReader::open(self.shard_writer.objects.clone(), (**shard).clone());
             let began = Instant::now();
@@ -125,14 +125,17 @@ impl StoreInner {
         maintenance: &MaintenanceState,
         effort: MergeMode,
     ) -> Option<Vec<Arc<ShardMeta>>> {
-        let shards = self.state.read().published();
+        let shards = self.state.read().published(|it| it.has_plain);
         let (rows_max, bytes_max) = self.settings.segment_limits();
         let is_small = |shard: &ShardMeta| !self.is_large(maintenance, shard);
         groups(maintenance, &shards, is_small).find_map(|mut group| {
             group.sort_by_key(|shard| (shard.time_min, shard.record_min));
-            let metas: Vec<&ShardMeta> = group.iter().map(|shard| shard.as_ref()).collect();
-            let run = choose_shards(&metas, effort, rows_max, bytes_max)?;
-            Some(group[run].iter().map(|shard| Arc::clone(shard)).collect())
+            // Only neighbours are merged, so a claimed shard ends a run.
+            group.split(|shard| maintenance.of_others.contains(&shard.path)).find_map(|free| {
+                let metas: Vec<&ShardMeta> = free.iter().map(|shard| shard.as_ref()).collect();
+                let run = choose_shards(&metas, effort, rows_max, bytes_max)?;
+                Some(free[run].iter().map(|shard| Arc::clone(shard)).collect())
+            })
         })
     }
 
@@ -147,7 +150,12 @@ impl StoreInner {
         maintenance: &MaintenanceState,
         effort: MergeMode,
     ) -> Option<Vec<Arc<ShardMeta>>> {
-        let shards = self.state.read().published();
+        let (rows_max, bytes_max) =
+            (self.settings.merge_rows_max, self.settings.merged_bytes_max());
+        let sizes = CompoundLimits { rows_max, bytes_max, period_ns_max: PERIOD_NS_MAX };
+        let shards = self.state.read().published(|it| {
+            effort == MergeMode::Full || it.has_plain || sizes.is_small(it.rows_min, it.bytes_min)
+        });
         let (segment_rows_max, _) = self.settings.segment_limits();
         let is_candidate = |shard: &ShardMeta| {
             (self.is_large(maintenance, shard) || is_mature(shard.rows, segment_rows_max))
@@ -156,17 +164,17 @@ impl StoreInner {
         };
         groups(maintenance, &shards, is_candidate).find_map(|mut group| {
             group.sort_by_key(|shard| shard.record_min);
-            let metas: Vec<&ShardMeta> = group.iter().map(|shard| shard.as_ref()).collect();
-            let kept = maintenance.retention.in_force().end_of_any(metas[0].signal, UnixNanos::MIN);
-            let limits = CompoundLimits {
-                rows_max: self.settings.merge_rows_max,
-                bytes_max: self.settings.merged_bytes_max(),
-                period_ns_max: PERIOD_NS_MAX.min(kept.0 / PERIOD_SHARE),
-            };
+            let kept = maintenance.retention.in_force().end_of_any(group[0].signal, UnixNanos::MIN);
+            let limits =
+                CompoundLimits { period_ns_max: PERIOD_NS_MAX.min(kept.0 / PERIOD_SHARE), ..sizes };
             let is_misfit = |shard: &ShardMeta| maintenance.misfits.contains(&shard.path);
-            let run = choose_compound(&metas, effort, limits, &is_misfit)?;
-            let is_chosen = |shard: &&Arc<ShardMeta>| run.iter().any(|it| it.path == shard.path);
-            Some(group.iter().copied().filter(is_chosen).cloned().collect())
+            group.split(|shard| maintenance.of_others.contains(&shard.path)).find_map(|free| {
+                let metas: Vec<&ShardMeta> = free.iter().map(|shard| shard.as_ref()).collect();
+                let run = choose_compound(&metas, effort, limits, &is_misfit)?;
+                let is_chosen =
+                    |shard: &&Arc<ShardMeta>| run.iter().any(|it| it.path == shard.path);
+                Some(free.iter().copied().filter(is_chosen).cloned().collect())
+            })
         })
     }
 
@@ -196,7 +204,8 @@ impl StoreInner {
     }
 
     /// Replaces shards by one, without expired and deleted records. Returns false if the store
-    /// closes, or if that failed and one of them is skipped from now on.
+    /// closes, if another process has claimed one of them, or if that failed and one of them is
+    /// skipped from now on.
     fn replace(
         &self,
         maintenance: &mut MaintenanceState,
@@ -204,6 +213,8 @@ impl StoreInner {
         method: Method,
         leaving: &PurgeFilter,
     ) -> Result<bool, FlushError> {
+        let paths: Vec<&str> = chosen.iter().map(|shard| shard.path.as_str()).collect();
+        let Some(_claim) = self.claim(maintenance, &paths)? else { return Ok(false) };
         let metas: Vec<&ShardMeta> = chosen.iter().map(Arc::as_ref).collect();
         let began = Instant::now();
         let outcome = match method {

@@ -1,6 +1,7 @@
 //! Runs the store's background threads. Each function does one step, so that tests can call it
 //! directly.
 
+mod claims;
 mod coalesce;
 mod disk_limit;
 mod disk_reserve;
@@ -18,16 +19,14 @@ mod wakeup;
 
 use std::collections::{HashMap, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::compaction::{FlushError, FlushOutput, MergeMode, TrustedClock};
 use crate::id_index::ShardKeys;
 use crate::layout::SYSTEM_DIR;
-use crate::memtable::ImmutableMemtable;
+use crate::memtable::{ImmutableMemtable, ShardList};
 use crate::metrics::Step;
-use crate::shard::ShardMeta;
 use crate::store::StoreInner;
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::SeqNo;
@@ -55,6 +54,8 @@ pub(crate) struct MaintenanceState {
     /// Shards that cannot share a file with the one before them.
     misfits: HashSet<String>,
     skipped: SkippedShards,
+    /// What other processes have claimed, as far as this round has found.
+    of_others: HashSet<String>,
     /// Shards whose index may lack terms, the newest last; none until they are listed.
     unexamined: Option<Vec<String>>,
     /// Shards whose records all belong to services that are kept for ever.
@@ -79,6 +80,7 @@ impl MaintenanceState {
             too_large: HashSet::new(),
             misfits: HashSet::new(),
             skipped: SkippedShards::default(),
+            of_others: HashSet::new(),
             unexamined: None,
             kept_longest: HashSet::new(),
             purge_states: HashMap::new(),
@@ -88,13 +90,18 @@ impl MaintenanceState {
         }
     }
 
+    /// Whether a shard is skipped, or another process has claimed it.
+    fn is_unavailable(&self, path: &str) -> bool {
+        self.skipped.contains(path) || self.of_others.contains(path)
+    }
+
     /// The size of the files of replaced shards.
     fn garbage_bytes(&self) -> u64 {
         self.obsolete_files.iter().map(ObsoleteFile::bytes).sum()
     }
 
     /// Removes the state of shards that no longer exist.
-    fn keep_only(&mut self, shards: &[Arc<ShardMeta>]) {
+    fn keep_only(&mut self, shards: &ShardList) {
         let sets = [&self.too_large, &self.misfits, &self.kept_longest];
         if self.purge_states.len() + sets.map(HashSet::len).iter().sum::<usize>() > 2 * shards.len()
         {
@@ -255,6 +262,8 @@ impl StoreInner {
                 round.step(Step::Garbage, || self.tick_gc());
             }
             round.write(Step::IdIndex, || self.tick_id_index());
+            round.waits_for_others =
+                !std::mem::take(&mut self.maintenance.lock().of_others).is_empty();
             self.mode.end_maintenance(&mut round);
         }
         match round.failure {

@@ -9,8 +9,8 @@ use super::gc::ObsoleteFile;
 use crate::catalog::Tombstone;
 use crate::compaction::{FlushError, PurgeFilter, reading};
 use crate::id_index::keys_of;
-use crate::memtable::StoreState;
-use crate::model::{IdTerm, RecordId, UnixNanos};
+use crate::memtable::{Extent, Tombstones};
+use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
 use crate::shard::{ShardError, ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
@@ -21,6 +21,15 @@ pub(super) struct PurgeState {
     clean: u64,
     /// When enough records are expired to rewrite the shard.
     due: Option<UnixNanos>,
+}
+
+/// The tombstones of a tenant, and where their records may be at one moment.
+struct Deletions {
+    tombstones: Arc<Tombstones>,
+    /// The first record that may be in no shard.
+    first_unflushed: Option<RecordId>,
+    /// The shards that the id index does not rule out.
+    shards: Vec<Arc<ShardMeta>>,
 }
 
 impl MaintenanceState {
@@ -43,16 +52,55 @@ impl StoreInner {
         let mut maintenance = self.maintenance.lock();
         maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
         let now = self.trusted_now(&mut maintenance);
-        let shards = self.state.read().published();
-        maintenance.keep_only(&shards);
-        self.tick_retention(&mut maintenance, &shards, now)?;
+        maintenance.keep_only(&self.state.read().shards);
+        self.tick_retention(&mut maintenance, now)?;
         if now.is_none() && self.state.read().tombstones.is_empty() {
             return maintenance.skipped.end_step();
         }
-        if self.purge_whole_shard(&mut maintenance, &shards, now)? {
+        let retention = maintenance.retention.in_force();
+        let may_expire = |it: &Extent| {
+            let ends = Signal::ALL.map(|signal| retention.end_of_any(signal, it.time_min));
+            now.is_some_and(|now| ends.iter().any(|end| *end <= now))
+        };
+        let expiring = self.state.read().published(may_expire);
+        if self.purge_whole_shard(&mut maintenance, &expiring, now)? {
             return Ok(true);
         }
-        maintenance.run_step(|maintenance| self.purge_next(maintenance, &shards, now))
+        let deletions = self.deletions();
+        let deleted = deletions.iter().flat_map(|it| &it.shards).cloned();
+        let mut shards: Vec<Arc<ShardMeta>> = deleted.chain(expiring).collect();
+        shards.sort_by(|one, other| (one.time_max, &one.path).cmp(&(other.time_max, &other.path)));
+        shards.dedup_by(|one, other| one.path == other.path);
+        shards.retain(|shard| !self.state.read().is_unpublished(shard));
+        maintenance.run_step(|maintenance| {
+            let has_purged = self.purge_next(maintenance, &shards, now)?;
+            if !has_purged {
+                self.remove_tombstones(maintenance, &deletions)?;
+            }
+            Ok(has_purged)
+        })
+    }
+
+    /// For each tenant with tombstones, where their records may be.
+    fn deletions(&self) -> Vec<Deletions> {
+        let state = self.state.read();
+        // Records that they hide may still be in the log, or in a postponed frame.
+        let is_replaying = state.replay.is_some() || !state.postponed.is_empty();
+        let of_tenant = |(tenant, tombstones): (&Tenant, &Arc<Tombstones>)| {
+            let live = state.batches().filter(|batch| batch.tenant == *tenant);
+            let firsts = live.map(|batch| batch.record_first()).chain(state.first_unread);
+            let first_unflushed = firsts.chain(is_replaying.then_some(RecordId(0))).min();
+            (tombstones.clone(), first_unflushed, state.shards_of(tenant))
+        };
+        let tenants: Vec<_> = state.tombstones.iter().map(of_tenant).collect();
+        drop(state);
+        let looked_up = tenants.into_iter().map(|(tombstones, first_unflushed, all)| {
+            let terms: Vec<IdTerm> = tombstones.iter().map(|it| it.term.clone()).collect();
+            let hits = self.shard_writer.id_index.find(&keys_of(&terms));
+            let shards = all.not_ruled_out(&hits).into_iter().map(|at| all[at].clone()).collect();
+            Deletions { tombstones, first_unflushed, shards }
+        });
+        looked_up.collect()
     }
 
     fn purge_next(
@@ -64,6 +112,9 @@ impl StoreInner {
         for shard in shards {
             if self.closing.load(Ordering::Relaxed) {
                 return Ok(false);
+            }
+            if maintenance.of_others.contains(&shard.path) {
+                continue;
             }
             let leaving = self.purge_filter(maintenance, &shard.tenant, now);
             let began = Instant::now();
@@ -79,7 +130,6 @@ impl StoreInner {
             }
             maintenance.skipped.note_unpurged(&shard.path);
         }
-        self.remove_tombstones(maintenance)?;
         Ok(false)
     }
 
@@ -106,6 +156,8 @@ impl StoreInner {
         if whole.is_empty() {
             return Ok(false);
         }
+        let paths: Vec<&str> = whole.iter().map(|shard| shard.path.as_str()).collect();
+        let Some(_claim) = self.claim(maintenance, &paths)? else { return Ok(false) };
         self.end_whole(maintenance, whole)?;
         Ok(true)
     }
@@ -199,7 +251,7 @@ impl StoreInner {
             return self.mode.catch_up(self);
         }
         let mut state = self.state.write();
-        state.replace(written, &ended);
+        state.change_shards(&ended, written.map(Arc::new).as_slice());
         self.measure(&state);
         drop(state);
         let since = self.shard_writer.clock.monotonic();
@@ -210,14 +262,16 @@ impl StoreInner {
 
     /// Removes tombstones that no longer hide anything: no record in memory is older, and every
     /// older shard was checked.
-    fn remove_tombstones(&self, maintenance: &MaintenanceState) -> Result<(), FlushError> {
-        let lifted: Vec<u64> = {
-            let state = self.state.read();
-            let all = state.tombstones.values().flat_map(|own| own.iter());
-            all.filter(|tombstone| hides_nothing(tombstone, &state, maintenance))
-                .map(|tombstone| tombstone.number)
-                .collect()
-        };
+    fn remove_tombstones(
+        &self,
+        maintenance: &MaintenanceState,
+        deletions: &[Deletions],
+    ) -> Result<(), FlushError> {
+        let mut lifted = Vec::new();
+        for own in deletions {
+            let unused = own.tombstones.iter().filter(|it| own.hides_nothing(it, maintenance));
+            lifted.extend(unused.map(|tombstone| tombstone.number));
+        }
         if !lifted.is_empty() {
             self.shard_writer.catalog.forget_tombstones(&lifted)?;
             let mut state = self.state.write();
@@ -228,27 +282,13 @@ impl StoreInner {
     }
 }
 
-fn hides_nothing(
-    tombstone: &Tombstone,
-    state: &StoreState,
-    maintenance: &MaintenanceState,
-) -> bool {
-    if state.replay.is_some() || !state.postponed.is_empty() {
-        // Records that it hides may still be in the log, or in a postponed frame.
-        return false;
+impl Deletions {
+    fn hides_nothing(&self, tombstone: &Tombstone, maintenance: &MaintenanceState) -> bool {
+        let is_concerned = |first: RecordId| first < tombstone.before;
+        let is_clean = |shard: &ShardMeta| {
+            maintenance.purge_states.get(&shard.path).is_some_and(|it| it.clean >= tombstone.number)
+        };
+        !self.first_unflushed.is_some_and(is_concerned)
+            && self.shards.iter().all(|shard| !is_concerned(shard.record_min) || is_clean(shard))
     }
-    let concerned = |first: RecordId| first < tombstone.before;
-    let live = state
-        .batches()
-        .any(|batch| batch.tenant == tombstone.tenant && concerned(batch.record_first()));
-    let looked_at = |shard: &ShardMeta| {
-        maintenance
-            .purge_states
-            .get(&shard.path)
-            .is_some_and(|looked| looked.clean >= tombstone.number)
-    };
-    let in_shards = state.shards.iter().any(|shard| {
-        shard.tenant == tombstone.tenant && concerned(shard.record_min) && !looked_at(shard)
-    });
-    !live && !in_shards && !state.first_unread.is_some_and(concerned)
 }

@@ -68,14 +68,14 @@ impl StoreInner {
     pub(super) fn tick_retention(
         &self,
         maintenance: &mut MaintenanceState,
-        shards: &[Arc<ShardMeta>],
         now: Option<UnixNanos>,
     ) -> Result<(), FlushError> {
         if maintenance.retention.is_decided() {
             return Ok(());
         }
         let time = now.unwrap_or_else(|| self.shard_writer.clock.now());
-        let Some(taken) = self.retention_impact(maintenance, shards, time)? else { return Ok(()) };
+        let shards = self.state.read().published(|_| true);
+        let Some(taken) = self.retention_impact(maintenance, &shards, time)? else { return Ok(()) };
         if taken.rows > taken.all / 2 {
             maintenance.retention.is_refused = true;
             self.metrics.retention_held.set(1);

@@ -15,13 +15,22 @@ pub(crate) struct MaintenanceRound<'a> {
     pub(crate) requested_at: Option<u64>,
     /// Whether the next round should follow at once, because it may find more to do.
     pub(crate) has_more: bool,
+    /// Whether it has left work to other processes, which may fail at it.
+    pub(crate) waits_for_others: bool,
     /// The first failure.
     pub(crate) failure: Option<String>,
 }
 
 impl<'a> MaintenanceRound<'a> {
     pub(crate) fn new(store: &'a StoreInner, effort: MergeMode) -> MaintenanceRound<'a> {
-        MaintenanceRound { store, effort, requested_at: None, has_more: false, failure: None }
+        MaintenanceRound {
+            store,
+            effort,
+            requested_at: None,
+            has_more: false,
+            waits_for_others: false,
+            failure: None,
+        }
     }
 
     /// Runs a step. None if it failed.

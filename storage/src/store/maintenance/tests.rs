@@ -203,7 +203,7 @@ impl TestStore {
     }
 
     fn shards(&self) -> Vec<Arc<ShardMeta>> {
-        self.store().shared.state.read().shards.to_vec()
+        self.store().shared.state.read().shards.iter().cloned().collect()
     }
 
     /// Records in files, including hidden ones.

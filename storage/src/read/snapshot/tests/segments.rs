@@ -31,7 +31,7 @@ fn closed_segments_are_read_side_by_side_and_taken_in_order() {
         runtime.block_on(store.flush()).unwrap();
     }
     let (snapshot, mut coverage) = (store.snapshot(&Tenant::default()), Coverage::default());
-    let segments = snapshot.segments(&snapshot.candidates(None), &mut coverage).unwrap();
+    let segments = snapshot.segments(&snapshot.candidates(None), |_| true, &mut coverage).unwrap();
     let (begun, mut times) = (AtomicUsize::new(0), Vec::new());
     let read = |_: usize, reader: &ShardReader| {
         begun.fetch_add(1, Ordering::SeqCst);

@@ -34,7 +34,6 @@ impl Node {
         while !store.is_closing() {
             store.flush_wakeup.wait_for(FLUSH_CHECK_INTERVAL);
             let flushed = catch_unwind(AssertUnwindSafe(|| {
-                self.follow_now(store);
                 while self.flush_due(store)? {}
                 Ok::<(), FlushError>(())
             }));

@@ -2,7 +2,9 @@
 //! first brings the copy up to date, so it knows every record that any node had acknowledged
 //! before.
 
+use std::borrow::Borrow;
 use std::collections::{HashMap, HashSet};
+use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -30,6 +32,8 @@ const SHARED_RECORDS_MIN: u64 = 256;
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often a node looks for changes when no query does: tails show new records that fast.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(250);
+/// Without a change for so long, and without a tail, it looks less often.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
 
 /// A node's copy of the catalog.
 #[derive(Debug, Default)]
@@ -57,11 +61,35 @@ struct CatalogCopy {
     round: u64,
     version: u64,
     flush_to: u64,
-    shards: HashMap<String, Arc<ShardMeta>>,
+    shards: HashSet<ByPath>,
     log_objects: UnflushedLog,
     /// Since when the catalog does not answer.
     outdated_since: Option<UnixNanos>,
 }
+
+/// A shard that is found by its path.
+#[derive(Debug)]
+struct ByPath(Arc<ShardMeta>);
+
+impl Borrow<str> for ByPath {
+    fn borrow(&self) -> &str {
+        &self.0.path
+    }
+}
+
+impl Hash for ByPath {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.path.hash(hasher);
+    }
+}
+
+impl PartialEq for ByPath {
+    fn eq(&self, other: &ByPath) -> bool {
+        self.0.path == other.0.path
+    }
+}
+
+impl Eq for ByPath {}
 
 /// The records of a log object that this node has written.
 #[derive(Debug)]
@@ -110,11 +138,20 @@ impl Node {
     /// Looks for changes until the store closes. After a failure of the catalog, only this thread
     /// tries again.
     pub(crate) fn run_follow_loop(&self, store: &StoreInner) {
+        let (mut version, mut changed_at) = (0, Instant::now());
         while !store.is_closing() {
             store.closed_within(FOLLOW_INTERVAL);
+            let known = self.follower.version.load(Ordering::Acquire);
+            if std::mem::replace(&mut version, known) != known {
+                changed_at = Instant::now();
+            }
+            let is_idle = changed_at.elapsed() >= IDLE_AFTER
+                && store.accepted.receiver_count() == 0
+                && !self.follower.is_forgotten.load(Ordering::Acquire);
+            let polled = self.catalog.database.polled_head().filter(|head| !head.is_lost);
             if self.follower.is_outdated.load(Ordering::Acquire) {
                 self.run_round(store, &mut self.follower.copy.lock(), CALL_TIMEOUT);
-            } else {
+            } else if !is_idle || polled.is_none_or(|head| head.commit.version != known) {
                 self.follow_now(store);
             }
         }
@@ -246,12 +283,12 @@ impl Node {
         self.cached.follow(&changes);
         let has_new_shards =
             changes.is_whole || !changes.shards.is_empty() || !changes.removed_shards.is_empty();
-        for path in &changes.removed_shards {
-            copy.shards.remove(path);
-        }
-        for shard in changes.shards {
-            copy.shards.insert(shard.path.clone(), Arc::new(shard));
-        }
+        let added: Vec<Arc<ShardMeta>> = changes.shards.into_iter().map(Arc::new).collect();
+        let removed = changes.removed_shards.iter().filter_map(|it| copy.shards.take(it.as_str()));
+        let mut removed: Vec<Arc<ShardMeta>> = removed.map(|shard| shard.0).collect();
+        // A repair may list a path again.
+        removed
+            .extend(added.iter().filter_map(|it| Some(copy.shards.replace(ByPath(it.clone()))?.0)));
         (copy.version, copy.flush_to) = (changes.version, changes.flush_to);
         let mut own = self.follower.own.lock();
         self.follower.version.store(changes.version, Ordering::Release);
@@ -261,8 +298,9 @@ impl Node {
         self.follower.read_versions.lock().push(Arc::downgrade(&version));
         {
             let mut state = store.state.write();
-            if has_new_shards {
-                state.set_shards(copy.shards.values().cloned().collect());
+            match changes.is_whole {
+                true => state.set_shards(&added),
+                false => state.change_shards(&removed, &added),
             }
             if let Some(tombstones) = changes.tombstones {
                 state.set_tombstones(tombstones);
@@ -287,6 +325,7 @@ impl Node {
         store.accepted.send_if_modified(|next| {
             std::mem::replace(next, changes.next_record) != changes.next_record
         });
+        store.flush_wakeup.notify();
         let before =
             std::mem::replace(&mut *self.follower.merge_wanted.lock(), changes.merge_wanted);
         if changes.merge_wanted > before

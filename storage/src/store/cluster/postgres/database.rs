@@ -6,9 +6,10 @@ use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::{join, try_join_all};
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::error::Elapsed;
 use tokio_postgres::error::SqlState;
@@ -23,6 +24,8 @@ use crate::store::cluster::network::Network;
 
 /// How long one call may take, from the wait for a connection to the last answer.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// With the 250 ms of the threads that ask, a revocation reaches every node within a second.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(600);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Both name their isolation, because a database or a role may have another default.
@@ -95,6 +98,8 @@ pub(crate) struct Head {
     pub(crate) commit: CommitId,
     /// Whether the catalog is known to lack commits.
     pub(crate) is_lost: bool,
+    /// How often the documents have changed.
+    pub(crate) files: u64,
 }
 
 /// The database of the catalog.
@@ -102,6 +107,8 @@ pub(crate) struct Database {
     pool: Pool,
     network: Arc<Network>,
     seen: SeenCommits,
+    /// The last state that [`Database::head`] has read, and when it asked for it.
+    polled: Mutex<Option<(Instant, Head)>>,
     /// Half of the connections, so that requests of clients leave some for commits.
     for_clients: Semaphore,
     /// Whether the last call that ended had no answer.
@@ -208,7 +215,7 @@ impl Connection {
         after: &str,
     ) -> Result<(Head, bool), CallError> {
         let statements = format!(
-            "{before}; select version, coalesce(stamp, 0), lost, {}, pg_is_in_recovery()
+            "{before}; select version, coalesce(stamp, 0), lost, {}, pg_is_in_recovery(), files
             from needle.head left join needle.history using (version); {after}",
             history::lacks(commits)
         );
@@ -219,7 +226,8 @@ impl Connection {
             let text = |column: usize| row.try_get(column).ok().flatten();
             let commit =
                 CommitId { version: text(0)?.parse().ok()?, stamp: text(1)?.parse().ok()? };
-            Some((Head { commit, is_lost: text(2)? == "t" }, text(3)? == "t", text(4)? == "t"))
+            let head = Head { commit, is_lost: text(2)? == "t", files: text(5)?.parse().ok()? };
+            Some((head, text(3)? == "t", text(4)? == "t"))
         });
         match head.ok_or_else(no_head)? {
             (_, _, true) => Err(CallError::Standby),
@@ -244,6 +252,7 @@ impl Database {
             pool,
             network,
             seen: SeenCommits::default(),
+            polled: Mutex::default(),
             for_clients: Semaphore::new(connections_max.div_ceil(2)),
             is_silent: AtomicBool::new(false),
             pages: Arc::default(),
@@ -257,12 +266,28 @@ impl Database {
 
     /// The state of the catalog, with one statement.
     pub(crate) fn head(&self, timeout: Duration) -> Result<Head, CallError> {
-        self.wait(timeout, async {
+        let asked = Instant::now();
+        let head = self.wait(timeout, async {
             let seen = self.seen.list();
             let (connection, head) = self.begin("", &seen).await?;
             self.end(connection, &seen, head);
             Ok(head)
-        })
+        });
+        *self.polled.lock() = head.as_ref().ok().map(|head| (asked, *head));
+        head
+    }
+
+    /// The state of the catalog, unless it is older than an idle node may know it. So all threads
+    /// of the node share one poll.
+    pub(crate) fn polled_head(&self) -> Option<Head> {
+        let polled = self.polled.lock().filter(|(asked, _)| asked.elapsed() < IDLE_POLL_INTERVAL);
+        polled.map(|(_, head)| head)
+    }
+
+    /// Like [`Database::polled_head`], but it polls if needed. None while the server is silent.
+    pub(crate) fn recent_head(&self) -> Option<Head> {
+        let may_ask = !self.is_silent.load(Ordering::Relaxed);
+        self.polled_head().or_else(|| may_ask.then(|| self.head(CALL_TIMEOUT).ok())?)
     }
 
     /// Runs statements in one transaction and waits for them.

@@ -75,6 +75,10 @@ impl MetadataStore for PostgresCatalog {
         swapped.map_err(failed)
     }
 
+    fn revision(&self) -> Option<u64> {
+        self.database.recent_head().filter(|head| !head.is_lost).map(|head| head.files)
+    }
+
     fn place(&self, _key: &DocumentKey) -> String {
         self.database.address().to_owned()
     }
