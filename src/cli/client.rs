@@ -30,6 +30,7 @@ const ADDRESS_BYTES_MAX: usize = 65_534;
 pub(crate) type Parameters = Vec<(&'static str, String)>;
 
 /// A server.
+#[derive(Clone)]
 pub(crate) struct Client {
     agent: ureq::Agent,
     url: String,

@@ -5,10 +5,12 @@
 //! twice.
 
 mod bodies;
+mod delivery;
 mod detect;
 mod follow;
 mod input;
 mod lines;
+mod order;
 mod otlp;
 mod pod;
 mod preview;
@@ -371,7 +373,8 @@ fn send(
     progress: &ProgressBar,
 ) -> anyhow::Result<()> {
     delivery.begin(input);
-    read(command, input, progress, delivery)
+    let read = read(command, input, progress, delivery);
+    delivery.finish().and(read)
 }
 
 /// Reads a file into batches.

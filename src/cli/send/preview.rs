@@ -166,29 +166,36 @@ impl FileReport {
     }
 }
 
-impl Sink for Preview<'_> {
-    fn batch(&mut self, mut batch: Batch) -> anyhow::Result<()> {
-        let parameters = self.parameters.iter().filter(|_| batch.target == Target::Lines);
+impl Target {
+    /// The request that the server would get for a body.
+    pub(super) fn request(self, body: Vec<u8>, parameters: &Parameters) -> RawRequest {
+        let parameters = parameters.iter().filter(|_| self == Target::Lines);
         let (own, options): (Vec<_>, Vec<_>) = parameters
             .map(|(name, value)| ((*name).to_owned(), value.clone()))
             .partition(|(name, _)| name == "service" || name == "timezone");
         let own =
             |name: &str| own.iter().find(|(it, _)| it == name).map(|(_, value)| value.clone());
-        let request = RawRequest {
+        RawRequest {
             tenant: Tenant::default(),
-            format: match batch.target {
+            format: match self {
                 Target::Lines => BodyFormat::TextLogs,
                 Target::OtlpJson(Signal::Logs) => BodyFormat::OtlpLogsJson,
                 Target::OtlpJson(Signal::Traces) => BodyFormat::OtlpTracesJson,
                 Target::OtlpProtobuf(Signal::Logs) => BodyFormat::OtlpLogsProtobuf,
                 Target::OtlpProtobuf(Signal::Traces) => BodyFormat::OtlpTracesProtobuf,
             },
-            arrival: UnixNanos(u64::try_from(Timestamp::now().as_nanosecond())?),
+            arrival: UnixNanos(u64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(0)),
             service: own("service"),
             timezone: own("timezone"),
             options,
-            body: std::mem::take(&mut batch.body).into(),
-        };
+            body: body.into(),
+        }
+    }
+}
+
+impl Sink for Preview<'_> {
+    fn batch(&mut self, mut batch: Batch) -> anyhow::Result<()> {
+        let request = batch.target.request(std::mem::take(&mut batch.body), &self.parameters);
         let Some(file) = self.files.last_mut() else { return Ok(()) };
         let preview =
             self.previewer.preview(request).map_err(|reason| anyhow!("{}: {reason}", file.name))?;

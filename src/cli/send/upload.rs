@@ -1,7 +1,9 @@
-//! Delivery: a batch is sent until the server has taken or refused it.
+//! Sends the batches of an input, and counts what became of their records.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::thread::JoinHandle;
 
 use anyhow::{Context, bail};
 use indicatif::ProgressBar;
@@ -12,26 +14,18 @@ use ureq::http::StatusCode;
 use super::super::client::{Client, Parameters, Response};
 use super::super::output::{commas, plural};
 use super::super::response_reader::Accepted;
+use super::delivery::Delivery;
 use super::input::Input;
-use super::{
-    BATCH_BYTES, Batch, Format, SendCommand, Signal, Sink, Target, lines, parameters, protobuf,
-};
-use crate::exit::TimedOut;
+use super::order::BatchOrder;
+use super::{Batch, Format, SendCommand, Sink, Target, lines, parameters, protobuf};
 use crate::terminal::note;
 
-/// A batch that the server did not take for this long is given up, unless `--timeout` says
-/// otherwise.
-const PATIENCE: Duration = Duration::from_secs(300);
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// More is not waited at once, whatever `Retry-After` says.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
-/// A body of this size fits into the buffer of a socket.
-const SOCKET_BYTES: usize = 16 << 10;
+/// Requests of a file that wait for their answers at once. A cluster answers in a quarter second.
+const IN_FLIGHT_MAX: usize = 8;
 
 /// Sends batches and counts what became of them.
 pub(super) struct Uploader<'a> {
-    client: &'a Client,
+    delivery: Arc<Delivery>,
     progress: &'a ProgressBar,
     command: &'a SendCommand,
     /// Of the lines of this input.
@@ -41,11 +35,10 @@ pub(super) struct Uploader<'a> {
     /// What batches of this input are told apart from others by.
     origin: blake3::Hasher,
     ordinal: u64,
-    reached: bool,
-    /// A larger body is sent when the server has agreed to its length (RFC 9110, 10.1.1). A server
-    /// that refuses the length closes the connection, and its answer is lost if the body is still
-    /// being written.
-    unasked_bytes_max: usize,
+    /// None if each batch of this input waits for the answer to the one before.
+    order: Option<BatchOrder>,
+    /// The oldest first.
+    in_flight: VecDeque<JoinHandle<(Batch, anyhow::Result<Response>)>>,
     /// What an older server assumed was said for this input.
     warned: bool,
     /// What the server had to assume, how often, and of which files.
@@ -82,7 +75,7 @@ impl<'a> Uploader<'a> {
         command: &'a SendCommand,
     ) -> Uploader<'a> {
         Uploader {
-            client,
+            delivery: Arc::new(Delivery::new(client.clone(), progress.clone())),
             progress,
             command,
             parameters: Vec::new(),
@@ -90,8 +83,8 @@ impl<'a> Uploader<'a> {
             name: String::new(),
             origin: blake3::Hasher::new(),
             ordinal: 0,
-            reached: false,
-            unasked_bytes_max: 2 * BATCH_BYTES,
+            order: None,
+            in_flight: VecDeque::new(),
             warned: false,
             notices: BTreeMap::new(),
             text_notices: Vec::new(),
@@ -108,6 +101,7 @@ impl<'a> Uploader<'a> {
         self.name = input.name();
         self.ordinal = 0;
         self.warned = false;
+        self.order = (input.is_file() && !self.command.follow).then(BatchOrder::new);
         self.origin = blake3::Hasher::new();
         // The same batch of the same file is the same, also in another run; what comes through a
         // pipe never is.
@@ -174,48 +168,25 @@ impl<'a> Uploader<'a> {
         notices.map(|(notice, files)| lines::sentence(*notice, &names(files))).collect()
     }
 
-    fn deliver(&mut self, batch: &Batch) -> anyhow::Result<Response> {
-        let (path, content_type) = batch.target.route();
-        let parameters =
-            if batch.target == Target::Lines { self.parameters.clone() } else { Vec::new() };
-        let headers = [
-            ("content-type", content_type.to_owned()),
-            ("idempotency-key", self.key(batch)),
-            ("expect", "100-continue".to_owned()),
-        ];
-        let begun = Instant::now();
-        let mut pause = PAUSE_MIN;
-        loop {
-            let asks_first = batch.body.len() > self.unasked_bytes_max;
-            let headers = &headers[..2 + usize::from(asks_first)];
-            let (trouble, wait) = match self.client.post(path, &parameters, headers, &batch.body) {
-                Ok(response) if is_retryable(response.status()) => {
-                    let wait = retry_after(&response);
-                    (self.client.refusal(response).1, wait)
-                }
-                Ok(response) => {
-                    self.reached = true;
-                    return Ok(response);
-                }
-                Err(_) if !asks_first && batch.body.len() > SOCKET_BYTES => {
-                    self.unasked_bytes_max = SOCKET_BYTES;
-                    continue;
-                }
-                // A server that was never reached is a wrong address.
-                Err(error) if !self.reached || error.is::<TimedOut>() => return Err(error),
-                Err(error) => (error, None),
-            };
-            self.reached = true;
-            if begun.elapsed() > PATIENCE {
-                return Err(trouble.context(format!("given up after {} s", PATIENCE.as_secs())));
-            }
-            if self.client.is_overdue() {
-                return Err(TimedOut.into());
-            }
-            self.progress.set_message(format!("waiting: {trouble:#}"));
-            std::thread::sleep(wait.unwrap_or(pause).min(RETRY_AFTER_MAX));
-            pause = (pause * 2).min(PAUSE_MAX);
+    /// Waits for the answers to all batches. After an error it still counts the others.
+    pub(super) fn finish(&mut self) -> anyhow::Result<()> {
+        let mut finished = Ok(());
+        while !self.in_flight.is_empty() {
+            finished = finished.and(self.finish_oldest());
         }
+        finished
+    }
+
+    fn finish_oldest(&mut self) -> anyhow::Result<()> {
+        let Some(oldest) = self.in_flight.pop_front() else { return Ok(()) };
+        let (batch, response) = oldest.join().unwrap_or_else(|panic| resume_unwind(panic));
+        self.answered(batch, response?)
+    }
+
+    fn deliver(&mut self, batch: Batch) -> anyhow::Result<()> {
+        let key = self.key(&batch);
+        let response = self.delivery.send(&batch, &self.parameters, key)?;
+        self.answered(batch, response)
     }
 
     /// Stands for the batch: equal for every attempt, different for every other batch.
@@ -238,7 +209,7 @@ impl<'a> Uploader<'a> {
         self.repeats += repeats.and_then(|text| text.parse().ok()).unwrap_or(0);
         match batch.target {
             Target::Lines => {
-                let answer: Accepted = self.client.parse("/api/v1/logs", response)?;
+                let answer: Accepted = self.delivery.client.parse("/api/v1/logs", response)?;
                 self.accepted += answer.accepted;
                 self.repeats += answer.repeats;
                 // An older server says it in words.
@@ -251,6 +222,8 @@ impl<'a> Uploader<'a> {
                         format!("{}: from line {} on: {warning}", self.name, batch.first_line);
                     self.progress.suspend(|| note(&text));
                 }
+                // These stand at the time of their request.
+                self.order.take_if(|_| answer.notices.contains_key("record_without_time"));
                 // A follower prints no summary.
                 for (notice, count) in answer.notices.into_iter().filter(|_| !self.command.follow) {
                     let (counted, files) = self.notices.entry(notice).or_default();
@@ -263,7 +236,7 @@ impl<'a> Uploader<'a> {
                 self.rejected += answer.rejected_more;
             }
             Target::OtlpJson(_) => {
-                let answer: OtlpAnswer = self.client.parse("/v1", response)?;
+                let answer: OtlpAnswer = self.delivery.client.parse("/v1", response)?;
                 let partial = answer.partial_success.unwrap_or_default();
                 let number = |value: &Option<serde_json::Value>| match value {
                     Some(serde_json::Value::Number(number)) => number.as_u64().unwrap_or(0),
@@ -300,9 +273,8 @@ impl<'a> Uploader<'a> {
     }
 }
 
-impl Sink for Uploader<'_> {
-    fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let response = self.deliver(&batch)?;
+impl Uploader<'_> {
+    fn answered(&mut self, batch: Batch, response: Response) -> anyhow::Result<()> {
         let status = response.status();
         if status.is_success() {
             self.taken(&batch, response)?;
@@ -315,9 +287,9 @@ impl Sink for Uploader<'_> {
             || status == StatusCode::BAD_REQUEST && batch.target != Target::Lines;
         if let Some(halves) = may_be_in_part.then(|| batch.halves()).flatten() {
             drop(batch);
-            return halves.into_iter().try_for_each(|half| self.batch(half));
+            return halves.into_iter().try_for_each(|half| self.deliver(half));
         }
-        let (_, error) = self.client.refusal(response);
+        let (_, error) = self.delivery.client.refusal(response);
         // These speak about this batch; all else (no permission, no such route) speaks about every
         // one.
         if matches!(
@@ -340,6 +312,29 @@ impl Sink for Uploader<'_> {
         }
         bail!(error)
     }
+}
+
+impl Sink for Uploader<'_> {
+    fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
+        let order = self.order.as_mut();
+        if !order.is_some_and(|order| order.may_overtake(&batch, &self.parameters)) {
+            self.finish()?;
+        } else if self.in_flight.len() == IN_FLIGHT_MAX {
+            self.finish_oldest()?;
+        }
+        // The answer to the first batch shows whether the server takes any.
+        if self.order.is_none() || self.ordinal == 0 {
+            self.finish()?;
+            return self.deliver(batch);
+        }
+        let (key, delivery) = (self.key(&batch), self.delivery.clone());
+        let parameters = self.parameters.clone();
+        self.in_flight.push_back(std::thread::spawn(move || {
+            let response = delivery.send(&batch, &parameters, key);
+            (batch, response)
+        }));
+        Ok(())
+    }
 
     fn reject(&mut self, line: u64, reason: &str) {
         self.rejected += 1;
@@ -360,43 +355,4 @@ fn names(files: &BTreeSet<String>) -> String {
         (Some(file), 1) => file.clone(),
         (_, files) => format!("{files} files"),
     }
-}
-
-impl Target {
-    fn route(self) -> (&'static str, &'static str) {
-        let path = |signal| if signal == Signal::Logs { "/v1/logs" } else { "/v1/traces" };
-        match self {
-            Target::Lines => ("/api/v1/logs", "text/plain; charset=utf-8"),
-            Target::OtlpJson(signal) => (path(signal), "application/json"),
-            Target::OtlpProtobuf(signal) => (path(signal), "application/x-protobuf"),
-        }
-    }
-
-    fn unit(self) -> &'static str {
-        if matches!(self, Target::OtlpProtobuf(_)) { "message" } else { "line" }
-    }
-}
-
-fn is_retryable(status: StatusCode) -> bool {
-    matches!(
-        status,
-        StatusCode::TOO_MANY_REQUESTS
-            | StatusCode::BAD_GATEWAY
-            | StatusCode::SERVICE_UNAVAILABLE
-            | StatusCode::GATEWAY_TIMEOUT
-    )
-}
-
-/// `Retry-After` in seconds. Its other form, a date, needs clocks that agree, so that our own pause
-/// serves as well.
-fn retry_after(response: &Response) -> Option<Duration> {
-    response
-        .headers()
-        .get("retry-after")?
-        .to_str()
-        .ok()?
-        .trim()
-        .parse()
-        .ok()
-        .map(Duration::from_secs)
 }
