@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use needle_ingest::decoder;
-use needle_storage::{AccessMarks, CopyReport, DataLocation, cluster_metadata, copy_data};
+use needle_storage::{
+    AccessMarks, CopyCommand, CopyReport, DataLocation, cluster_metadata, copy_data,
+};
 
 use super::check::{FolderArguments, refusal};
 use super::folder_report;
@@ -21,6 +23,9 @@ Run an interrupted command again to continue it.")]
 pub(crate) struct BackupCommand {
     /// An empty folder, or an empty prefix such as s3://BUCKET/PREFIX.
     destination: PathBuf,
+    /// Replace an earlier backup of the same source there, and copy only the shards that it lacks.
+    #[arg(long)]
+    update: bool,
     #[command(flatten)]
     arguments: CopyArguments,
 }
@@ -55,12 +60,18 @@ struct CopyArguments {
 pub(crate) fn backup(command: &BackupCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.arguments.folder.settings()?;
     let to = backup_at(&command.destination);
-    command.arguments.copy("backup", &data_of(&settings), &to, &settings)
+    let kind = if command.update { CopyCommand::Update } else { CopyCommand::Backup };
+    command.arguments.copy(kind, &data_of(&settings), &to, &settings)
 }
 
 pub(crate) fn restore(command: &RestoreCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.arguments.folder.settings()?;
-    command.arguments.copy("restore", &backup_at(&command.backup), &data_of(&settings), &settings)
+    command.arguments.copy(
+        CopyCommand::Restore,
+        &backup_at(&command.backup),
+        &data_of(&settings),
+        &settings,
+    )
 }
 
 pub(crate) fn migrate(command: &MigrateCommand) -> anyhow::Result<ExitStatus> {
@@ -71,13 +82,13 @@ pub(crate) fn migrate(command: &MigrateCommand) -> anyhow::Result<ExitStatus> {
         );
     }
     let folder = DataLocation::Folder(settings.storage.data.clone());
-    command.arguments.copy("migrate", &folder, &data_of(&settings), &settings)
+    command.arguments.copy(CopyCommand::Migrate, &folder, &data_of(&settings), &settings)
 }
 
 impl CopyArguments {
     fn copy(
         &self,
-        command: &str,
+        command: CopyCommand,
         from: &DataLocation,
         to: &DataLocation,
         settings: &Settings,
@@ -91,9 +102,17 @@ impl CopyArguments {
             }
         }
         let report = copy_data(command, from, to, &decoder(&settings.ingest)).map_err(refusal)?;
-        folder_report::print(&report, self.json, |CopyReport { shards, rows, bytes }| {
-            Ok(format!("copied {shards} shards with {rows} records, {bytes} bytes\n"))
-        })?;
+        folder_report::print(
+            &report,
+            self.json,
+            |CopyReport { shards, rows, bytes, kept_shards }| {
+                let all = format!("{shards} shards with {rows} records, {bytes} bytes");
+                Ok(match command {
+                    CopyCommand::Update => format!("copied {} of {all}\n", shards - kept_shards),
+                    _ => format!("copied {all}\n"),
+                })
+            },
+        )?;
         Ok(ExitStatus::Found)
     }
 }

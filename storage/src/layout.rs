@@ -12,5 +12,7 @@ pub(crate) const LINEAGE_DIR: &str = "cluster";
 /// The marker of a copy that is not finished, and the lists of the files that it writes.
 pub(crate) const UNFINISHED_COPY_FILE: &str = "unfinished-copy";
 pub(crate) const ATTEMPTS_DIR: &str = "copying";
+/// In a backup: the place that it is a copy of.
+pub(crate) const BACKUP_SOURCE_FILE: &str = "backup-source";
 pub(crate) const RESERVE_FILE: &str = "reserve";
 pub(crate) const ID_INDEX_DIR: &str = "_needle/ids";

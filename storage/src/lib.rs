@@ -30,7 +30,7 @@ mod store;
 mod thread_priority;
 mod wal;
 
-pub use backup::{CopyReport, DataLocation, copy_data};
+pub use backup::{CopyCommand, CopyReport, DataLocation, copy_data};
 pub use check::folder_health::{FolderHealth, folder_health, folder_holder, formats};
 pub use check::{CheckReport, Finding, FindingKind, check, check_cluster};
 pub use clock::{Clock, SystemClock};

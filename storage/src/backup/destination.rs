@@ -1,6 +1,6 @@
 //! Writes the contents of a source to a data folder, a backup or a cluster.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use arrow::array::RecordBatch;
 use bytes::Bytes;
@@ -11,11 +11,11 @@ use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload};
 use super::attempt::Attempt;
 use super::source::objects_in;
 use super::target::{Kind, Listing, Target};
-use super::{Contents, CopyReport, DataLocation, unusable};
+use super::{Contents, CopyCommand, CopyReport, DataLocation, checkpoint, earlier, unusable};
 use crate::catalog::{Catalog as _, Checkpoint, Deletion, FlushCommit, SqliteCatalog, Tombstone};
 use crate::check::read_whole;
 use crate::compaction::{NewShard, ShardName};
-use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
+use crate::layout::{BACKUP_SOURCE_FILE, CATALOG_FILE, SYSTEM_DIR};
 use crate::local_object_store::TEMPORARY_SUFFIX;
 use crate::memtable::MemBatch;
 use crate::metadata::{Document, DocumentKey, MetadataStore};
@@ -25,7 +25,6 @@ use crate::shard::{FlushIdSet, ShardMeta, verify_checksums};
 use crate::side_by_side;
 use crate::store::cluster::{ClusterAdmin, NewContents, access};
 use crate::store::open::OpenError;
-use crate::wal::SeqNo;
 
 /// Records of the log become shards when they take this much memory.
 const FLUSH_BYTES: usize = 32 << 20;
@@ -33,16 +32,34 @@ const FLUSH_BYTES: usize = 32 << 20;
 pub(super) struct Destination {
     target: Target,
     attempt: Attempt,
+    /// For a backup: what it is a copy of.
+    source: Option<String>,
+    /// For an update: the shards of the earlier backup by their paths, and its documents.
+    earlier: Option<(HashMap<String, ShardMeta>, Vec<Document>)>,
 }
 
 impl Destination {
-    /// Opens a place that is empty, or has an unfinished copy of the same source.
+    /// Opens a place that is empty, or has an unfinished copy of the same source. For an update it
+    /// may have an earlier backup of these contents.
     pub(super) fn open(
         location: &DataLocation,
-        copy: &UnfinishedCopy,
+        (command, copy): (CopyCommand, &UnfinishedCopy),
+        contents: &Contents,
     ) -> Result<Destination, OpenError> {
         let target = Target::open(location)?;
-        Ok(Destination { attempt: target.take(copy)?, target })
+        let earlier = match command {
+            CopyCommand::Update => earlier::read(&target.objects, &target.place, copy, contents)?,
+            _ => None,
+        };
+        let mut attempt = target.take(copy, earlier.is_some())?;
+        let earlier = earlier.map(|Contents { shards, documents, .. }| {
+            (HashMap::from_iter(shards.into_iter().map(|it| (it.path.clone(), it))), documents)
+        });
+        if let Some((shards, _)) = &earlier {
+            attempt.announce(shards.keys().cloned().collect())?;
+        }
+        let is_backup = matches!(command, CopyCommand::Backup | CopyCommand::Update);
+        Ok(Destination { attempt, target, source: is_backup.then(|| copy.source.clone()), earlier })
     }
 
     /// Makes the copy. The inner error names a shard that the source does not have.
@@ -66,9 +83,15 @@ impl Destination {
                 return Ok(Err(gone));
             }
         }
+        let kept_shards = contents.shards.len() - missing.len();
         self.flush(&mut contents)?;
-        self.keep_only(&contents.shards)?;
-        let report = CopyReport::of(&contents.shards);
+        let obsolete = self.obsolete(&contents.shards)?;
+        let obsolete: Vec<&str> = obsolete.iter().map(String::as_str).collect();
+        // The catalog of an earlier backup needs its shards until it is replaced.
+        let (before, after) =
+            obsolete.split_at(if self.earlier.is_some() { 0 } else { obsolete.len() });
+        self.attempt.delete(before)?;
+        let report = CopyReport { kept_shards, ..CopyReport::of(&contents.shards) };
         match &self.target.kind {
             Kind::Cluster(cluster) => {
                 self.attempt.announce(vec![digest])?;
@@ -77,6 +100,7 @@ impl Destination {
             }
             Kind::Folder { .. } | Kind::Objects { .. } => self.write_catalog(contents)?,
         }
+        self.attempt.delete(after)?;
         self.attempt.finish()?;
         Ok(Ok(report))
     }
@@ -106,8 +130,14 @@ impl Destination {
     fn prepare<'a>(&mut self, shards: &'a [ShardMeta]) -> Result<Vec<&'a ShardMeta>, OpenError> {
         let present = self.list()?;
         let (mut missing, mut copied) = (Vec::new(), HashSet::new());
-        let has = |shard: &ShardMeta| self.has(shard, &present);
-        for (shard, has) in side_by_side::read(shards, footer_bytes, has) {
+        let (kept, others): (Vec<_>, Vec<_>) = shards.iter().partition(|shard| {
+            let earlier = self.earlier.as_ref().and_then(|(shards, _)| shards.get(&shard.path));
+            earlier.is_some_and(|it| it.footer == shard.footer)
+                && present.get(&shard.path) == Some(&shard.bytes)
+        });
+        copied.extend(kept.iter().map(|shard| shard.path.as_str()));
+        let has = |shard: &&ShardMeta| self.has(shard, &present);
+        for (&shard, has) in side_by_side::read(&others, |shard| footer_bytes(shard), has) {
             if has? {
                 copied.insert(shard.path.as_str());
             } else {
@@ -126,7 +156,7 @@ impl Destination {
             )));
         }
         let catalog = system_path(CATALOG_FILE);
-        if present.contains_key(&catalog) {
+        if present.contains_key(&catalog) && self.earlier.is_none() {
             self.attempt.delete(&[&catalog])?;
         }
         self.announce(shards)?;
@@ -192,8 +222,8 @@ impl Destination {
         self.attempt.put(&path, bytes)
     }
 
-    /// Deletes what this copy wrote and no longer needs. Fails if one of the shards is not there.
-    fn keep_only(&self, shards: &[ShardMeta]) -> Result<(), OpenError> {
+    /// What this copy wrote and no longer needs. Fails if one of the shards is not there.
+    fn obsolete(&self, shards: &[ShardMeta]) -> Result<Vec<String>, OpenError> {
         let present = self.list()?;
         if let Some(shard) = shards.iter().find(|s| present.get(&s.path) != Some(&s.bytes)) {
             return Err(OpenError::Shards(format!(
@@ -202,11 +232,11 @@ impl Destination {
             )));
         }
         let needed: HashSet<&str> = shards.iter().map(|shard| shard.path.as_str()).collect();
-        let is_left = |path: &&str| {
-            !needed.contains(path)
+        let is_left = |path: &String| {
+            !needed.contains(path.as_str())
                 && self.attempt.is_announced(path.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(path))
         };
-        self.attempt.delete(&present.keys().map(String::as_str).filter(is_left).collect::<Vec<_>>())
+        Ok(present.into_keys().filter(is_left).collect())
     }
 
     /// Writes the records of the log as shards. Their attributes get columns in a later merge.
@@ -245,6 +275,13 @@ impl Destination {
     fn write_catalog(&mut self, contents: Contents) -> Result<(), OpenError> {
         let checkpoint = checkpoint(&contents);
         let Contents { shards, tombstones, seen, retention, documents, .. } = contents;
+        let earlier = self.earlier.iter().flat_map(|(_, documents)| documents);
+        let removed = earlier.filter(|old| documents.iter().all(|new| new.key != old.key));
+        let removed: Vec<String> = removed.map(|old| system_path(&old.key.path())).collect();
+        self.attempt.delete(&Vec::from_iter(removed.iter().map(String::as_str)))?;
+        if let Some(source) = self.source.clone().filter(|_| self.earlier.is_none()) {
+            self.put(system_path(BACKUP_SOURCE_FILE), source.into())?;
+        }
         for Document { key, content } in
             documents.into_iter().filter(|one| one.key != DocumentKey::TOKENS)
         {
@@ -310,18 +347,6 @@ fn write_cluster_catalog(cluster: &ClusterAdmin, contents: Contents) -> Result<(
         last_flush_id: next_flush_id,
         ..NewContents::default()
     })
-}
-
-/// Where names, record ids and flush ids go on after these contents.
-fn checkpoint(contents: &Contents) -> Checkpoint {
-    let names = contents.shards.iter().filter_map(|shard| ShardName::parse(&shard.id));
-    let flush_ids = contents.shards.iter().filter_map(|shard| shard.flush_ids.last());
-    let deleted = contents.tombstones.iter().map(|tombstone| tombstone.before);
-    Checkpoint {
-        flushed: names.map(|name| name.last).max().unwrap_or(SeqNo(0)),
-        next_record: deleted.fold(contents.next_record, Ord::max),
-        next_flush_id: flush_ids.max().unwrap_or(0) + 1,
-    }
 }
 
 fn system_path(name: &str) -> String {

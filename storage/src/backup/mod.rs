@@ -7,6 +7,7 @@
 
 mod attempt;
 mod destination;
+mod earlier;
 mod source;
 mod target;
 #[cfg(test)]
@@ -14,7 +15,8 @@ mod tests;
 
 use std::path::PathBuf;
 
-use crate::catalog::Tombstone;
+use crate::catalog::{Checkpoint, Tombstone};
+use crate::compaction::ShardName;
 use crate::metadata::Document;
 use crate::model::RecordId;
 use crate::ownership::{Place, UnfinishedCopy};
@@ -22,7 +24,7 @@ use crate::retention::Retention;
 use crate::shard::ShardMeta;
 use crate::store::cluster::{ClusterAdmin, ClusterSettings, ObjectsAt, unlisted};
 use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
-use crate::wal::{AcceptedRequest, Frame, SharedDecoder};
+use crate::wal::{AcceptedRequest, Frame, SeqNo, SharedDecoder};
 use destination::Destination;
 
 /// How often the copy of a folder goes on after its server has deleted a shard.
@@ -53,6 +55,31 @@ impl DataLocation {
     }
 }
 
+/// What a copy is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyCommand {
+    /// A new backup.
+    Backup,
+    /// A backup that replaces an earlier one of the same source, and keeps the shards of both.
+    Update,
+    /// From a backup.
+    Restore,
+    /// From one machine to a cluster.
+    Migrate,
+}
+
+impl CopyCommand {
+    /// The arguments of needle that run it.
+    fn arguments(self) -> &'static str {
+        match self {
+            CopyCommand::Backup => "backup",
+            CopyCommand::Update => "backup --update",
+            CopyCommand::Restore => "restore",
+            CopyCommand::Migrate => "migrate",
+        }
+    }
+}
+
 /// What was copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct CopyReport {
@@ -62,6 +89,8 @@ pub struct CopyReport {
     pub rows: u64,
     /// Their size.
     pub bytes: u64,
+    /// Those of the shards that the destination had already.
+    pub kept_shards: usize,
 }
 
 impl CopyReport {
@@ -70,6 +99,7 @@ impl CopyReport {
             shards: shards.len(),
             rows: shards.iter().map(|shard| shard.rows).sum(),
             bytes: shards.iter().map(|shard| shard.bytes).sum(),
+            kept_shards: 0,
         }
     }
 }
@@ -87,14 +117,18 @@ struct Contents {
 }
 
 /// Copies every record that was acknowledged before this call to a place that has none. Until the
-/// copy is finished, that place is refused with a message that names the subcommand `command`.
+/// copy is finished, that place is refused with a message that names the command.
 pub fn copy_data(
-    command: &str,
+    command: CopyCommand,
     from: &DataLocation,
     to: &DataLocation,
     decoder: &SharedDecoder,
 ) -> Result<CopyReport, OpenError> {
-    let copy = UnfinishedCopy { command: command.to_owned(), source: from.place().to_string() };
+    let copy = UnfinishedCopy {
+        command: command.arguments().to_owned(),
+        source: from.place().to_string(),
+    };
+    let open = |contents: &Contents| Destination::open(to, (command, &copy), contents);
     let missing = |path| OpenError::Shards(format!("{path} is missing: run `needle check`"));
     match from {
         DataLocation::Cluster(settings) => {
@@ -109,14 +143,14 @@ pub fn copy_data(
             let seen = cluster.recent_requests()?;
             cluster.with_state(|state| {
                 let contents = source::of_cluster(&cluster, state, seen, decoder)?;
-                Destination::open(to, &copy)?.fill(&cluster.objects, contents)?.map_err(missing)
+                open(&contents)?.fill(&cluster.objects, contents)?.map_err(missing)
             })
         }
         DataLocation::Objects(address) => {
             let backup = ObjectsAt::open(address)?;
             refuse_unfinished_copy(&backup.objects, &copy.source)?;
             let contents = source::of_backup(&backup.objects, address)?;
-            Destination::open(to, &copy)?.fill(&backup.objects, contents)?.map_err(missing)
+            open(&contents)?.fill(&backup.objects, contents)?.map_err(missing)
         }
         DataLocation::Folder(folder) | DataLocation::LiveFolder(folder) => {
             let lock = match lock_for_reading(folder) {
@@ -128,7 +162,7 @@ pub fn copy_data(
             let (objects, is_live) = (source::objects_in(folder), lock.is_none());
             refuse_unfinished_copy(&objects, &copy.source)?;
             let mut contents = source::of_folder(folder, is_live, decoder)?;
-            let (mut destination, mut round) = (Destination::open(to, &copy)?, 1);
+            let (mut destination, mut round) = (open(&contents)?, 1);
             loop {
                 match destination.fill(&objects, contents)? {
                     Err(_) if is_live && round < ROUNDS_MAX => round += 1,
@@ -137,6 +171,18 @@ pub fn copy_data(
                 contents = source::of_folder(folder, is_live, decoder)?;
             }
         }
+    }
+}
+
+/// Where names, record ids and flush ids go on after these contents.
+fn checkpoint(contents: &Contents) -> Checkpoint {
+    let names = contents.shards.iter().filter_map(|shard| ShardName::parse(&shard.id));
+    let flush_ids = contents.shards.iter().filter_map(|shard| shard.flush_ids.last());
+    let deleted = contents.tombstones.iter().map(|tombstone| tombstone.before);
+    Checkpoint {
+        flushed: names.map(|name| name.last).max().unwrap_or(SeqNo(0)),
+        next_record: deleted.fold(contents.next_record, Ord::max),
+        next_flush_id: flush_ids.max().unwrap_or(0) + 1,
     }
 }
 

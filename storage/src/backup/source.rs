@@ -16,7 +16,9 @@ use crate::check::{read_log_object, read_whole};
 use crate::disk::LocalDisk;
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::DurableLocalStore;
+use crate::memtable::LogObject;
 use crate::metadata::{DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy};
+use crate::side_by_side;
 use crate::store::cluster::log_object::{self, Decoders};
 use crate::store::cluster::{Changes, ClusterAdmin, access};
 use crate::store::open::OpenError;
@@ -36,11 +38,11 @@ pub(super) fn of_cluster(
     decoder: &SharedDecoder,
 ) -> Result<Contents, OpenError> {
     let (decoders, mut unflushed) = (Decoders::new(decoder.clone()), Vec::new());
-    for object in &state.log_objects {
+    let read = |object: &LogObject| read_log_object(&cluster.objects, object);
+    for (object, read) in side_by_side::read(&state.log_objects, |object| object.bytes, read) {
         let path = log_object::path(object.session, object.number);
         let unreadable = |reason| OpenError::Log(format!("{path} cannot be read: {reason}"));
-        let (description, frames) =
-            read_log_object(&cluster.objects, object)?.map_err(unreadable)?;
+        let (description, frames) = read?.map_err(unreadable)?;
         let decoder = decoders.described(description).map_err(unreadable)?;
         unflushed.extend(frames.into_iter().map(|frame| (frame, decoder.clone())));
     }
@@ -64,15 +66,21 @@ pub(super) fn of_cluster(
 }
 
 pub(super) fn of_backup(objects: &dyn ObjectStore, address: &str) -> Result<Contents, OpenError> {
-    let catalog = system_file(objects, CATALOG_FILE)?.ok_or_else(|| no_backup(address))?;
+    let contents = catalog_of_backup(objects)?.ok_or_else(|| no_backup(address))?;
     if block_on(objects.list(Some(&format!("{SYSTEM_DIR}/{WAL_DIR}").into())).next()).is_some() {
         return Err(OpenError::Settings(format!(
             "a server has used {address}, so it has a log: give it as a folder"
         )));
     }
+    Ok(contents)
+}
+
+/// The contents of a backup; none if it has no catalog.
+pub(super) fn catalog_of_backup(objects: &dyn ObjectStore) -> Result<Option<Contents>, OpenError> {
+    let Some(catalog) = system_file(objects, CATALOG_FILE)? else { return Ok(None) };
     let folder = tempfile::tempdir().map_err(unusable("write to", std::env::temp_dir()))?;
     block_on(objects_in(folder.path()).put(&CATALOG_FILE.into(), catalog.into()))?;
-    of_catalog(&SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?, objects)
+    of_catalog(&SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?, objects).map(Some)
 }
 
 pub(super) fn of_folder(
@@ -142,7 +150,10 @@ fn of_catalog(catalog: &SqliteCatalog, objects: &dyn ObjectStore) -> Result<Cont
     })
 }
 
-fn system_file(objects: &dyn ObjectStore, name: &str) -> Result<Option<Vec<u8>>, OpenError> {
+pub(super) fn system_file(
+    objects: &dyn ObjectStore,
+    name: &str,
+) -> Result<Option<Vec<u8>>, OpenError> {
     match read_whole(objects, &format!("{SYSTEM_DIR}/{name}")) {
         Err(object_store::Error::NotFound { .. }) => Ok(None),
         read => Ok(Some(read?.into())),

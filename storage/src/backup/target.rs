@@ -11,7 +11,9 @@ use super::attempt::{self, Attempt};
 use super::source::objects_in;
 use super::{DataLocation, unusable};
 use crate::disk::{Disk as _, FolderLock, LocalDisk};
-use crate::layout::{CATALOG_FILE, LINEAGE_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
+use crate::layout::{
+    BACKUP_SOURCE_FILE, CATALOG_FILE, LINEAGE_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR,
+};
 use crate::ownership::{Place, UnfinishedCopy, folders_of, shard_name, system_name};
 use crate::store::cluster::{ClusterAdmin, ObjectsAt};
 use crate::store::open::{OpenError, lock};
@@ -71,9 +73,15 @@ impl Target {
         list(&self.objects)
     }
 
-    /// Begins a copy in an empty place, or takes over an unfinished one of the same source.
-    pub(super) fn take(&self, copy: &UnfinishedCopy) -> Result<Attempt, OpenError> {
-        let is_new = !self.has_unfinished(copy)?;
+    /// Begins a copy in an empty place or an update of a backup, or takes over an unfinished copy
+    /// of the same source.
+    pub(super) fn take(
+        &self,
+        copy: &UnfinishedCopy,
+        is_update: bool,
+    ) -> Result<Attempt, OpenError> {
+        let is_unmarked = !self.has_unfinished(copy)?;
+        let is_new = is_unmarked && !is_update;
         if let Kind::Cluster(cluster) = &self.kind {
             // An earlier attempt may have filled the catalog.
             let is_filled = || matches!(cluster.catalog_loss(), Ok(None));
@@ -82,7 +90,7 @@ impl Target {
                 .or_else(|e| if !is_new && is_filled() { Ok(()) } else { Err(e) })?;
         }
         self.require_no_data(&self.list()?, is_new)?;
-        if is_new {
+        if is_unmarked {
             attempt::mark(&self.objects, copy)?;
             // Of two commands that begin at once, the one whose marker counts goes on.
             self.has_unfinished(copy)?;
@@ -131,8 +139,14 @@ impl Target {
             None => is_new && shard_name(path).is_some(),
         };
         if let Some(path) = present.keys().find(is_data) {
+            let is_backup = present.keys().any(|it| system_name(it) == Some(BACKUP_SOURCE_FILE));
+            let hint = if is_backup && is_new {
+                ", or update it with `needle backup --update`"
+            } else {
+                ""
+            };
             return Err(OpenError::Settings(format!(
-                "the destination has data already ({path}): give an empty one"
+                "the destination has data already ({path}): give an empty one{hint}"
             )));
         }
         self.require_no_links([UnfinishedCopy::path().as_str()])

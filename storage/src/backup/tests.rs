@@ -26,7 +26,7 @@ async fn filled() -> (tempfile::TempDir, PathBuf) {
 fn backup(from: &Path, to: &Path) -> Result<CopyReport, String> {
     let [from, to] = [from, to].map(|folder| DataLocation::Folder(folder.to_owned()));
     let decoder: SharedDecoder = Arc::new(decode);
-    copy_data("backup", &from, &to, &decoder).map_err(|error| error.to_string())
+    copy_data(CopyCommand::Backup, &from, &to, &decoder).map_err(|error| error.to_string())
 }
 
 fn try_open(folder: &Path) -> Result<Arc<Store>, OpenError> {
@@ -177,7 +177,10 @@ async fn an_invalid_address_is_not_taken_for_a_folder() {
         [format!("file://{}?region=eu", to.display()), format!("{}/s3://b", to.display())]
     {
         let from = DataLocation::Folder(data.clone());
-        assert!(copy_data("backup", &from, &DataLocation::Objects(address), &decoder).is_err());
+        assert!(
+            copy_data(CopyCommand::Backup, &from, &DataLocation::Objects(address), &decoder)
+                .is_err()
+        );
         assert!(!to.exists());
     }
 }
@@ -262,4 +265,63 @@ async fn a_merge_keeps_the_file_of_a_backup_that_an_earlier_repair_has_listed() 
     assert_whole(&data, 201);
     assert_eq!(check(&data, None).unwrap().shards, 1);
     assert!(files(&data.join("monday")) == monday);
+}
+
+fn update(from: &Path, to: &Path) -> Result<CopyReport, String> {
+    let [from, to] = [from, to].map(|folder| DataLocation::Folder(folder.to_owned()));
+    let decoder: SharedDecoder = Arc::new(decode);
+    copy_data(CopyCommand::Update, &from, &to, &decoder).map_err(|error| error.to_string())
+}
+
+#[tokio::test]
+async fn an_update_copies_only_new_shards_and_deletes_replaced_ones() {
+    let (_root, data) = filled().await;
+    let to = data.with_file_name("to");
+    let counts = |report: CopyReport| (report.shards, report.kept_shards);
+    assert_eq!(update(&data, &to).map(counts), Ok((2, 0)));
+    assert!(backup(&data, &to).unwrap_err().contains("`needle backup --update`"));
+    let store = open(&data);
+    store.append(incoming("9998 later")).await.unwrap();
+    store.flush().await.unwrap();
+    drop(store);
+    assert_eq!(update(&data, &to).map(counts), Ok((3, 2)));
+    add_and_merge(&data).await;
+    assert_eq!(update(&data, &to).map(counts), Ok((1, 0)));
+    assert_eq!(shards(&to), shards(&data));
+    assert_whole(&to, 202);
+    assert!(update(&data, &to).unwrap_err().contains("has data already"), "a server has used it");
+}
+
+#[tokio::test]
+async fn an_interrupted_update_keeps_the_earlier_backup() {
+    let (_root, data) = filled().await;
+    let (to, rescued) = (data.with_file_name("to"), data.with_file_name("rescued"));
+    backup(&data, &to).unwrap();
+    add_and_merge(&data).await;
+    let merged = data.join(shards(&data).pop().unwrap());
+    let bytes = std::fs::read(&merged).unwrap();
+    std::fs::remove_file(&merged).unwrap();
+    assert!(update(&data, &to).unwrap_err().contains("is missing"));
+    assert!(check(&to, None).unwrap_err().to_string().contains("`needle backup --update`"));
+    for path in files(&to).into_keys().filter(|path| path != MARKER) {
+        write(&rescued.join(&path), std::fs::read(to.join(path)).unwrap());
+    }
+    assert_whole(&rescued, 200);
+    write(&merged, bytes);
+    update(&data, &to).unwrap();
+    assert_whole(&to, 201);
+}
+
+#[tokio::test]
+async fn an_update_refuses_what_is_no_earlier_backup_of_its_source() {
+    let ((_root, data), (_other_root, other)) = (filled().await, filled().await);
+    let to = data.with_file_name("to");
+    add_and_merge(&data).await;
+    backup(&data, &to).unwrap();
+    assert!(update(&other, &to).unwrap_err().contains("is a backup of"));
+    assert!(update(&data, &other).unwrap_err().contains("is no backup"));
+    std::fs::remove_dir_all(&data).unwrap();
+    fill(&data).await;
+    assert!(update(&data, &to).unwrap_err().contains("has later records"));
+    assert_whole(&to, 201);
 }

@@ -1,5 +1,6 @@
 //! Repairs a cluster, whose nodes may be running. A catalog that is empty or has lost commits is
-//! rebuilt first. Then damaged objects are taken out, and those that the catalog lacks are listed.
+//! rebuilt. If it is current, or a shard is missing, damaged objects are taken out, and those that
+//! the catalog lacks are listed.
 
 mod rebuild;
 
@@ -9,6 +10,7 @@ use futures::executor::block_on;
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 
+use self::rebuild::Rebuilt;
 use super::examine::Examiner;
 use super::saved_rows::SavedRows;
 use super::{COPIES_FOLDER, DAMAGED_FOLDER, RepairReport};
@@ -40,8 +42,7 @@ pub fn repair_cluster(
     let mut repair =
         ClusterRepair { cluster: &cluster, examiner, relisted: HashSet::new(), report };
     if cluster.catalog_loss()?.is_some() {
-        let has_read_all = repair.rebuild()?;
-        if has_read_all || dry_run {
+        if repair.rebuild()? == Rebuilt::Completely || dry_run {
             return Ok(repair.report);
         }
         (repair.report.shards, repair.report.rows) = (0, 0);

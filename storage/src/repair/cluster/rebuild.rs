@@ -11,10 +11,12 @@ use object_store::path::Path;
 use super::{ClusterRepair, IS_COPY};
 use crate::catalog::RecoveredCatalog;
 use crate::check::read_whole;
+use crate::memtable::LogObject;
 use crate::model::RecordId;
 use crate::ownership::shard_name;
 use crate::repair::plan::without_copies;
 use crate::repair::{COPIES_FOLDER, DAMAGED_FOLDER};
+use crate::side_by_side;
 use crate::store::cluster::flush_note::{self, FlushNote};
 use crate::store::cluster::{JournalError, JournalState, NewContents, access, log_object, run_of};
 use crate::store::open::OpenError;
@@ -34,9 +36,15 @@ enum LogRole {
     New(Option<Vec<i64>>),
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rebuilt {
+    Completely,
+    /// The catalog lists objects that the store lacks, or has with another length.
+    WithMissingObjects,
+}
+
 impl ClusterRepair<'_> {
-    /// Returns whether it has verified all objects.
-    pub(super) fn rebuild(&mut self) -> Result<bool, OpenError> {
+    pub(super) fn rebuild(&mut self) -> Result<Rebuilt, OpenError> {
         if !self.report.dry_run {
             self.cluster.catalog.stop_writes()?;
         }
@@ -76,7 +84,19 @@ impl ClusterRepair<'_> {
         if !self.report.dry_run {
             self.cluster.install(&new)?;
         }
-        Ok(!has_journal)
+        let lengths: HashMap<&str, u64> =
+            listed.iter().map(|it| (it.location.as_ref(), it.size)).collect();
+        let has = |path: &str, bytes: u64| lengths.get(path) == Some(&bytes);
+        let logged =
+            |it: &LogObject| has(log_object::path(it.session, it.number).as_ref(), it.bytes);
+        let runs: HashSet<u64> = lengths.keys().filter_map(|path| run_of(path)).collect();
+        let has_all = new.shards.iter().all(|shard| has(&shard.path, shard.bytes))
+            && new.kept_log_objects.iter().all(logged)
+            && new.runs.iter().all(|run| runs.contains(&run.run));
+        if has_journal && has_all {
+            self.report.steps.push("read no listed shard: `needle check` verifies them".to_owned());
+        }
+        Ok(if has_all || !has_journal { Rebuilt::Completely } else { Rebuilt::WithMissingObjects })
     }
 
     fn require_tokens_if_unknown(&mut self) -> Result<(), OpenError> {
@@ -194,13 +214,15 @@ impl ClusterRepair<'_> {
         new: &mut NewContents,
         mut role_of: impl FnMut((u64, u64)) -> LogRole,
     ) -> Result<(), OpenError> {
-        for ObjectMeta { location, size, .. } in listed {
-            let Some((session, number)) = log_object::parse_path(location) else { continue };
-            let role = role_of((session, number));
-            if matches!(role, LogRole::Garbage) {
-                continue;
-            }
-            let parsed = match read_whole(&self.cluster.objects, location.as_ref()) {
+        let named =
+            listed.iter().filter_map(|it| Some((it, log_object::parse_path(&it.location)?)));
+        let mut needed: Vec<_> = named.map(|(it, name)| (it, name, role_of(name))).collect();
+        needed.retain(|(.., role)| !matches!(role, LogRole::Garbage));
+        let objects = &self.cluster.objects;
+        let read = |it: &(&ObjectMeta, _, _)| read_whole(objects, it.0.location.as_ref());
+        for (needed, bytes) in side_by_side::read(&needed, |it| it.0.size, read) {
+            let &(ObjectMeta { location, size, .. }, (session, number), ref role) = needed;
+            let parsed = match bytes {
                 // A node was deleting it when the writes were stopped.
                 Err(object_store::Error::NotFound { .. }) => continue,
                 read => log_object::parse(read?).map(|(_, frames)| frames),

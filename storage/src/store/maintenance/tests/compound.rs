@@ -1,7 +1,7 @@
 //! Tests the life of compound shards: merges, deletion, retention, check, repair and backup.
 
 use super::*;
-use crate::backup::{DataLocation, copy_data};
+use crate::backup::{CopyCommand, DataLocation, copy_data};
 use crate::check::check;
 use crate::compaction::MergeMode;
 use crate::predicate::{Field, FieldTest};
@@ -244,7 +244,8 @@ async fn a_backup_has_the_segments_and_the_rollups() {
     let copy = tempfile::tempdir().unwrap();
     let from = DataLocation::LiveFolder(test_store.folder.path().to_owned());
     let decoder: SharedDecoder = Arc::new(decode);
-    copy_data("backup", &from, &DataLocation::Folder(copy.path().to_owned()), &decoder).unwrap();
+    copy_data(CopyCommand::Backup, &from, &DataLocation::Folder(copy.path().to_owned()), &decoder)
+        .unwrap();
     test_store.settings.data = copy.path().to_owned();
     test_store.crash();
     assert_eq!((test_store.bodies(), counted(&test_store)), (bodies(0..3), (6, 0)));
