@@ -419,7 +419,7 @@ fn internal_error(kind: &str, error: &tokio::task::JoinError) -> QueryError {
 /// The label of a finished query in the metrics.
 fn outcome<T>(answer: &Result<T, QueryError>) -> &'static str {
     match answer {
-        Ok(_) => "answered",
+        Ok(_) | Err(QueryError::IdNotSearched { .. }) => "answered",
         Err(QueryError::Storage(_)) => "failed",
         Err(_) => "refused",
     }

@@ -28,6 +28,14 @@ pub enum QueryError {
     /// The records of the earlier pages are not all there, so that no page continues them.
     #[error("{0}")]
     StaleCursor(String),
+    /// No record has the id of a journey among those that could be searched.
+    #[error("no searched record has the id {id:?}, but some were not searched: {}", reasons.join("; "))]
+    IdNotSearched {
+        /// The id.
+        id: String,
+        /// What was not searched.
+        reasons: Vec<String>,
+    },
     /// The data could not be read.
     #[error("{0}")]
     Storage(String),

@@ -48,17 +48,18 @@ pub(crate) trait ClockReader: journey::JourneyReader {
 }
 
 /// The journey of an id, stitched from the outlines of its records. If some of its clocks are
-/// uncertain, it is stitched a second time with the offsets from other journeys.
+/// uncertain, it is stitched a second time with the offsets from other journeys. If no record has
+/// the id, the inner error lists what was not searched.
 pub(crate) fn outline(
     read: &impl ClockReader,
     id: &str,
     options: StitchOptions,
     whole_max: usize,
-) -> Result<Option<JourneyOutline>, ReadError> {
+) -> Result<Result<JourneyOutline, Vec<String>>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
     let copy = collected.copy_for_second_pass();
     let Some(stitched) = stitch(id, &mut collected, options, Arc::default()) else {
-        return Ok(None);
+        return Ok(Err(collected.failures));
     };
     let mut observations = Vec::new();
     if copy.is_some() {
@@ -74,7 +75,7 @@ pub(crate) fn outline(
         }
         None => Some(stitched),
     };
-    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
+    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)).ok_or_else(Vec::new))
 }
 
 /// A record of a process: its time, and the id that opens its journey.

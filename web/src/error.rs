@@ -40,9 +40,6 @@ pub(crate) enum ApiError {
          this server"
     )]
     UnknownId { id: String },
-    /// No record has the id among those that could be searched.
-    #[error("no searched record has the id {id:?}, but some were not searched: {}", reasons.join("; "))]
-    IdNotSearched { id: String, reasons: Vec<String> },
     /// No record has the id, but it occurs in the text of records.
     #[error(
         "no record has the id {id:?}, but some records contain it in their text: search for it \
@@ -132,13 +129,15 @@ impl ApiError {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
             }
             ApiError::Query(QueryError::StaleCursor(_)) => (StatusCode::CONFLICT, "stale_cursor"),
+            ApiError::Query(QueryError::IdNotSearched { .. }) => {
+                (StatusCode::NOT_FOUND, "not_found")
+            }
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
             ApiError::Query(_)
             | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }
-            | ApiError::IdNotSearched { .. }
             | ApiError::IdInText { .. }
             | ApiError::UnknownPath { .. }
             | ApiError::NoQueries => (StatusCode::NOT_FOUND, "not_found"),
@@ -166,7 +165,7 @@ impl ApiError {
                 caret: Some(caret.clone()),
                 ..plain
             },
-            ApiError::IdNotSearched { reasons, .. } => {
+            ApiError::Query(QueryError::IdNotSearched { reasons, .. }) => {
                 ErrorDetail { reasons: Some(reasons.clone()), ..plain }
             }
             _ => plain,

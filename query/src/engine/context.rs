@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use needle_sql::{Executor, QuerySource};
 use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
@@ -119,19 +119,23 @@ impl QueryContext {
         prefer_ids(predicate, &self.snapshot, &self.cancelled())
     }
 
-    /// The notes of the parser and the warnings for a response. If the known fields cannot be read,
-    /// the response is sent without the warnings about them.
+    /// The notes of the parser and the warnings for a response. If the known fields cannot be read
+    /// in time, the response is sent without the warnings about them.
     pub(super) fn notes(
         &self,
         query: &Query,
         predicate: &Predicate,
         is_empty: bool,
     ) -> Vec<String> {
-        let cancelled = self.cancelled();
-        let known = |extent| match extent {
-            warnings::Known::Noted => {
-                self.snapshot.known_fields(&cancelled).ok().map(|(counts, _)| counts)
-            }
+        const WAIT_MAX: Duration = Duration::from_secs(5);
+        let (is_cancelled, began) = (self.cancelled(), Instant::now());
+        let cancelled = || is_cancelled() || began.elapsed() > WAIT_MAX;
+        let known = |extent, is_enough: warnings::IsEnough<'_>| match extent {
+            warnings::Known::Noted => self
+                .snapshot
+                .known_fields_until(is_enough, &cancelled)
+                .ok()
+                .map(|(counts, _)| counts),
             warnings::Known::All => {
                 let all = self.snapshot.fields(&Predicate::All, None, None, &cancelled);
                 all.ok().map(|(counts, _)| counts)

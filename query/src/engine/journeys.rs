@@ -136,7 +136,12 @@ fn stitch_present(
     request: &JourneyRequest,
     whole_max: usize,
 ) -> Result<Stitched, QueryError> {
-    stitch(context, request, (context.snapshot.next_record_id(), now()), whole_max)
+    match stitch(context, request, (context.snapshot.next_record_id(), now()), whole_max)? {
+        Err(reasons) if !reasons.is_empty() => {
+            Err(QueryError::IdNotSearched { id: request.id.clone(), reasons })
+        }
+        stitched => Ok(stitched.ok()),
+    }
 }
 
 /// The tree of an earlier page, or an error if the records no longer give that tree.
@@ -146,9 +151,9 @@ fn stitch_again(
     name: JourneySnapshot,
 ) -> Result<Stitched, QueryError> {
     let failures = match stitch(context, request, (name.until, name.now), JOURNEY_WHOLE_MAX)? {
-        Some((outline, same)) if same == name => return Ok(Some((outline, name))),
-        Some((outline, _)) => outline.failures,
-        None => {
+        Ok((outline, same)) if same == name => return Ok(Some((outline, name))),
+        Ok((outline, _)) => outline.failures,
+        Err(_) => {
             let terms = ids::test_of(IdKind::Any, &request.id).map(|test| test.terms());
             let present = context.snapshot.next_record_id();
             let (records, coverage) =
@@ -169,13 +174,14 @@ fn stitch_again(
     )))
 }
 
-/// The journey of the records before `until`, as it was at the time `now`.
+/// The journey of the records before `until`, as it was at the time `now`. If there is none, what
+/// was not searched.
 fn stitch(
     context: &QueryContext,
     request: &JourneyRequest,
     (until, now): (RecordId, UnixNanos),
     whole_max: usize,
-) -> Result<Stitched, QueryError> {
+) -> Result<Result<(JourneyOutline, JourneySnapshot), Vec<String>>, QueryError> {
     let options = StitchOptions { inferred: request.inferred, corrected: request.corrected, now };
     let outline =
         neighbor_clocks::outline(&context.before(until), &request.id, options, whole_max)?;

@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, RangeInclusive};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::id_index::LookupResult;
+use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordId, UnixNanos};
 use crate::shard::{FlushIdSet, ShardMeta};
 
@@ -39,6 +40,8 @@ struct PieceContent {
     places: Vec<(RangeInclusive<u32>, u32)>,
     /// Those whose flush ids are unknown.
     unnumbered: Vec<usize>,
+    /// The fields of their records, once a query has read them.
+    fields: OnceLock<FieldCounts>,
 }
 
 /// The bounds and sums of one shard or of several. A test of an extent that is true for a shard
@@ -120,7 +123,12 @@ impl Piece {
         Piece {
             extent: extent.expect("a piece has a shard"),
             flush_span: first..=last,
-            content: Arc::new(PieceContent { shards: shards.to_vec(), places, unnumbered }),
+            content: Arc::new(PieceContent {
+                shards: shards.to_vec(),
+                places,
+                unnumbered,
+                fields: OnceLock::new(),
+            }),
         }
     }
 }
@@ -230,6 +238,14 @@ impl ShardList {
         shards.filter(move |(_, shard)| is_wanted(&Extent::of(shard)))
     }
 
+    /// Each piece as a list, with the number of its first shard and the place for its fields.
+    pub(crate) fn pieces(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = (usize, ShardList, &OnceLock<FieldCounts>)> {
+        let list = |piece: &Piece| ShardList::of_pieces(vec![piece.clone()]);
+        self.numbered().map(move |(first, piece)| (first, list(piece), &piece.content.fields))
+    }
+
     fn numbered(&self) -> impl DoubleEndedIterator<Item = (usize, &Piece)> {
         self.firsts.iter().copied().zip(&self.pieces)
     }
@@ -297,7 +313,7 @@ mod tests {
             rows: number.into(),
             bytes: 1,
             format: 1,
-            flush_ids: if number % 9 == 0 {
+            flush_ids: if number.is_multiple_of(9) {
                 FlushIdSet::default()
             } else {
                 FlushIdSet::one(number)

@@ -71,9 +71,9 @@ impl CommitQueue {
         Ok(())
     }
 
-    /// Removes and returns the waiting requests, up to the first that exceeds some memory. It blocks
-    /// while there are none, and until the time that `due` names for them. None when the queue is
-    /// closed and empty.
+    /// Removes and returns the waiting requests, up to the first that exceeds some memory. It
+    /// blocks while there are none, and until the time that `due` names for them. None when the
+    /// queue is closed and empty.
     pub(crate) fn take(
         &self,
         memory_max: usize,

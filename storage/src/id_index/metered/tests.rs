@@ -214,11 +214,7 @@ impl TestStore {
 
     fn uncovered(&self) -> bool {
         let state = self.store().shared.state.read();
-        !state
-            .shards
-            .flush_ids()
-            .without(&self.store().shared.shard_writer.id_index.covered())
-            .is_empty()
+        !state.shards.not_covered(&self.store().shared.shard_writer.id_index.covered()).is_empty()
     }
 
     fn finds_everything(&self) {

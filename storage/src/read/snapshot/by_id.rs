@@ -1,6 +1,7 @@
 //! Reads the records that have one of some ids.
 
-use super::batches::{BatchRead, Selection};
+use super::batch::Selection;
+use super::batch_read::BatchRead;
 use super::segments::Segment;
 use super::{Coverage, FoundRecords, ReadError, Snapshot, scan};
 use crate::id_index::keys_of;

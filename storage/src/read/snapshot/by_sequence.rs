@@ -6,7 +6,8 @@ use std::borrow::Cow;
 use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
 
-use super::batches::{Batch, BatchRead, Selection};
+use super::batch::{Batch, Selection};
+use super::batch_read::BatchRead;
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
 use super::segments::Segment;
 use super::top_k::PendingHit;

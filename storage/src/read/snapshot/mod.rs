@@ -1,6 +1,7 @@
 //! Reads a consistent view of all accepted records, each once.
 
-mod batches;
+mod batch;
+mod batch_read;
 mod by_id;
 mod by_sequence;
 mod column_scan;
@@ -11,7 +12,9 @@ mod field_profiles;
 mod field_values;
 mod fields;
 mod histogram;
+mod known_fields;
 mod parts;
+mod peers;
 mod places;
 mod progress;
 mod recording;
@@ -46,7 +49,8 @@ use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::shard::{RowRanges, ShardReader};
 
-use batches::{Batch, BatchRead, Selection};
+use batch::{Batch, Selection};
+use batch_read::BatchRead;
 pub use by_id::{ExcludedRecords, HeaderProjection};
 pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
@@ -63,12 +67,12 @@ use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
 pub(crate) use parts::first_in_rank;
+pub(crate) use peers::ScanPeers;
 pub use places::{IdScan, PlacedRowVisitor};
 pub use progress::ScanProgress;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::{Scan, ScanOrder};
-pub(crate) use shared::ScanPeers;
 use shared::Sharing;
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
-use super::batches::Batch;
+use super::batch::Batch;
 use super::{Coverage, Snapshot, overlaps};
 use crate::catalog::Tombstone;
 use crate::memtable::{LogBatch, ShardList, Tombstones};

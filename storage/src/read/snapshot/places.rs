@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::batches::{BatchRead, Selection};
+use super::batch::Selection;
+use super::batch_read::BatchRead;
 use super::column_scan::ColumnScan;
 use super::recording::Recording;
 use super::scan::{self, RowNumbers, RowSink};

@@ -1,4 +1,5 @@
-//! Sends selected rows of [batches](super::batches) from their holder to the node that was asked.
+//! Sends selected rows of [batches](super::batch_read) from their holder to the node that was
+//! asked.
 //!
 //! ```text
 //! size  field of the response (little-endian)
@@ -22,7 +23,7 @@ use arrow::ipc::writer::StreamWriter;
 use bytes::Buf as _;
 use serde::{Deserialize, Serialize};
 
-use super::batches::Selection;
+use super::batch::Selection;
 use super::{Coverage, Snapshot, SnapshotPart};
 use crate::catalog::Tombstone;
 use crate::memtable::{LogBatch, MemBatch};

@@ -1,40 +1,24 @@
 //! Lets the query nodes of a cluster share a scan. The node that was asked sends each other node
-//! the segments that it [owns](super::parts) and the batches that it [holds](super::batches), and
-//! merges its answer like the part of a thread. It reads them itself if the other node fails.
+//! the segments that it [owns](super::parts) and the batches that it [holds](super::batch_read),
+//! and merges its answer like the part of a thread. It reads them itself if the other node fails.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::batches::Batch;
+use super::batch::Batch;
 use super::parts::{SnapshotPart, owner_of};
+use super::peers::response_of;
 use super::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
-use crate::memtable::{LogBatch, MemBatch};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
-/// How often a waiting scan asks whether it should stop.
-const POLL: Duration = Duration::from_millis(10);
 /// Another node gets this share of the remaining time, so that its partial answer arrives.
 const REMOTE_TIME_SHARE: f64 = 0.9;
-
-/// The other query nodes.
-pub(crate) trait ScanPeers: Send + Sync {
-    /// The nodes that share a scan of so many rows, this one first. None if it runs here alone.
-    fn nodes(&self, rows: u64) -> Vec<String>;
-    /// Sends a request to a node, and returns the pieces of its response. They end early if the
-    /// node fails.
-    fn call(&self, node: &str, scan: &'static str, request: Vec<u8>) -> Receiver<Bytes>;
-    /// The other node that holds a batch, or is next in rank after a failure. None for this node.
-    fn holder(&self, batch: &LogBatch) -> Option<String>;
-    /// The records of a batch, from the memory of this node or else from its log object.
-    fn load(&self, batch: &LogBatch) -> Result<Option<Arc<MemBatch>>, String>;
-}
 
 /// The parameters of a scan that another node can run.
 pub(super) trait SharedScan: Serialize + DeserializeOwned {
@@ -127,18 +111,6 @@ impl<'a, T: 'a> Sharing<'a, T> {
             Some(CoveredTime::Until(time)) => source.bounds().0 >= time,
         });
         Remainder::Late(sources)
-    }
-}
-
-/// What another node sends until it has finished or failed, or until `stops` is true.
-pub(super) fn response_of(call: &Receiver<Bytes>, stops: &dyn Fn() -> bool) -> Vec<u8> {
-    let mut response = Vec::new();
-    loop {
-        match call.recv_timeout(if stops() { Duration::ZERO } else { POLL }) {
-            Ok(piece) => response.extend_from_slice(&piece),
-            Err(RecvTimeoutError::Timeout) if !stops() => {}
-            Err(_) => return response,
-        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Names the pieces into which a scan is split.
 
-use super::batches::Batch;
+use super::batch::Batch;
 use super::segments::Segment;
 use crate::model::UnixNanos;
 use crate::read::record_place::RecordSource;

@@ -9,7 +9,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
 
-use super::batches::{Batch, BatchRead, Selection};
+use super::batch::{Batch, Selection};
+use super::batch_read::BatchRead;
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
 use super::segments::Candidates;
 use super::shared::{Remainder, Sharing};

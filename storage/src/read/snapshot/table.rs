@@ -6,16 +6,12 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Field, Schema, SchemaRef};
 
-use super::fields::Fields;
 use super::recording::Recording;
 use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
-use super::shared::{SharedScan, Sharing};
-use super::source::Source;
 use super::sweep::{Sources, Total};
 use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
-use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::model::{RecordsView, UnixNanos};
-use crate::predicate::{Predicate, RequiredColumns};
+use crate::predicate::RequiredColumns;
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
 use crate::settings::SEGMENT_ROWS_MAX;
 
@@ -57,50 +53,6 @@ impl Snapshot {
     pub fn parts(&self) -> usize {
         let segments = self.shard_rows().div_ceil(SEGMENT_ROWS_MAX) as usize;
         (self.batches.len() + segments.max(self.shards.len())).max(1)
-    }
-
-    /// The fields of all records and the types of their values, from the metadata of batches in
-    /// memory and shards. Only shards without this metadata, or with deleted records, are read. The
-    /// counts for records in memory include deleted ones.
-    pub fn known_fields(
-        &self,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<(FieldCounts, Coverage), ReadError> {
-        let mut sink =
-            Fields { start: None, end: None, counts: FieldCounts::default(), of_parts: false };
-        let mut coverage = self.coverage_of_parts();
-        let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
-        let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
-        let predicate = Predicate::All;
-        let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
-        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
-            Source::Memory(_, batch) => self.load(batch).map(|batch| {
-                batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
-            }),
-            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
-        };
-        let sharing =
-            Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));
-        let (sources, target) = (self.sources_of(&scan), (&mut sink, Some(&sharing)));
-        self.read_sources(&sources, (&read, &read), cancelled, target, &mut coverage)?;
-        Ok((sink.counts, coverage))
-    }
-}
-
-/// The scan of [`Snapshot::known_fields`].
-#[derive(serde::Serialize, serde::Deserialize)]
-pub(super) struct KnownFields;
-
-impl SharedScan for KnownFields {
-    const NAME: &'static str = "known-fields";
-    type Answer = FieldCounts;
-
-    fn answer(
-        &self,
-        part: &Snapshot,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
-        part.known_fields(cancelled).map(|(counts, coverage)| (Some(counts), coverage))
     }
 }
 

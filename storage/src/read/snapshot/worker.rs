@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use super::fields::FieldScan;
+use super::known_fields::KnownFields;
 use super::row_transfer::RowRequest;
 use super::shared::{Request, Response, SharedScan};
-use super::table::KnownFields;
 use super::{Histogram, RecordSets, Search, Snapshot, TemplateScan};
 
 impl Snapshot {

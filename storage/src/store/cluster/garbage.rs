@@ -18,7 +18,7 @@ use object_store::path::Path;
 use super::log::log_object;
 use super::log::unlisted::{self, UnlistedObject};
 use super::objects::deletion::{delete_all, delete_some};
-use super::postgres::catalog::unsigned;
+use super::postgres::row::unsigned;
 use super::{Node, flush_note};
 use crate::catalog::{Catalog as _, CatalogError};
 use crate::compaction::{FlushError, MergeMode};

@@ -28,10 +28,11 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::objects::deletion::delete_all;
-use super::postgres::catalog::{LOST, PostgresCatalog, unsigned};
+use super::postgres::catalog::{LOST, PostgresCatalog};
 use super::postgres::changes::{self, Changes};
 use super::postgres::database::CALL_TIMEOUT;
 use super::postgres::history::CommitId;
+use super::postgres::row::unsigned;
 use crate::catalog::CatalogError;
 use crate::layout::SYSTEM_DIR;
 

@@ -9,7 +9,8 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload, Result};
 
-use super::postgres::catalog::{PostgresCatalog, unsigned};
+use super::postgres::catalog::PostgresCatalog;
+use super::postgres::row::unsigned;
 use crate::catalog::CatalogError;
 use crate::layout::{LINEAGE_DIR, SYSTEM_DIR};
 

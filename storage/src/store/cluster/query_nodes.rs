@@ -8,22 +8,13 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::Node;
-use super::postgres::catalog::unsigned;
-use super::postgres::database::{CallError, Connection};
+use super::postgres::nodes::{QueryNode, query_nodes};
 use crate::catalog::CatalogError;
 use crate::memtable::LogObject;
 use crate::read::snapshot::first_in_rank;
 
 /// After a failure, the nodes that are next in rank do the work of a node for so long.
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
-
-/// A query node that other nodes can reach.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct QueryNode {
-    session: u64,
-    pub(super) address: String,
-    silent_for: Duration,
-}
 
 /// The query nodes as this node last read them, itself first. Empty if it has no address.
 #[derive(Debug, Default)]
@@ -74,29 +65,12 @@ pub(super) fn holder_of<'a>(
     writer.unwrap_or_else(|| first_in_rank(object.version, nodes.map(|node| node.address.as_str())))
 }
 
-/// The open query nodes with an address. They run this version, because plans and scans are not
-/// portable between versions.
-pub(super) async fn read(connection: &mut Connection) -> Result<Vec<QueryNode>, CallError> {
-    let reading = "select distinct on (peer) session, peer,
-            extract(epoch from now() - renewed)::float8
-        from nodes where closed is null and roles like '%query%' and peer is not null
-            and program = $1
-        order by peer, session desc";
-    let rows = connection.query(reading, &[&env!("CARGO_PKG_VERSION")]).await?;
-    let nodes = rows.iter().map(|row| QueryNode {
-        session: unsigned(row, 0),
-        address: row.get(1),
-        silent_for: Duration::try_from_secs_f64(row.get(2)).unwrap_or_default(),
-    });
-    Ok(nodes.collect())
-}
-
 impl Node {
     /// Reads the query nodes anew. Returns the addresses of those that have not failed lately, this
     /// node first. None if it has no address.
     pub(crate) fn read_query_nodes(&self) -> Result<Vec<String>, CatalogError> {
         if self.session.advertised.is_some() {
-            self.set_query_nodes(self.catalog.transaction(read)?);
+            self.set_query_nodes(self.catalog.transaction(query_nodes)?);
         }
         Ok(self.query_nodes.working())
     }
@@ -107,12 +81,5 @@ impl Node {
         let session = self.catalog.session() as u64;
         nodes.insert(0, QueryNode { session, address, silent_for: Duration::ZERO });
         *self.query_nodes.known.lock() = nodes;
-    }
-}
-
-#[cfg(test)]
-impl QueryNode {
-    pub(super) fn of_session(session: u64) -> QueryNode {
-        QueryNode { session, address: format!("http://node-{session}"), ..QueryNode::default() }
     }
 }

@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 
 use super::Node;
 use super::backlog::Backlog;
-use super::postgres::catalog::{LOST, PostgresCatalog, unsigned};
+use super::postgres::catalog::{LOST, PostgresCatalog};
 use super::postgres::database::CallError;
+use super::postgres::row::unsigned;
 use crate::catalog::CatalogError;
 use crate::metrics::Step;
 use crate::store::StoreInner;

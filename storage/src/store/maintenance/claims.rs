@@ -1,6 +1,8 @@
 //! Keeps the processes of a cluster from doing the same maintenance. On one machine every claim
 //! succeeds.
 
+use std::sync::Arc;
+
 use super::MaintenanceState;
 use crate::catalog::CatalogError;
 use crate::store::StoreInner;
@@ -15,6 +17,12 @@ impl Drop for WorkClaim<'_> {
 }
 
 impl StoreInner {
+    /// While the result lives, no shard is deleted that is listed now or later, even if another
+    /// process replaces it.
+    pub(super) fn keep_shards(&self) -> Arc<u64> {
+        self.state.read().catalog_version.clone()
+    }
+
     /// Claims shards by their paths, or other work by its name. None if another process has one of
     /// them: then the rest of the round leaves all its work alone.
     pub(super) fn claim(

@@ -78,6 +78,7 @@ impl StoreInner {
         maintenance: &mut MaintenanceState,
         added: &mut Vec<ShardKeys>,
     ) -> Result<bool, FlushError> {
+        let _kept = self.keep_shards();
         let (shards, covered) = (self.uncovered(), self.shard_writer.id_index.covered());
         let mut count = 0;
         for shard in &shards {

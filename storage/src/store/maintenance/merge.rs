@@ -31,7 +31,7 @@ impl StoreInner {
     /// Merges the next shards that the policy selects. Returns whether there were any. Fails if
     /// only shards are left that the store fails to read or write.
     pub(crate) fn tick_merge(&self, effort: MergeMode) -> Result<bool, FlushError> {
-        let mut maintenance = self.maintenance.lock();
+        let (mut maintenance, _kept) = (self.maintenance.lock(), self.keep_shards());
         maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
         maintenance.run_step(|maintenance| self.merge_next(maintenance, effort))
     }

@@ -14,6 +14,9 @@ use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
 use crate::shard::{ShardError, ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
+/// Expired shards that one transaction removes.
+const REMOVED_AT_ONCE: usize = 10_000;
+
 /// What earlier rounds found in a shard.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PurgeState {
@@ -49,7 +52,7 @@ impl StoreInner {
     /// Purges the next shard, or several that are completely expired. Returns whether there was
     /// anything to purge. Fails if only shards are left that cannot be purged.
     pub(crate) fn tick_purge(&self) -> Result<bool, FlushError> {
-        let mut maintenance = self.maintenance.lock();
+        let (mut maintenance, _kept) = (self.maintenance.lock(), self.keep_shards());
         maintenance.skipped.begin_step(self.shard_writer.clock.monotonic());
         let now = self.trusted_now(&mut maintenance);
         maintenance.keep_only(&self.state.read().shards);
@@ -141,7 +144,7 @@ impl StoreInner {
             .now(self.shard_writer.clock.as_ref(), state.next_record, |now| state.newest(now))
     }
 
-    /// Removes the shards of which every record is expired, in one transaction.
+    /// Removes shards of which every record is expired, in one transaction.
     fn purge_whole_shard(
         &self,
         maintenance: &mut MaintenanceState,
@@ -151,6 +154,7 @@ impl StoreInner {
         let whole: Vec<_> = shards
             .iter()
             .filter(|shard| self.purge_filter(maintenance, &shard.tenant, now).all_expired(shard))
+            .take(REMOVED_AT_ONCE)
             .cloned()
             .collect();
         if whole.is_empty() {

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use crate::catalog::CatalogError;
 use crate::memtable::LogObject;
-use crate::store::cluster::postgres::catalog::{PostgresCatalog, is_open, unsigned};
+use crate::store::cluster::postgres::catalog::{PostgresCatalog, is_open};
+use crate::store::cluster::postgres::row::unsigned;
 
 /// Log objects that this node flushes.
 #[derive(Clone, Debug)]

@@ -59,7 +59,8 @@ pub(crate) struct Follower {
 struct CatalogCopy {
     /// The last round that has ended.
     round: u64,
-    version: u64,
+    /// None until the whole catalog is read.
+    version: Option<u64>,
     flush_to: u64,
     shards: HashSet<ByPath>,
     log_objects: UnflushedLog,
@@ -205,7 +206,7 @@ impl Node {
         patience: Duration,
     ) -> Result<(), CatalogError> {
         if self.follower.is_forgotten.swap(false, Ordering::AcqRel) {
-            copy.version = 0;
+            copy.version = None;
         }
         let Some(mut changes) = self.catalog.changes(copy.version, patience)? else {
             return Ok(());
@@ -289,7 +290,7 @@ impl Node {
         // A repair may list a path again.
         removed
             .extend(added.iter().filter_map(|it| Some(copy.shards.replace(ByPath(it.clone()))?.0)));
-        (copy.version, copy.flush_to) = (changes.version, changes.flush_to);
+        (copy.version, copy.flush_to) = (Some(changes.version), changes.flush_to);
         let mut own = self.follower.own.lock();
         self.follower.version.store(changes.version, Ordering::Release);
         own.retain(|_, own| own.version > changes.version);

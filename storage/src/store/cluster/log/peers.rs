@@ -13,7 +13,8 @@ use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Identity, RequestBuilder};
 
 use crate::catalog::CatalogError;
-use crate::store::cluster::postgres::catalog::{PostgresCatalog, unsigned};
+use crate::store::cluster::postgres::catalog::PostgresCatalog;
+use crate::store::cluster::postgres::row::unsigned;
 
 /// How long a node may take. A reader that waits longer would be faster with the object store.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);

@@ -1,7 +1,8 @@
 //! Lists the log objects that are in no shard, and decides which of them a node keeps in memory.
 //!
 //! Each object has one *holder* among the query nodes. A node keeps the newest of its objects that
-//! fit its memory, and all answers say that they lack the others. An index node reads only what it has claimed.
+//! fit its memory, and all answers say that they lack the others. An index node reads only what it
+//! has claimed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -10,7 +11,8 @@ use std::time::Duration;
 use super::log_object;
 use crate::memtable::{BatchSummary, DataGap, LogBatch, LogObject, MemBatch, StoreState};
 use crate::model::RecordId;
-use crate::store::cluster::query_nodes::{QueryNode, holder_of};
+use crate::store::cluster::postgres::nodes::QueryNode;
+use crate::store::cluster::query_nodes::holder_of;
 
 pub(super) const SILENT_STORE: &str = "the object store does not answer";
 
@@ -244,9 +246,14 @@ mod tests {
 
     #[test]
     fn each_object_has_one_holder_and_the_memory_of_all_nodes_counts() {
+        let node = |session| QueryNode {
+            session,
+            address: format!("node-{session}"),
+            ..QueryNode::default()
+        };
         let view = |sessions: [u64; 2], bytes_max| {
             let (mut log, mut state) = (log(), StoreState::default());
-            let own = log.keep_newest(bytes_max, &sessions.map(QueryNode::of_session));
+            let own = log.keep_newest(bytes_max, &sessions.map(node));
             log.set_batches(own.iter().map(|object| (object, Ok(Vec::new()))).collect());
             log.install(&mut state);
             let others = state.held_by_others.iter().rev().map(|batch| batch.object.version);

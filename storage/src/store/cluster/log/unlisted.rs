@@ -19,7 +19,8 @@ use super::log_object;
 use crate::catalog::CatalogError;
 use crate::compaction::FlushError;
 use crate::store::cluster::Node;
-use crate::store::cluster::postgres::catalog::{PostgresCatalog, unsigned};
+use crate::store::cluster::postgres::catalog::PostgresCatalog;
+use crate::store::cluster::postgres::row::unsigned;
 use crate::wal::Frame;
 
 /// How long a caller waits for an ingest node to list the log object that it has just written.

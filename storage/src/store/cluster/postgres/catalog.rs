@@ -10,6 +10,7 @@ use tokio_postgres::Row;
 use super::address::CatalogAddress;
 use super::database::{CallError, Connection, Database, Head, Statement};
 use super::history::CommitId;
+use super::row::{tenant, unsigned};
 use super::{history, schema, shards};
 use crate::catalog::{
     Catalog, CatalogError, Deletion, FlushCommit, Tombstone, column_of, column_text,
@@ -452,13 +453,4 @@ fn tombstone(row: &Row) -> Result<Tombstone, CallError> {
         term: IdTerm::from_bytes(row.get(2)),
         before: RecordId(unsigned(row, 3)),
     })
-}
-
-pub(super) fn tenant(row: &Row, column: usize) -> Result<Tenant, CallError> {
-    Tenant::new(row.get(column))
-        .map_err(|error| CallError::Refused(format!("it names an impossible tenant: {error}")))
-}
-
-pub(crate) fn unsigned(row: &Row, column: usize) -> u64 {
-    row.get::<_, i64>(column) as u64
 }

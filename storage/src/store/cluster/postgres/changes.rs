@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::{LOST, PostgresCatalog, tombstones, unsigned};
+use super::catalog::{LOST, PostgresCatalog, tombstones};
 use super::database::{CallError, Connection};
 use super::history::CommitId;
+use super::nodes::{self, QueryNode};
+use super::row::unsigned;
 use super::shards;
 use crate::catalog::{CatalogError, Tombstone};
 use crate::id_index::RunSize;
 use crate::memtable::{BatchSummary, LogObject};
 use crate::model::RecordId;
 use crate::shard::ShardMeta;
-use crate::store::cluster::query_nodes::{self, QueryNode};
 
 /// The state of the catalog, as the difference to an earlier version. The journal stores it as
 /// JSON.
@@ -82,19 +83,19 @@ const HEAD: &str = "select version, next_record, flush_to, forgotten, tombstones
     nullif(merge_wanted, merge_done), skipped_records from head";
 
 impl PostgresCatalog {
-    /// What changed since a version; none if nothing did. The catalog has `patience` for its first
-    /// answer.
+    /// What changed since a version, or else the whole state; none if nothing did. The catalog has
+    /// `patience` for its first answer.
     pub(crate) fn changes(
         &self,
-        since: u64,
+        since: Option<u64>,
         patience: Duration,
     ) -> Result<Option<Changes>, CatalogError> {
         let head = self.head(patience)?;
         if head.is_lost {
             return Err(self.failed(CallError::Refused(LOST.to_owned())));
         }
-        let version = head.commit.version;
-        if since > 0 && version == since { Ok(None) } else { self.read_changes(since).map(Some) }
+        let has_changed = since != Some(head.commit.version);
+        has_changed.then(|| self.read_changes(since.unwrap_or(0))).transpose()
     }
 
     /// What changed since a version, also if the catalog has lost transactions.
@@ -178,7 +179,7 @@ async fn read_log(
         changes.batches.extend(batches.map(|batches| (version, batches)));
     }
     if !changes.log_objects.is_empty() {
-        changes.query_nodes = Some(query_nodes::read(connection).await?);
+        changes.query_nodes = Some(nodes::query_nodes(connection).await?);
     }
     Ok(())
 }

@@ -158,8 +158,8 @@ impl Connection {
     }
 
     /// Sends the last statements of the transaction together with its commit, so that the rows
-    /// which they lock wait for no round trip. After an error the server skips the rest. Returns the
-    /// rows of the last statement.
+    /// which they lock wait for no round trip. After an error the server skips the rest. Returns
+    /// the rows of the last statement.
     pub(crate) async fn commit_with(&mut self, last: &[Statement]) -> Result<Vec<Row>, CallError> {
         // Requests are sent in the order in which their futures are first polled
         // (<https://docs.rs/tokio-postgres/0.7/tokio_postgres/#pipelining>).

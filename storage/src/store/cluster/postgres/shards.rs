@@ -2,8 +2,8 @@
 
 use tokio_postgres::Row;
 
-use super::catalog::{tenant, unsigned};
 use super::database::{CallError, Connection, Statement};
+use super::row::{tenant, unsigned};
 use crate::model::{RecordId, Signal, UnixNanos};
 use crate::shard::{FlushIdSet, FooterRegion, ShardMeta};
 

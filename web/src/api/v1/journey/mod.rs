@@ -9,7 +9,7 @@ use axum::extract::{FromRequestParts, Path, State};
 use axum::http::request::Parts;
 use axum::response::Response;
 use needle_query::model::{CanonicalId, Tenant};
-use needle_query::{CompletenessState, CountAnswer, JourneyRequest, SearchRequest};
+use needle_query::{CountAnswer, JourneyRequest, SearchRequest};
 use serde::Deserialize;
 
 use super::parameters::{
@@ -107,12 +107,6 @@ async fn unknown_id(web: &Web, tenant: &Tenant, id: String, timeout: Option<Dura
     };
     let request = SearchRequest { query, ..SearchRequest::default() };
     match web.within(timeout, web.engine().count(tenant, request)).await {
-        // The count has no deadline of its own, so it lacks what the journey has lacked.
-        Ok(CountAnswer { completeness, .. })
-            if completeness.state == CompletenessState::Partial =>
-        {
-            ApiError::IdNotSearched { id, reasons: completeness.reasons }
-        }
         Ok(CountAnswer { count: 1.., .. }) => ApiError::IdInText { id },
         _ => ApiError::UnknownId { id },
     }

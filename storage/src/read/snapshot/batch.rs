@@ -1,0 +1,97 @@
+//! Names the records of a snapshot that are in no shard yet, and rows among them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{ReadError, scan};
+use crate::memtable::{LogBatch, MemBatch, Tombstones};
+use crate::model::{IdTerm, RecordId, Signal, UnixNanos};
+use crate::predicate::Predicate;
+
+/// Records of one signal that are in no shard.
+#[derive(Clone)]
+pub(super) enum Batch {
+    Here(Arc<MemBatch>),
+    InLog(Arc<LogBatch>),
+}
+
+impl Batch {
+    /// Its earliest and its latest time.
+    pub(super) fn times(&self) -> (UnixNanos, UnixNanos) {
+        match self {
+            Batch::Here(batch) => (batch.time_min, batch.time_max),
+            Batch::InLog(batch) => (batch.summary.time_min, batch.summary.time_max),
+        }
+    }
+
+    /// No record has an id below the first or above the second.
+    pub(super) fn record_ids(&self) -> (RecordId, RecordId) {
+        match self {
+            Batch::Here(batch) => (batch.record_first(), batch.record_last()),
+            Batch::InLog(batch) => {
+                let first = batch.object.record_first;
+                (first, RecordId(first.0 + batch.object.records.saturating_sub(1)))
+            }
+        }
+    }
+
+    pub(super) fn signal(&self) -> Signal {
+        match self {
+            Batch::Here(batch) => batch.signal,
+            Batch::InLog(batch) => batch.summary.signal,
+        }
+    }
+
+    pub(super) fn may_match(&self, predicate: &Predicate) -> bool {
+        let (time_min, time_max) = self.times();
+        predicate.may_match_between(time_min, time_max) && !predicate.excludes_signal(self.signal())
+    }
+}
+
+/// Which rows are read.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) enum Selection<'a> {
+    /// Those that match and are not deleted.
+    Matching(Cow<'a, Predicate>),
+    /// Those that have one of the ids and are not deleted.
+    WithIds(Cow<'a, [IdTerm]>),
+    /// These, by the number of their batch.
+    At(BTreeMap<usize, Vec<u32>>),
+}
+
+impl Selection<'_> {
+    pub(super) fn rows(
+        &self,
+        (number, batch): (usize, &MemBatch),
+        tombstones: &Tombstones,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<Vec<u32>, ReadError> {
+        match self {
+            Selection::Matching(predicate) => {
+                scan::matching(batch, tombstones, predicate, cancelled)
+            }
+            Selection::WithIds(terms) => {
+                let mut rows = Vec::from_iter(batch.rows_with(terms).iter().map(|row| *row as u32));
+                if !rows.is_empty() {
+                    let deleted = tombstones.rows_of_batch(batch);
+                    rows.retain(|row| !deleted.contains(*row));
+                }
+                Ok(rows)
+            }
+            Selection::At(rows) => Ok(rows.get(&number).cloned().unwrap_or_default()),
+        }
+    }
+
+    /// The same for some batches only.
+    pub(super) fn of(&self, batches: &[(usize, Arc<LogBatch>)]) -> Selection<'_> {
+        match self {
+            Selection::Matching(predicate) => Selection::Matching(Cow::Borrowed(predicate)),
+            Selection::WithIds(terms) => Selection::WithIds(Cow::Borrowed(terms)),
+            Selection::At(rows) => {
+                let own = batches.iter().filter_map(|(at, _)| Some((*at, rows.get(at)?.clone())));
+                Selection::At(own.collect())
+            }
+        }
+    }
+}

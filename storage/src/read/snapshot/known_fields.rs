@@ -1,0 +1,110 @@
+//! Tells which fields a tenant's records have at all, for the types of columns and for warnings.
+//!
+//! Many queries ask, whatever their time range. So each piece of the shard list keeps its answer.
+
+use std::sync::Arc;
+
+use super::fields::Fields;
+use super::scan::{Scan, ScanOrder};
+use super::shared::{SharedScan, Sharing};
+use super::source::Source;
+use super::{Coverage, ReadError, Snapshot};
+use crate::id_index::keys_of;
+use crate::model::IdTerm;
+use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
+use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+
+impl Snapshot {
+    /// The fields of all records and the types of their values, from the metadata of batches in
+    /// memory and shards. Only shards without this metadata, or with deleted records, are read. The
+    /// counts for records in memory include deleted ones.
+    pub fn known_fields(
+        &self,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(FieldCounts, Coverage), ReadError> {
+        self.known_fields_until(&|_| false, cancelled)
+    }
+
+    /// Like [`Snapshot::known_fields`], from the newest records on until the caller has enough.
+    pub fn known_fields_until(
+        &self,
+        is_enough: &dyn Fn(&FieldCounts) -> bool,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(FieldCounts, Coverage), ReadError> {
+        let (mut all, mut coverage) = (FieldCounts::default(), self.coverage_of_parts());
+        let mut add = |part: &Snapshot| {
+            part.read_known_fields(cancelled).map(|(counts, own)| {
+                let is_whole = own.failures.is_empty() && own.covered.is_none();
+                coverage.include(own);
+                (counts, is_whole)
+            })
+        };
+        all.add_all(add(&Snapshot { shards: Arc::default(), ..self.clone() })?.0);
+        let deleted: Vec<IdTerm> = self.tombstones.iter().map(|it| it.term.clone()).collect();
+        let with_deleted = match deleted.is_empty() {
+            true => Vec::new(),
+            false => self.shards_among(&self.candidates(Some(&keys_of(&deleted))), |_| true),
+        };
+        let stored = Snapshot { batches: Vec::new(), unreadable: Vec::new(), ..self.clone() };
+        for (first, shards, known) in self.shards.pieces().rev() {
+            if is_enough(&all) {
+                break;
+            }
+            let next = with_deleted.get(with_deleted.partition_point(|at| *at < first));
+            let has_deleted = next.is_some_and(|at| *at < first + shards.len());
+            if let Some(counts) = known.get().filter(|_| !has_deleted) {
+                all.add_all(counts.clone());
+                continue;
+            }
+            let tombstones = if has_deleted { self.tombstones.clone() } else { Arc::default() };
+            let piece = Snapshot { shards: Arc::new(shards), tombstones, ..stored.clone() };
+            let (counts, is_whole) = add(&piece)?;
+            if is_whole && !has_deleted {
+                known.get_or_init(|| counts.clone());
+            }
+            all.add_all(counts);
+        }
+        Ok((all, coverage))
+    }
+
+    fn read_known_fields(
+        &self,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(FieldCounts, Coverage), ReadError> {
+        let mut sink =
+            Fields { start: None, end: None, counts: FieldCounts::default(), of_parts: false };
+        let mut coverage = self.coverage_of_parts();
+        let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
+        let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
+        let predicate = Predicate::All;
+        let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
+            Source::Memory(_, batch) => self.load(batch).map(|batch| {
+                batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
+            }),
+            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
+        };
+        let sharing =
+            Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));
+        let (sources, target) = (self.sources_of(&scan), (&mut sink, Some(&sharing)));
+        self.read_sources(&sources, (&read, &read), cancelled, target, &mut coverage)?;
+        Ok((sink.counts, coverage))
+    }
+}
+
+/// The scan of [`Snapshot::known_fields`].
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct KnownFields;
+
+impl SharedScan for KnownFields {
+    const NAME: &'static str = "known-fields";
+    type Answer = FieldCounts;
+
+    fn answer(
+        &self,
+        part: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
+        part.known_fields(cancelled).map(|(counts, coverage)| (Some(counts), coverage))
+    }
+}
