@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use needle_storage::metadata::MetadataStore;
+use needle_storage::MetadataStore;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -80,7 +80,7 @@ fn a_tail_shows_what_other_nodes_accept() {
 }
 
 /// What is asked of a cluster and of one machine.
-const QUESTIONS: [(&str, &[(&str, &str)]); 9] = [
+pub(crate) const QUESTIONS: [(&str, &[(&str, &str)]); 9] = [
     ("/api/v1/search", &[("q", "service:cart level:error"), ("limit", "500")]),
     ("/api/v1/search", &[("q", "\"step 17\""), ("limit", "500")]),
     ("/api/v1/compare", &[("q", "level:error")]),
@@ -161,7 +161,7 @@ fn index_nodes_delete_expired_records_and_unused_objects() {
 }
 
 /// An answer without what depends on where records are and when they came.
-fn without_places(mut answer: Value) -> Value {
+pub(crate) fn without_places(mut answer: Value) -> Value {
     const OF_THE_PLACE: [&str; 6] =
         ["completeness", "record_id", "next_cursor", "took_ms", "elapsed_ms", "last_seen"];
     match &mut answer {

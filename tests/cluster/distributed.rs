@@ -131,8 +131,8 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
         let mut asked = signal.map_or_else(|| cluster.node("query"), |_| query_node(&cluster));
         signal.into_iter().for_each(|signal| other.process.signal(signal));
         cluster.postgres.sql("update needle.nodes set renewed = now()");
-        assert_eq!(sql(&asked.url(), STATEMENTS[0]), sql(&one.url(), STATEMENTS[0]));
-        assert_eq!(asked.metric(REPEATED), 1, "{signal:?}");
+        let statement = "select service, max(timestamp) from logs group by 1 order by 1";
+        assert_eq!(sql(&asked.url(), statement), sql(&one.url(), statement));
         cluster.postgres.sql("update needle.nodes set renewed = now()");
         let (_, parameters) = SCANS[3];
         for _ in 0..2 {
@@ -140,6 +140,8 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
             assert_eq!(scan(&asked, SCANS[3])["groups"], expected["groups"]);
         }
         assert_eq!([PARTS, FAILED_PARTS].map(|name| asked.metric(name)), [1, 1], "{signal:?}");
+        // The statement names no attribute, so its plan is the first to reach the other node.
+        assert_eq!(asked.metric(REPEATED), 1, "{signal:?}");
         asked.process.signal(Signal::TERM);
         asked.process.wait();
     }

@@ -1,6 +1,7 @@
 //! Objects are damaged, and the catalog is lost or goes back.
 
-use crate::harness::{poll, run};
+use crate::delay::DelayProxy;
+use crate::harness::{Server, needle, poll, request, run, stdout_of};
 use crate::nodes::{Cluster, Node};
 use crate::records::{assert_has_lines, lines};
 
@@ -117,4 +118,38 @@ fn a_node_leaves_the_log_of_a_newer_reader_alone() {
     let node = cluster.node("all");
     node.flush(false);
     assert_has_lines(&node.url(), 60);
+}
+
+#[test]
+fn a_second_backup_and_a_repair_from_the_journal_read_no_old_shard() {
+    let cluster = Cluster::start();
+    cluster.configure("[cluster]\nlease_ms = 3000\n[storage]\nmerge_rows_max = 1");
+    let (node, store) = (cluster.node("all"), DelayProxy::to(cluster.s3().port));
+    let add_shard = |number: u64| {
+        node.send(&lines(number * 10..(number + 1) * 10));
+        node.flush(false);
+    };
+    let shard_requests = |arguments: &[&str], status: i32| {
+        let mut command = needle(arguments);
+        command.envs(cluster.environment()).env("AWS_ENDPOINT_URL", store.url());
+        let work = || assert_eq!(run(&mut command).status.code(), Some(status), "{arguments:?}");
+        store.during(("", ".parquet"), work).len()
+    };
+    let update = ["backup", "--update", "s3://needle/backup"];
+    (0..5).for_each(add_shard);
+    assert_eq!(shard_requests(&update, 0), 10, "a read and a write of each");
+    add_shard(5);
+    assert_eq!(shard_requests(&update, 0), 2);
+    let folder = tempfile::tempdir().unwrap();
+    let mut restore = needle(&["restore", update[2], "--data", folder.path().to_str().unwrap()]);
+    restore.envs(cluster.environment()).env_remove("NEEDLE_STORE").env_remove("NEEDLE_CATALOG");
+    stdout_of(&run(&mut restore));
+    assert_has_lines(&Server::start_on(folder).url(), 60);
+
+    // A deletion writes the journal.
+    request("DELETE", &format!("{}/api/v1/records?id=absent", node.url())).expect(200);
+    drop(node);
+    cluster.postgres.sql("drop schema needle cascade");
+    assert_eq!(shard_requests(&["repair"], 2), 0);
+    assert_has_lines(&cluster.node("query").url(), 60);
 }

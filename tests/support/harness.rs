@@ -277,6 +277,13 @@ impl Process {
         self.child.id()
     }
 
+    /// Its peak memory in bytes, on Linux.
+    pub fn memory_bytes_most(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+        line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
+    }
+
     pub fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -378,10 +385,7 @@ pub fn post(url: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
 /// The peak memory of the server in bytes.
 #[cfg(target_os = "linux")]
 pub fn memory_bytes_most(server: &Server) -> u64 {
-    let status =
-        std::fs::read_to_string(format!("/proc/{}/status", server.process().id())).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
+    server.process().memory_bytes_most()
 }
 
 /// The value of a metric.
@@ -463,6 +467,12 @@ pub fn poll<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
         assert!(Instant::now() < deadline, "waited {} s in vain for {what}", DEADLINE.as_secs());
         std::thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// Lets time pass that a test measures with, such as the latency of a simulated network. To wait
+/// for an event, use [`poll`].
+pub fn let_pass(time: Duration) {
+    std::thread::sleep(time);
 }
 
 /// Stops the other threads of a scope, even if an assertion fails in this one. Otherwise the scope

@@ -370,10 +370,12 @@ fn sleeping_tests(repository: &Repository) -> Vec<String> {
             .enumerate()
             .filter(|(_, token)| token.text == "sleep" && token.in_test)
         {
-            // `poll` is the only function that sleeps. It fails at a deadline.
-            let is_poll = file.path == "tests/support/harness.rs"
-                && file.function_around(at).is_some_and(|function| function.name == "poll");
-            if !is_poll {
+            // `poll` waits, and fails at a deadline. `let_pass` simulates latency.
+            let is_allowed = file.path == "tests/support/harness.rs"
+                && file
+                    .function_around(at)
+                    .is_some_and(|function| ["poll", "let_pass"].contains(&&*function.name));
+            if !is_allowed {
                 violations.push(format!(
                     "{}:{}: sleeps: poll with a deadline (`poll` of tests/support/harness.rs), or call \
                      the background work as a function",

@@ -1,12 +1,23 @@
-//! Counts the requests to the object store and the statements to the catalog. `make bench-cluster`
-//! runs it at the size of the manual's figures.
+//! Counts the requests to the object store and the statements to the catalog, and measures the CPU
+//! time of nodes. `make bench-cluster` runs it at the size of the manual's figures.
+
+mod catalog_size;
+mod load;
+mod roles;
+mod slow_servers;
 
 use crate::harness::{Server, say};
 use crate::nodes::{Cluster, Node};
 use crate::records::lines;
+use crate::servers::S3;
 
 fn size(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().unwrap())
+}
+
+/// A cluster on moto, or for the figures on MinIO, which is much faster.
+fn on_s3() -> Cluster {
+    Cluster::on(if size("CLUSTER_MINIO", 0) == 1 { S3::minio() } else { S3::start() })
 }
 
 /// Prints and returns the reads, writes and statements of nodes while something runs.
@@ -60,7 +71,7 @@ fn an_id_in_one_of_many_shards_takes_few_reads() {
 fn a_batch_takes_at_most_one_write() {
     const SENDERS: u64 = 16;
     const BATCH: u64 = 600;
-    let (cluster, batches) = (Cluster::start(), size("CLUSTER_RECORDS", 19_200).div_ceil(BATCH));
+    let (cluster, batches) = (on_s3(), size("CLUSTER_RECORDS", 19_200).div_ceil(BATCH));
     cluster.configure("");
     let [ingest, index, query] = &["ingest", "index", "query"].map(|role| cluster.node(role));
     // A busy machine makes writes slow, and a slow write is sent twice.

@@ -1,0 +1,79 @@
+//! Index nodes share merges and purges.
+
+use std::time::Duration;
+
+use crate::delay::DelayProxy;
+use crate::harness::{Server, poll, request, say};
+use crate::nodes::{Cluster, Node};
+use crate::records::{assert_has_lines, lines};
+
+const SHARDS: u64 = 48;
+const SHARD_RECORDS: u64 = 6;
+
+/// A cluster with small shards, of which four fill a merged one.
+fn filled() -> Cluster {
+    let cluster = Cluster::start();
+    cluster.configure("[storage]\nmerge_rows_max = 1");
+    let mut one = Server::start_with(&["--config", &cluster.path("needle.toml")]);
+    for part in lines(0..SHARDS * SHARD_RECORDS).chunks(SHARD_RECORDS as usize) {
+        one.send_lines(part);
+        one.flush();
+    }
+    one.stop();
+    cluster.succeeds(&["migrate", "--data", one.data().to_str().unwrap()]);
+    cluster.configure("[cluster]\nlease_ms = 20000\n[storage]\nmerge_rows_max = 24");
+    cluster
+}
+
+#[test]
+fn each_merge_is_done_once_and_all_index_nodes_take_part() {
+    let cluster = filled();
+    let (store, query) = (DelayProxy::to(cluster.s3().port), cluster.node("query"));
+    // Otherwise the first node would finish before the others have started.
+    let session = "(select session from needle.nodes where closed is null limit 1)";
+    cluster.postgres.sql(&format!(
+        "insert into needle.leases select 'claim ' || path, {session}, now() + interval '1 hour'
+        from needle.shards"
+    ));
+    let index =
+        [(); 3].map(|()| Node::start(cluster.serve("index").env("AWS_ENDPOINT_URL", store.url())));
+    let metric =
+        |name: &str| index.each_ref().map(|it| it.metric(&format!("needle_storage_{name}")));
+    store.set_delay(Duration::from_millis(20));
+    std::thread::scope(|scope| {
+        let merging = scope.spawn(|| query.flush(true));
+        let wanted = "select merge_wanted > merge_done from needle.head";
+        poll("the request", || cluster.postgres.sql(wanted).contains('t').then_some(()));
+        assert!(
+            !merging.is_finished() && metric("merges_total") == [0; 3],
+            "the shards are claimed"
+        );
+        cluster.postgres.sql("delete from needle.leases where name like 'claim %/%'");
+    });
+    let merged = metric("merged_records_total");
+    say(&format!("records that three index nodes have merged: {merged:?}"));
+    assert_eq!(merged.iter().sum::<u64>(), SHARDS * SHARD_RECORDS);
+    assert!(!merged.contains(&0), "{merged:?}");
+    assert_eq!(metric("merge_failures_total"), [0; 3]);
+    assert_has_lines(&query.url(), SHARDS * SHARD_RECORDS);
+
+    for order in (0..SHARDS).step_by(4) {
+        request("DELETE", &format!("{}/api/v1/records?id=order-{order}", query.url())).expect(200);
+    }
+    query.flush(true);
+    assert_eq!(metric("records_removed_total").iter().sum::<u64>(), SHARDS / 4 * SHARD_RECORDS);
+    assert_eq!(query.search("*").len() as u64, SHARDS / 4 * 3 * SHARD_RECORDS);
+    poll("the end of the tombstones", || (metric("tombstones") == [0; 3]).then_some(()));
+}
+
+#[test]
+fn the_claims_of_a_node_that_is_gone_are_taken_over() {
+    let cluster = filled();
+    cluster.postgres.sql(
+        "insert into needle.leases select 'claim ' || path, 7, now() + interval '1 hour'
+        from needle.shards",
+    );
+    let node = cluster.node("all");
+    node.flush(true);
+    assert_eq!(node.metric("needle_storage_shards"), SHARDS / 4);
+}
