@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use indicatif::ProgressBar;
@@ -16,12 +17,21 @@ use super::super::output::{commas, plural};
 use super::super::response_reader::Accepted;
 use super::delivery::Delivery;
 use super::input::Input;
-use super::order::BatchOrder;
+use super::order::RecordTimes;
 use super::{Batch, Format, SendCommand, Sink, Target, lines, parameters, protobuf};
 use crate::terminal::note;
 
 /// Requests of a file that wait for their answers at once. A cluster answers in a quarter second.
 const IN_FLIGHT_MAX: usize = 8;
+/// A server on a local disk answers sooner.
+const SLOW_ANSWER: Duration = Duration::from_millis(75);
+
+/// A batch, and what became of its request.
+struct Answered {
+    batch: Batch,
+    response: anyhow::Result<Response>,
+    took: Duration,
+}
 
 /// Sends batches and counts what became of them.
 pub(super) struct Uploader<'a> {
@@ -35,10 +45,12 @@ pub(super) struct Uploader<'a> {
     /// What batches of this input are told apart from others by.
     origin: blake3::Hasher,
     ordinal: u64,
-    /// None if each batch of this input waits for the answer to the one before.
-    order: Option<BatchOrder>,
+    /// Whether the batches of this input need not wait for each other.
+    may_overlap: bool,
+    /// Whether the last answer took so long that decoding a batch here costs less than waiting.
+    is_slow: bool,
     /// The oldest first.
-    in_flight: VecDeque<JoinHandle<(Batch, anyhow::Result<Response>)>>,
+    in_flight: VecDeque<(RecordTimes, JoinHandle<Answered>)>,
     /// What an older server assumed was said for this input.
     warned: bool,
     /// What the server had to assume, how often, and of which files.
@@ -83,7 +95,8 @@ impl<'a> Uploader<'a> {
             name: String::new(),
             origin: blake3::Hasher::new(),
             ordinal: 0,
-            order: None,
+            may_overlap: false,
+            is_slow: false,
             in_flight: VecDeque::new(),
             warned: false,
             notices: BTreeMap::new(),
@@ -101,7 +114,7 @@ impl<'a> Uploader<'a> {
         self.name = input.name();
         self.ordinal = 0;
         self.warned = false;
-        self.order = (input.is_file() && !self.command.follow).then(BatchOrder::new);
+        self.may_overlap = input.is_file() && !self.command.follow;
         self.origin = blake3::Hasher::new();
         // The same batch of the same file is the same, also in another run; what comes through a
         // pipe never is.
@@ -178,15 +191,23 @@ impl<'a> Uploader<'a> {
     }
 
     fn finish_oldest(&mut self) -> anyhow::Result<()> {
-        let Some(oldest) = self.in_flight.pop_front() else { return Ok(()) };
-        let (batch, response) = oldest.join().unwrap_or_else(|panic| resume_unwind(panic));
-        self.answered(batch, response?)
+        let Some((_, oldest)) = self.in_flight.pop_front() else { return Ok(()) };
+        self.answered(oldest.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    }
+
+    /// The call that sends a batch.
+    fn request(&mut self, batch: Batch) -> impl FnOnce() -> Answered + Send + use<> {
+        let (key, delivery) = (self.key(&batch), self.delivery.clone());
+        let parameters = self.parameters.clone();
+        move || {
+            let (began, response) = (Instant::now(), delivery.send(&batch, &parameters, key));
+            Answered { batch, response, took: began.elapsed() }
+        }
     }
 
     fn deliver(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let key = self.key(&batch);
-        let response = self.delivery.send(&batch, &self.parameters, key)?;
-        self.answered(batch, response)
+        let request = self.request(batch);
+        self.answered(request())
     }
 
     /// Stands for the batch: equal for every attempt, different for every other batch.
@@ -222,8 +243,6 @@ impl<'a> Uploader<'a> {
                         format!("{}: from line {} on: {warning}", self.name, batch.first_line);
                     self.progress.suspend(|| note(&text));
                 }
-                // These stand at the time of their request.
-                self.order.take_if(|_| answer.notices.contains_key("record_without_time"));
                 // A follower prints no summary.
                 for (notice, count) in answer.notices.into_iter().filter(|_| !self.command.follow) {
                     let (counted, files) = self.notices.entry(notice).or_default();
@@ -274,7 +293,9 @@ impl<'a> Uploader<'a> {
 }
 
 impl Uploader<'_> {
-    fn answered(&mut self, batch: Batch, response: Response) -> anyhow::Result<()> {
+    fn answered(&mut self, Answered { batch, response, took }: Answered) -> anyhow::Result<()> {
+        let response = response?;
+        self.is_slow = took >= SLOW_ANSWER;
         let status = response.status();
         if status.is_success() {
             self.taken(&batch, response)?;
@@ -316,23 +337,19 @@ impl Uploader<'_> {
 
 impl Sink for Uploader<'_> {
     fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let order = self.order.as_mut();
-        if !order.is_some_and(|order| order.may_overtake(&batch, &self.parameters)) {
-            self.finish()?;
-        } else if self.in_flight.len() == IN_FLIGHT_MAX {
-            self.finish_oldest()?;
-        }
-        // The answer to the first batch shows whether the server takes any.
-        if self.order.is_none() || self.ordinal == 0 {
+        let may_overlap = self.may_overlap && self.is_slow;
+        let times = may_overlap.then(|| RecordTimes::of(&batch, &self.parameters)).flatten();
+        let Some(times) = times else {
             self.finish()?;
             return self.deliver(batch);
+        };
+        while self.in_flight.len() == IN_FLIGHT_MAX
+            || !self.in_flight.iter().all(|(other, _)| times.are_apart_from(other))
+        {
+            self.finish_oldest()?;
         }
-        let (key, delivery) = (self.key(&batch), self.delivery.clone());
-        let parameters = self.parameters.clone();
-        self.in_flight.push_back(std::thread::spawn(move || {
-            let response = delivery.send(&batch, &parameters, key);
-            (batch, response)
-        }));
+        let request = std::thread::spawn(self.request(batch));
+        self.in_flight.push_back((times, request));
         Ok(())
     }
 

@@ -96,9 +96,10 @@ fn send_has_several_requests_in_flight_unless_their_order_matters() {
     let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
     let proxy = DelayProxy::to(server.url().rsplit(':').next().unwrap().parse().unwrap());
     proxy.set_delay(Duration::from_millis(200));
-    let times: [(&str, TimeOfLine); 3] = [
+    let times: [(&str, TimeOfLine); 4] = [
         ("distinct", |number| format!("2026-01-05T10:00:00.{number:06}Z ")),
         ("equal", |_| "2026-01-05T10:00:00Z ".to_owned()),
+        ("repeated", |number| format!("2026-01-05T10:00:00.{:06}Z ", number % 500)),
         ("absent", |_| String::new()),
     ];
     for (name, time) in times {
@@ -112,6 +113,8 @@ fn send_has_several_requests_in_flight_unless_their_order_matters() {
         let found = server.search_with(&[("q", &format!("service:{name}")), ("order", "asc")]);
         let numbers =
             found.iter().map(|it| it["body"].as_str().unwrap().rsplit(' ').next().unwrap());
-        assert!(numbers.map(|it| it.parse::<u64>().unwrap()).eq(0..LINES), "{name}");
+        let mut expected = Vec::from_iter(0..LINES);
+        expected.sort_by_key(|number| time(*number));
+        assert!(numbers.map(|it| it.parse::<u64>().unwrap()).eq(expected), "{name}");
     }
 }

@@ -137,6 +137,11 @@ impl<'a> RecordsView<'a> {
         self.batch.num_rows() == 0
     }
 
+    /// Whether the time of a row is the one that was sent, and not that of its arrival.
+    pub fn has_own_time(&self, row: usize) -> bool {
+        self.original_time.is_none_or(|times| times.is_null(row))
+    }
+
     /// All its columns.
     pub(crate) fn batch(&self) -> &'a RecordBatch {
         self.batch
