@@ -5,8 +5,8 @@
 //! *announces* paths before it writes them, in `_needle/copying/ATTEMPT-NUMBER`. These files order
 //! the attempts, and prove which files a later one may delete.
 //!
-//! An attempt confirms that it is the latest before it writes, and before and after it deletes. A
-//! late write replaces nothing. After a late deletion the attempt marks the copy unfinished again.
+//! An attempt confirms that it is the latest before it writes, and before and after it replaces or
+//! deletes a file. After such a late change the attempt marks the copy unfinished again.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -15,13 +15,16 @@ use std::sync::Arc;
 use futures::TryStreamExt as _;
 use futures::executor::block_on;
 use object_store::path::Path;
-use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
+use object_store::{
+    Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions, PutPayload,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::check::read_whole;
 use crate::layout::{ATTEMPTS_DIR, SYSTEM_DIR};
 use crate::ownership::UnfinishedCopy;
 use crate::side_by_side;
+use crate::store::cluster::Replace;
 use crate::store::open::OpenError;
 
 /// One run of a command that copies.
@@ -94,28 +97,38 @@ impl Attempt {
         ))
     }
 
-    /// Writes a file, also where an earlier attempt has written one.
+    /// Writes a file, or replaces one in a single step.
     pub(super) fn put(&self, path: &str, bytes: PutPayload) -> Result<(), OpenError> {
         match create(&self.objects, path, bytes.clone()) {
-            Err(Error::AlreadyExists { .. }) => self.delete(&[path])?,
+            Err(Error::AlreadyExists { .. }) => {}
             created => return Ok(created?),
         }
-        Ok(create(&self.objects, path, bytes)?)
+        let mut options = PutOptions::from(PutMode::Overwrite);
+        options.extensions.insert(Replace);
+        let replacing = || block_on(self.objects.put_opts(&path.into(), bytes, options));
+        Ok(self.change(replacing)?.map(drop)?)
     }
 
     /// Deletes files, if they are there.
     pub(super) fn delete(&self, paths: &[&str]) -> Result<(), OpenError> {
         for group in side_by_side::groups(paths, |_| 0) {
-            self.confirm()?;
-            let deleted = side_by_side::each(group, |path| delete(&self.objects, &(*path).into()));
-            if let Err(error) = self.confirm() {
-                // The later attempt may have counted on these files, and may have finished.
-                mark(&self.objects, &self.copy)?;
-                return Err(error);
-            }
-            deleted.into_iter().collect::<Result<(), Error>>()?;
+            let deleting =
+                || side_by_side::each(group, |path| delete(&self.objects, &(*path).into()));
+            self.change(deleting)?.into_iter().collect::<Result<(), Error>>()?;
         }
         Ok(())
+    }
+
+    /// Replaces or deletes files, unless a later attempt has taken the copy over.
+    fn change<T>(&self, change: impl FnOnce() -> T) -> Result<T, OpenError> {
+        self.confirm()?;
+        let changed = change();
+        if let Err(error) = self.confirm() {
+            // The later attempt may have counted on these files, and may have finished.
+            mark(&self.objects, &self.copy)?;
+            return Err(error);
+        }
+        Ok(changed)
     }
 
     /// Makes the copy a whole one.

@@ -78,7 +78,13 @@ impl Destination {
         self.require_tokens(&contents.documents)?;
         // The smallest first, because a running server merges them soon.
         missing.sort_by_key(|shard| shard.bytes);
-        for group in side_by_side::groups(&missing, |shard| shard.bytes) {
+        // A shard of the earlier backup is replaced when the others have its records.
+        let is_taken =
+            |it: &&ShardMeta| self.earlier.iter().any(|(all, _)| all.contains_key(&it.path));
+        let (last, first): (Vec<&ShardMeta>, Vec<_>) = missing.iter().copied().partition(is_taken);
+        for group in
+            [&first, &last].into_iter().flat_map(|it| side_by_side::groups(it, |it| it.bytes))
+        {
             if let Some(gone) = self.copy(source, group)? {
                 return Ok(Err(gone));
             }

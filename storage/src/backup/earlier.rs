@@ -24,7 +24,7 @@ pub(super) fn read(
     let ends = contents.unflushed.iter().map(|(frame, _)| frame.record_next());
     let next_record = ends.fold(checkpoint(contents).next_record, Ord::max);
     let reason = match source.as_deref().map(String::from_utf8_lossy) {
-        None => "is no backup of this version of needle".to_owned(),
+        None => "is no backup of this version of needle, or a server has opened it".to_owned(),
         Some(source) if source != copy.source => {
             format!("is a backup of {source}, not of {}", copy.source)
         }

@@ -289,7 +289,7 @@ async fn an_update_copies_only_new_shards_and_deletes_replaced_ones() {
     assert_eq!(update(&data, &to).map(counts), Ok((1, 0)));
     assert_eq!(shards(&to), shards(&data));
     assert_whole(&to, 202);
-    assert!(update(&data, &to).unwrap_err().contains("has data already"), "a server has used it");
+    assert!(update(&data, &to).unwrap_err().contains("a server has opened it"));
 }
 
 #[tokio::test]

@@ -21,7 +21,9 @@ use crate::clock::Clock;
 use crate::compaction::{FlushError, LocalNumbers, Rewrite, ShardName, ShardWriter};
 use crate::disk::{Disk, FolderLock, LocalDisk, LockError, is_bad_medium, is_own_folder};
 use crate::id_index::{IdIndexError, MeteredIdIndex};
-use crate::layout::{CATALOG_FILE, POSTPONED_DIR, RESERVE_FILE, SYSTEM_DIR, WAL_DIR};
+use crate::layout::{
+    BACKUP_SOURCE_FILE, CATALOG_FILE, POSTPONED_DIR, RESERVE_FILE, SYSTEM_DIR, WAL_DIR,
+};
 use crate::local_object_store::{DurableLocalStore, TEMPORARY_SUFFIX, spell_as_known};
 use crate::memtable::{DataGap, ShardList, StoreState};
 use crate::metrics::Metrics;
@@ -200,15 +202,14 @@ pub(crate) fn recover(
         Arc::new(DurableLocalStore::new(disk.clone(), settings.data.clone()));
     refuse_unfinished_copy(&objects, &settings.data.display())?;
     refuse_lost_catalog(disk.as_ref(), objects.as_ref(), &own.join(CATALOG_FILE))?;
+    end_backup(disk.as_ref(), &own)?;
     let catalog = Arc::new(SqliteCatalog::open(&own.join(CATALOG_FILE))?);
     let position = catalog.checkpoint()?;
     let id_index = Arc::new(MeteredIdIndex::open(objects.clone(), metrics.clone())?);
     // A restored catalog may be older than the id index. A flush id that is in either is never used
     // again.
-    let next_flush_id = id_index
-        .covered()
-        .last()
-        .map_or(position.next_flush_id, |last| position.next_flush_id.max(last.saturating_add(1)));
+    let after_index = id_index.covered().last().map_or(0, |last| last.saturating_add(1));
+    let next_flush_id = position.next_flush_id.max(after_index);
     let shard_writer = ShardWriter {
         objects,
         catalog: catalog.clone(),
@@ -478,6 +479,14 @@ fn not_locked(data: &std::path::Path, path: PathBuf, error: LockError) -> OpenEr
         LockError::Unsupported(error) => OpenError::NoLocks { path, error },
         LockError::Io(error) => OpenError::Unusable { action: "lock", path, error },
     }
+}
+
+/// Makes a backup an ordinary data folder: an update would delete the records that a server adds.
+fn end_backup(disk: &dyn Disk, own: &std::path::Path) -> Result<(), OpenError> {
+    let path = own.join(BACKUP_SOURCE_FILE);
+    let removed = crate::disk::exists(disk, &path)
+        .and_then(|exists| if exists { disk.remove(&path) } else { Ok(()) });
+    removed.map_err(|error| OpenError::Unusable { action: "delete", path, error })
 }
 
 /// Shards that are not in the catalog.

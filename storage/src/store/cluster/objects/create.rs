@@ -30,6 +30,10 @@ pub(super) fn transfer_time(bytes: usize) -> Duration {
     Duration::from_secs_f64(bytes as f64 / BYTES_PER_SECOND_MIN)
 }
 
+/// Among the extensions of a write: it may replace an object. Only a copy does that.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Replace;
+
 /// The write of one object.
 pub(super) struct Creation<'a> {
     pub(super) store: &'a dyn ObjectStore,
@@ -71,6 +75,9 @@ impl Creation<'_> {
             let options = PutOptions { mode, ..self.options.clone() };
             self.store.put_opts(&self.location, self.payload.clone(), options)
         };
+        if self.options.extensions.get::<Replace>().is_some() {
+            return put(PutMode::Overwrite).await;
+        }
         match put(PutMode::Create).await {
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
                 let conflict = Error::Generic { store: "object store", source: Box::new(Conflict) };

@@ -2,7 +2,7 @@
 //! deadline, and are counted. An object is written once and never changed: a name that exists with
 //! other bytes is an error, so a process that was suspended for a long time overwrites nothing.
 
-mod create;
+pub(super) mod create;
 pub(super) mod deletion;
 mod multipart;
 mod store_address;
