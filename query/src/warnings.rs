@@ -14,7 +14,7 @@ use crate::language::{LEVELS, NAMES, has_other_meaning, nearest};
 pub(crate) fn of(
     predicate: &Predicate,
     is_empty: bool,
-    known: impl Fn(Known, IsEnough<'_>) -> Option<FieldCounts>,
+    known: impl Fn(Known) -> Option<FieldCounts>,
 ) -> Vec<String> {
     let mut notes = BTreeSet::new();
     let mut named = Vec::new();
@@ -28,10 +28,9 @@ pub(crate) fn of(
             notes.extend(about_nothing(leaf));
         }
     });
-    for extent in [Known::Noted, Known::All] {
+    for extent in [Known::Newest(1), Known::Newest(32), Known::Noted, Known::All] {
         if !named.is_empty()
-            && let Some(known) =
-                known(extent, &|it| !named.iter().any(|field| is_absent(field, it)))
+            && let Some(known) = known(extent)
         {
             let present: Vec<_> = named
                 .iter()
@@ -47,12 +46,11 @@ pub(crate) fn of(
     notes.into_iter().collect()
 }
 
-/// Whether the fields that were read so far answer the question.
-pub(crate) type IsEnough<'a> = &'a dyn Fn(&FieldCounts) -> bool;
-
 /// Which of the existing fields are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Known {
+    /// The fields that are listed in batches, and in so many of the newest shards.
+    Newest(usize),
     /// The fields that are listed in batches and shards.
     Noted,
     /// All fields, even if the records have to be read.
@@ -190,7 +188,7 @@ mod tests {
             events: [key("exception.type")].into(),
             ..FieldCounts::default()
         };
-        of(&parse(query).expect("a query"), is_empty, |_, _| Some(known.clone()))
+        of(&parse(query).expect("a query"), is_empty, |_| Some(known.clone()))
     }
 
     #[test]
@@ -255,7 +253,7 @@ mod tests {
     fn no_field_is_reported_as_missing_if_the_list_of_fields_is_incomplete() {
         let known = FieldCounts { more: true, ..FieldCounts::default() };
         assert_eq!(
-            of(&parse("servce:web").expect("a query"), true, |_, _| Some(known.clone())),
+            of(&parse("servce:web").expect("a query"), true, |_| Some(known.clone())),
             Vec::<String>::new()
         );
     }

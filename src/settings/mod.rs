@@ -58,8 +58,8 @@ pub(crate) struct ServeFlags {
     /// address and the variables PG..., e.g. PGPASSWORD, mean what they mean to psql
     #[arg(long, env = "NEEDLE_CATALOG", hide_env_values = true, value_name = "URL")]
     pub(crate) catalog: Option<String>,
-    /// Address for the other nodes of a cluster, which then read new records from this node and
-    /// share large aggregations with it
+    /// Address for the other nodes of a cluster, which then read new records from this node;
+    /// query nodes share the newest records and large scans
     #[arg(long, env = "NEEDLE_PEER_LISTEN", value_name = "ADDRESS")]
     pub(crate) peer_listen: Option<String>,
     /// Address under which the other nodes reach this one [default: that of --peer-listen]
@@ -130,8 +130,8 @@ pub(crate) struct Settings {
     /// `PGPASSWORD`. Example: `"postgres://needle@db.example/needle"`.
     pub(crate) catalog: Option<String>,
     /// The address for the other nodes of a cluster. They then read new records from this node
-    /// instead of the object store, and share large aggregations with it. Example:
-    /// `"10.0.0.7:7118"`.
+    /// instead of the object store. Query nodes with an address share the newest records and large
+    /// scans. Example: `"10.0.0.7:7118"`.
     pub(crate) peer_listen: Option<String>,
     /// The address under which the other nodes reach this one. By default `peer_listen`. Example:
     /// `"node7.example:7118"`.

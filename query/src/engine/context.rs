@@ -130,16 +130,17 @@ impl QueryContext {
         const WAIT_MAX: Duration = Duration::from_secs(5);
         let (is_cancelled, began) = (self.cancelled(), Instant::now());
         let cancelled = || is_cancelled() || began.elapsed() > WAIT_MAX;
-        let known = |extent, is_enough: warnings::IsEnough<'_>| match extent {
-            warnings::Known::Noted => self
-                .snapshot
-                .known_fields_until(is_enough, &cancelled)
-                .ok()
-                .map(|(counts, _)| counts),
-            warnings::Known::All => {
-                let all = self.snapshot.fields(&Predicate::All, None, None, &cancelled);
-                all.ok().map(|(counts, _)| counts)
-            }
+        let known = |extent| {
+            let read = match extent {
+                warnings::Known::Newest(shards) => {
+                    self.snapshot.newest(shards).known_fields(&cancelled)
+                }
+                warnings::Known::Noted => self.snapshot.known_fields(&cancelled),
+                warnings::Known::All => {
+                    self.snapshot.fields(&Predicate::All, None, None, &cancelled)
+                }
+            };
+            read.ok().map(|(counts, _)| counts)
         };
         [query.notes.clone(), warnings::of(predicate, is_empty, known)].concat()
     }

@@ -241,7 +241,7 @@ impl ShardList {
     /// Each piece as a list, with the number of its first shard and the place for its fields.
     pub(crate) fn pieces(
         &self,
-    ) -> impl DoubleEndedIterator<Item = (usize, ShardList, &OnceLock<FieldCounts>)> {
+    ) -> impl Iterator<Item = (usize, ShardList, &OnceLock<FieldCounts>)> {
         let list = |piece: &Piece| ShardList::of_pieces(vec![piece.clone()]);
         self.numbered().map(move |(first, piece)| (first, list(piece), &piece.content.fields))
     }

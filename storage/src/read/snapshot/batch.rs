@@ -1,7 +1,7 @@
 //! Names the records of a snapshot that are in no shard yet, and rows among them.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{ReadError, scan};
@@ -34,6 +34,11 @@ impl Batch {
                 (first, RecordId(first.0 + batch.object.records.saturating_sub(1)))
             }
         }
+    }
+
+    /// Whether it is in one of the log objects with these versions.
+    pub(super) fn is_in(&self, versions: &BTreeSet<u64>) -> bool {
+        matches!(self, Batch::InLog(batch) if versions.contains(&batch.object.version))
     }
 
     pub(super) fn signal(&self) -> Signal {

@@ -55,7 +55,10 @@ impl Snapshot {
             Batch::Here(batch) => Ok(Some(batch.clone())),
             Batch::InLog(batch) => {
                 let peers = self.peers.as_ref().expect("only a cluster has log objects");
-                peers.load(batch).map_err(ScanError::Unreadable)
+                peers.load(batch).map_err(|reason| {
+                    self.unread_objects.lock().insert(batch.object.version);
+                    ScanError::Unreadable(reason)
+                })
             }
         }
     }
@@ -86,11 +89,13 @@ impl Snapshot {
         while let Some((call, batches)) = running.pop_front() {
             let response = response_of(&call, cancelled);
             running.extend(calls.next());
-            let Some(found) = row_transfer::decode(&response) else {
-                let numbers: Vec<usize> = batches.iter().map(|(number, _)| *number).collect();
-                self.read_here(&numbers, read, cancelled, coverage, visit)?;
-                continue;
-            };
+            let mut unread: Vec<usize> = batches.iter().map(|(number, _)| *number).collect();
+            let found =
+                row_transfer::decode(&response).map_or_else(Vec::new, |(found, versions)| {
+                    unread.retain(|number| self.batches[*number].is_in(&versions));
+                    found
+                });
+            self.read_here(&unread, read, cancelled, coverage, visit)?;
             for SelectedRows { batch, numbers, records } in found {
                 let view = RecordsView::new(self.batches[batch].signal(), &records);
                 let rows = Vec::from_iter(0..numbers.len() as u32);
@@ -171,6 +176,9 @@ impl Snapshot {
             Some((loaded, bytes))
         };
         let jobs = numbers.len() - first;
+        if jobs == 0 {
+            return Ok(());
+        }
         scan_threads::in_order(jobs, cancelled, &prepare, &mut |job, loaded| {
             finish(first + job, loaded)
         })

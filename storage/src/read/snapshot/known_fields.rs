@@ -10,6 +10,7 @@ use super::shared::{SharedScan, Sharing};
 use super::source::Source;
 use super::{Coverage, ReadError, Snapshot};
 use crate::id_index::keys_of;
+use crate::memtable::ShardList;
 use crate::model::IdTerm;
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
@@ -20,15 +21,6 @@ impl Snapshot {
     /// counts for records in memory include deleted ones.
     pub fn known_fields(
         &self,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<(FieldCounts, Coverage), ReadError> {
-        self.known_fields_until(&|_| false, cancelled)
-    }
-
-    /// Like [`Snapshot::known_fields`], from the newest records on until the caller has enough.
-    pub fn known_fields_until(
-        &self,
-        is_enough: &dyn Fn(&FieldCounts) -> bool,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
         let (mut all, mut coverage) = (FieldCounts::default(), self.coverage_of_parts());
@@ -46,10 +38,7 @@ impl Snapshot {
             false => self.shards_among(&self.candidates(Some(&keys_of(&deleted))), |_| true),
         };
         let stored = Snapshot { batches: Vec::new(), unreadable: Vec::new(), ..self.clone() };
-        for (first, shards, known) in self.shards.pieces().rev() {
-            if is_enough(&all) {
-                break;
-            }
+        for (first, shards, known) in self.shards.pieces() {
             let next = with_deleted.get(with_deleted.partition_point(|at| *at < first));
             let has_deleted = next.is_some_and(|at| *at < first + shards.len());
             if let Some(counts) = known.get().filter(|_| !has_deleted) {
@@ -65,6 +54,12 @@ impl Snapshot {
             all.add_all(counts);
         }
         Ok((all, coverage))
+    }
+
+    /// The records in memory and in so many shards with the latest times.
+    pub fn newest(&self, shards: usize) -> Snapshot {
+        let newest = self.shards.iter().rev().take(shards).cloned().collect();
+        Snapshot { shards: Arc::new(ShardList::new(newest)), ..self.clone() }
     }
 
     fn read_known_fields(

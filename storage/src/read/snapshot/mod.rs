@@ -34,10 +34,11 @@ mod top_k;
 mod unstored;
 mod worker;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::record_place::{RecordPlace, RecordSource};
@@ -144,6 +145,8 @@ pub struct Snapshot {
     peers: Option<Arc<dyn ScanPeers>>,
     /// Whether another node has sent these records, so that this one reads them all.
     is_part: bool,
+    /// The versions of the log objects that this node has failed to read.
+    unread_objects: Arc<Mutex<BTreeSet<u64>>>,
     /// Keeps the nodes of a cluster from deleting what this snapshot reads.
     _catalog_version: Arc<u64>,
 }
@@ -213,6 +216,7 @@ impl Snapshot {
             progress: None,
             peers,
             is_part: false,
+            unread_objects: Arc::default(),
             _catalog_version: state.catalog_version.clone(),
         }
     }

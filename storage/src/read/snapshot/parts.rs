@@ -85,6 +85,7 @@ impl Snapshot {
             tombstones: Arc::new(Tombstones::new(part.tombstones)),
             unreadable: Vec::new(),
             is_part: !is_own,
+            unread_objects: Arc::default(),
             ..self.clone()
         }
     }

@@ -9,9 +9,11 @@
 //!    4    the length of the stream
 //!         an Arrow IPC stream: the columns, and last the numbers of the rows
 //!    4  all bits set
+//!       JSON: the versions of the log objects that the holder cannot read
 //! ```
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray as _, RecordBatch, UInt32Array};
@@ -52,8 +54,7 @@ pub(super) struct SelectedRows {
 impl RowRequest<'_> {
     pub(super) const NAME: &'static str = "rows";
 
-    /// The response. It is empty if this node cannot read a batch: the caller may be able to, and
-    /// otherwise reports it.
+    /// The caller may be able to read what this node cannot, and otherwise reports it.
     pub(super) fn respond(
         self,
         node: &Snapshot,
@@ -78,7 +79,9 @@ impl RowRequest<'_> {
         read.map_err(|error| error.to_string())?;
         written.map_err(|error| error.to_string())?;
         response.extend(END.to_le_bytes());
-        Ok(if coverage.failures.is_empty() { response } else { Vec::new() })
+        response
+            .extend(serde_json::to_vec(&*part.unread_objects.lock()).expect("they are numbers"));
+        Ok(response)
     }
 }
 
@@ -100,12 +103,12 @@ fn stream_of(
     writer.into_inner()
 }
 
-/// The rows in a response; none unless it is complete.
-pub(super) fn decode(response: &[u8]) -> Option<Vec<SelectedRows>> {
+/// The rows in a response, and the versions of the unread objects. None unless it is complete.
+pub(super) fn decode(response: &[u8]) -> Option<(Vec<SelectedRows>, BTreeSet<u64>)> {
     let (mut rest, mut found) = (response.trim_ascii_start().strip_prefix(BEGIN)?, Vec::new());
     loop {
         let batch = match rest.try_get_u32_le().ok()? {
-            END => return Some(found),
+            END => return Some((found, serde_json::from_slice(rest).ok()?)),
             number => number as usize,
         };
         let length = rest.try_get_u32_le().ok()? as usize;

@@ -2,7 +2,7 @@
 //! the segments that it [owns](super::parts) and the batches that it [holds](super::batch_read),
 //! and merges its answer like the part of a thread. It reads them itself if the other node fails.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
@@ -45,10 +45,12 @@ pub(super) struct Response<A> {
     /// None if the caller has to read the part.
     pub(super) answer: Option<A>,
     pub(super) covered: Option<CoveredTime>,
+    /// The versions of the log objects that are not in the answer, because they cannot be read.
+    pub(super) unread_objects: BTreeSet<u64>,
 }
 
 type Encode<'a> = dyn Fn(SnapshotPart, Option<Duration>) -> Vec<u8> + 'a;
-type Merge<'a, T> = dyn Fn(&mut T, &[u8], &PartSources) -> Option<Option<CoveredTime>> + 'a;
+type Merge<'a, T> = dyn Fn(&mut T, &[u8], &PartSources) -> Option<Response<()>> + 'a;
 
 /// How other nodes contribute to the total of a scan.
 pub(super) struct Sharing<'a, T> {
@@ -70,11 +72,11 @@ pub(super) struct RemotePart {
 }
 
 /// The sources of another node that are not in the total.
-pub(super) enum Remainder {
+pub(super) struct Remainder {
     /// The node has had no time for them.
-    Late(Vec<Source>),
-    /// It has given no answer.
-    Unanswered(Vec<Source>),
+    pub(super) late: Vec<Source>,
+    /// It has failed, or cannot read them.
+    pub(super) unanswered: Vec<Source>,
 }
 
 impl<'a, T: 'a> Sharing<'a, T> {
@@ -87,9 +89,10 @@ impl<'a, T: 'a> Sharing<'a, T> {
             serde_json::to_vec(&Request { scan, part, timeout }).expect("its maps have text keys")
         };
         let merge = move |total: &mut T, response: &[u8], sources: &PartSources| {
-            let Response { answer, covered } = serde_json::from_slice(response).ok()?;
+            let Response { answer, covered, unread_objects } =
+                serde_json::from_slice(response).ok()?;
             merge(total, answer?, sources);
-            Some(covered)
+            Some(Response { answer: None, covered, unread_objects })
         };
         Sharing { name: S::NAME, encode: Box::new(encode), merge: Box::new(merge) }
     }
@@ -103,14 +106,19 @@ impl<'a, T: 'a> Sharing<'a, T> {
     ) -> Remainder {
         // A response without its end is no valid JSON.
         let merged = (self.merge)(total, &response_of(&call, stops), &sources);
-        let mut sources = [sources.batches, sources.segments].concat();
-        let Some(covered) = merged else { return Remainder::Unanswered(sources) };
-        sources.retain(|source| match covered {
+        let sources = [sources.batches, sources.segments].concat();
+        let Some(Response { covered, unread_objects, .. }) = merged else {
+            return Remainder { late: Vec::new(), unanswered: sources };
+        };
+        let is_unread =
+            |it: &Source| matches!(it, Source::Memory(_, batch) if batch.is_in(&unread_objects));
+        let (unanswered, mut late): (_, Vec<_>) = sources.into_iter().partition(is_unread);
+        late.retain(|source| match covered {
             None => false,
             Some(CoveredTime::From(time)) => source.bounds().1 < time,
             Some(CoveredTime::Until(time)) => source.bounds().0 >= time,
         });
-        Remainder::Late(sources)
+        Remainder { late, unanswered }
     }
 }
 

@@ -303,12 +303,11 @@ impl Snapshot {
                 if is_shared { self.share(sources, sharing) } else { (sources, Vec::new()) };
             let mut unread = read_here(own, total)?;
             for part in parts {
-                match sharing.finish(part, stops, total) {
-                    Remainder::Late(late) => unread.extend(late),
-                    Remainder::Unanswered(mut own) => {
-                        self.sort(&mut own, order);
-                        unread.extend(read_here(own, total)?);
-                    }
+                let Remainder { late, mut unanswered } = sharing.finish(part, stops, total);
+                unread.extend(late);
+                if !unanswered.is_empty() {
+                    self.sort(&mut unanswered, order);
+                    unread.extend(read_here(unanswered, total)?);
                 }
             }
             Ok(unread)

@@ -39,6 +39,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         progress: None,
         peers: None,
         is_part: false,
+        unread_objects: Arc::default(),
         _catalog_version: Arc::default(),
     }
 });

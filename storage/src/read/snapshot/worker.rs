@@ -43,8 +43,9 @@ impl Snapshot {
         let part = self.with_part(part, false).until(deadline);
         let (answer, coverage) = scan.answer(&part, cancelled).map_err(|it| it.to_string())?;
         // The caller may be able to read what this node cannot, and otherwise reports it.
-        let answer = answer.filter(|_| coverage.failures.is_empty());
-        let response = Response { answer, covered: coverage.covered };
+        let answer = answer.filter(|_| coverage.shards_failed() == 0);
+        let unread_objects = part.unread_objects.lock().clone();
+        let response = Response { answer, covered: coverage.covered, unread_objects };
         Ok(serde_json::to_vec(&response).expect("its maps have text keys"))
     }
 }

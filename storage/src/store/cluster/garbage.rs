@@ -42,34 +42,36 @@ impl Node {
     /// Deletes garbage until the store closes. With a thread of its own, a deletion that hangs
     /// delays no merge.
     pub(super) fn run_garbage_loop(&self, store: &StoreInner) {
+        // The commit that is in the journal and has left no garbage: no round is needed then.
+        let (mut tidy_at, mut listed_at) = (None, None::<Instant>);
         while !store.is_closing() {
-            let mut round = MaintenanceRound::new(store, MergeMode::Background);
+            let head = self.catalog.database.recent_head().filter(|head| !head.is_lost);
+            let commit = head.map(|head| head.commit);
+            let is_tidy = commit.is_some() && tidy_at == commit;
+            let interval = self.settings.lease() / LISTINGS_PER_LEASE;
+            let is_listing_due = listed_at.is_none_or(|last| last.elapsed() >= interval);
+            let round = &mut MaintenanceRound::new(store, MergeMode::Background);
             let taking = || self.catalog.lease(LEASE, self.settings.lease());
-            if round.step(Step::Lease, taking) == Some(true) {
-                self.collect_garbage(&mut round);
+            if (!is_tidy || is_listing_due) && round.step(Step::Lease, taking) == Some(true) {
+                let has_none = |round: &mut MaintenanceRound<'_>| {
+                    round.step(Step::Garbage, || self.has_garbage()) == Some(false)
+                };
+                let was_tidy = is_tidy && has_none(round);
+                let has_journal = was_tidy || self.delete_unused(round);
+                tidy_at =
+                    commit.filter(|_| was_tidy || (round.failure.is_none() && has_none(round)));
+                if has_journal && is_listing_due {
+                    listed_at = Some(Instant::now());
+                    self.settle_unlisted(round);
+                }
             }
             store.closed_within(INTERVAL.min(self.settings.lease() / 2));
         }
     }
 
-    /// Deletes garbage. In an idle cluster that takes few statements.
-    fn collect_garbage(&self, round: &mut MaintenanceRound<'_>) {
+    /// Lists or deletes the log objects that the catalog lacks.
+    fn settle_unlisted(&self, round: &mut MaintenanceRound<'_>) {
         let store = round.store;
-        let commit =
-            self.catalog.database.recent_head().filter(|it| !it.is_lost).map(|it| it.commit);
-        let is_tidy = commit.is_some() && *self.tidy_at.lock() == commit;
-        if !(is_tidy && round.step(Step::Garbage, || self.has_garbage()) == Some(false)) {
-            *self.tidy_at.lock() = None;
-            if !self.delete_unused(round) {
-                return;
-            }
-            *self.tidy_at.lock() = commit.filter(|_| round.failure.is_none());
-        }
-        let interval = self.settings.lease() / LISTINGS_PER_LEASE;
-        if self.log_listed_at.lock().is_some_and(|last| last.elapsed() < interval) {
-            return;
-        }
-        *self.log_listed_at.lock() = Some(Instant::now());
         let finding = || unlisted::find(&self.objects, &self.catalog);
         let Some(unlisted) = round.step(Step::UnlistedLog, finding) else { return };
         let mut abandoned = unlisted.clone();

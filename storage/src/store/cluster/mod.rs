@@ -43,7 +43,7 @@ mod shard_claims;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use object_store::{ObjectStore, ObjectStoreExt as _};
@@ -72,13 +72,13 @@ use log::peers::Peers;
 pub(crate) use log::{log_object, unlisted};
 use metrics::ClusterMetrics;
 use network::Network;
+pub(crate) use objects::create::Replace;
 pub(crate) use objects::deletion::delete_all;
 pub(crate) use open::{lock_cache, open};
 pub use postgres::address::catalog_without_password;
 pub(crate) use postgres::catalog::PostgresCatalog;
 pub(crate) use postgres::changes::Changes;
 pub use postgres::documents::cluster_metadata;
-use postgres::history::CommitId;
 use query_nodes::QueryNodes;
 pub use scan_peers::SCAN_HEARTBEAT;
 use session::Session;
@@ -98,10 +98,6 @@ pub(crate) struct Node {
     decoders: Decoders,
     session: Session,
     journal: Journal,
-    /// When this node last looked for log objects that the catalog does not list.
-    log_listed_at: Mutex<Option<Instant>>,
-    /// The commit after which this node has last written the journal and deleted garbage.
-    tidy_at: Mutex<Option<CommitId>>,
     /// Rounds of maintenance that have failed while a caller waits for a merge.
     failed_rounds: AtomicU32,
     follower: Follower,
@@ -168,8 +164,6 @@ impl Node {
             cached,
             decoders: Decoders::new(decoder),
             journal,
-            log_listed_at: Mutex::default(),
-            tidy_at: Mutex::default(),
             failed_rounds: AtomicU32::new(0),
             session: Session::new(session, advertised),
             follower: Follower::default(),

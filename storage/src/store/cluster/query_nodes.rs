@@ -15,6 +15,7 @@ use crate::read::snapshot::first_in_rank;
 
 /// After a failure, the nodes that are next in rank do the work of a node for so long.
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
+const REMEMBERED_FOR: Duration = Duration::from_secs(3_600);
 
 /// The query nodes as this node last read them, itself first. Empty if it has no address.
 #[derive(Debug, Default)]
@@ -48,9 +49,15 @@ impl QueryNodes {
         self.failed.lock().get(address).is_some_and(|at| at.elapsed() < AVOIDED_FOR)
     }
 
+    /// Such a node is not tried again, because a frozen one makes a query wait each time.
+    fn is_silent_since_failure(&self, node: &QueryNode) -> bool {
+        let failed_for = self.failed.lock().get(&node.address).map(Instant::elapsed);
+        failed_for.is_some_and(|time| time >= AVOIDED_FOR / 2 && time < node.silent_for)
+    }
+
     pub(super) fn note_failure(&self, address: String) {
         let mut failed = self.failed.lock();
-        failed.retain(|_, at| at.elapsed() < AVOIDED_FOR);
+        failed.retain(|_, at| at.elapsed() < REMEMBERED_FOR);
         failed.insert(address, Instant::now());
     }
 }
@@ -78,6 +85,7 @@ impl Node {
     pub(super) fn set_query_nodes(&self, mut nodes: Vec<QueryNode>) {
         let Some(address) = self.session.advertised.clone() else { return };
         nodes.retain(|node| node.address != address && node.silent_for < self.settings.lease() / 2);
+        nodes.retain(|node| !self.query_nodes.is_silent_since_failure(node));
         let session = self.catalog.session() as u64;
         nodes.insert(0, QueryNode { session, address, silent_for: Duration::ZERO });
         *self.query_nodes.known.lock() = nodes;

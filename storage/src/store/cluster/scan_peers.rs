@@ -3,6 +3,8 @@
 //! A scan may take long, and a frozen node keeps its connections open. So a node that works sends a
 //! blank every [`SCAN_HEARTBEAT`] before its response, and one that is silent has failed.
 
+use std::error::Error;
+use std::iter::successors;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -42,6 +44,10 @@ impl ScanPeers for Node {
         self.metrics.scan_parts.inc();
         self.network.handle().spawn(async move {
             if let Err(error) = receive(request, &pieces).await {
+                // The cause, such as an unknown certificate, is only in the sources.
+                let causes =
+                    successors(Some(error.as_ref() as &dyn Error), |it| Error::source(*it));
+                let error = Vec::from_iter(causes.map(ToString::to_string)).join(": ");
                 tracing::warn!(node, %error, "a node has failed; others scan its part");
                 failures.inc();
                 nodes.note_failure(node);
@@ -64,7 +70,7 @@ impl ScanPeers for Node {
 async fn receive(
     request: RequestBuilder,
     pieces: &Sender<Bytes>,
-) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<(), Box<dyn Error + Send + Sync>> {
     let mut response = timeout(SILENCE_MAX, request.send()).await??.error_for_status()?;
     while let Some(piece) = timeout(SILENCE_MAX, response.chunk()).await?? {
         if pieces.send(piece).is_err() {

@@ -26,13 +26,15 @@ pub struct ClusterSettings {
     pub lease_ms: u64,
     /// The size, in bytes, of the parts of objects that are kept on the local disk.
     pub cache_bytes_max: u64,
-    /// How long, in milliseconds, a busy ingest node gathers requests for one write.
+    /// How long, in milliseconds, a busy ingest node gathers requests for one write. At full load
+    /// it gathers twice as long.
     pub commit_interval_ms: u64,
     /// How long, in milliseconds, records may wait for an index node before ingest nodes refuse new
     /// ones. They always accept while the waiting records fill at most three quarters of
     /// `storage.memtable_bytes_max`.
     pub backlog_age_max_ms: u64,
-    /// Query nodes share a scan, an aggregation or an SQL statement of at least this many records.
+    /// Query nodes share a scan, an aggregation or an SQL statement of at least this many records
+    /// in shards. Records that are in no shard yet are always read by the node that holds them.
     pub distributed_rows_min: u64,
 }
 

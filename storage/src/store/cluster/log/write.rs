@@ -18,10 +18,10 @@ const WRITES_AT_ONCE: usize = 4;
 const BURST_WRITES: u32 = 240;
 /// A group is full when its object has this size, or its records take the memory of a flush.
 const OBJECT_BYTES_MAX: usize = 8 << 20;
-/// A group whose records take this much memory is written when no request has arrived for a
-/// moment, because its senders are probably waiting for their answers.
+/// A group whose records take this much memory may grow for a second interval. It is written when
+/// no request has arrived for a moment, because its senders are probably waiting for their answers.
 const LARGE_GROUP_BYTES: usize = 8 << 20;
-const QUIET_FOR: Duration = Duration::from_millis(25);
+const QUIET_FOR: Duration = Duration::from_millis(50);
 
 /// Decides when the waiting requests are written.
 #[derive(Debug)]
@@ -38,15 +38,11 @@ impl Pace {
         if waiting.memory >= self.memory_max || waiting.frame_bytes >= OBJECT_BYTES_MAX {
             return waiting.last_arrival;
         }
-        let has_credit = self.paid_until <= self.last_write + self.interval * BURST_WRITES;
-        let regular = match has_credit && !is_writing {
-            true => self.last_write,
-            false => self.last_write + self.interval,
-        };
-        match waiting.memory >= LARGE_GROUP_BYTES {
-            true => regular.min(waiting.last_arrival + QUIET_FOR),
-            false => regular,
+        if waiting.memory >= LARGE_GROUP_BYTES {
+            return (waiting.last_arrival + QUIET_FOR).min(self.last_write + 2 * self.interval);
         }
+        let has_credit = self.paid_until <= self.last_write + self.interval * BURST_WRITES;
+        if has_credit && !is_writing { self.last_write } else { self.last_write + self.interval }
     }
 
     fn note_write(&mut self, now: Instant) {
