@@ -69,12 +69,16 @@ fn the_objects_of_2e06faa_without_their_catalog_are_repaired_and_need_a_token() 
 }
 
 #[test]
-fn a_cluster_of_catalog_format_3_opens_and_its_journal_restores_a_lost_catalog() {
+fn clusters_of_catalog_formats_3_and_4_open_and_their_journals_restore_a_lost_catalog() {
+    ["cluster3", "cluster4"].into_iter().for_each(open_and_restore);
+}
+
+fn open_and_restore(folder: &str) {
     let cluster = Cluster::on_files();
-    copy("cluster3/store", cluster.path("store").as_ref());
-    let dump = repository().join("tests/compat/cluster3/catalog.sql");
+    copy(&format!("{folder}/store"), cluster.path("store").as_ref());
+    let dump = repository().join(format!("tests/compat/{folder}/catalog.sql"));
     cluster.postgres.sql(&std::fs::read_to_string(dump).unwrap());
-    let recording = Recording::read("cluster3/cluster.jsonl");
+    let recording = Recording::read(&format!("{folder}/cluster.jsonl"));
     cluster.succeeds(&["check"]);
     recording.assert_same_at(&cluster.node("query").url(), "as it was");
 

@@ -70,12 +70,12 @@ fn an_idle_node_makes_few_statements() {
         || nodes.each_ref().map(|(_, it)| it.metric("needle_cluster_statements_total"));
     let period = Duration::from_secs(size("CLUSTER_IDLE_SECONDS", 10));
     // The first periods have the work of the start.
-    let rates = poll("five statements a second", || {
+    poll("five statements a second", || {
         let (before, began) = (statements(), Instant::now());
         let_pass(period);
         let (after, seconds) = (statements(), began.elapsed().as_secs_f64());
         let rates = [0, 1, 2, 3].map(|at| (nodes[at].0, (after[at] - before[at]) as f64 / seconds));
-        rates.iter().all(|(_, rate)| *rate <= 5.0).then_some(rates)
+        say(&format!("statements a second of idle nodes: {rates:.1?}"));
+        rates.iter().all(|(_, rate)| *rate <= 5.0).then_some(())
     });
-    say(&format!("statements a second of idle nodes: {rates:.1?}"));
 }
