@@ -278,7 +278,7 @@ async fn an_update_copies_only_new_shards_and_deletes_replaced_ones() {
     let (_root, data) = filled().await;
     let to = data.with_file_name("to");
     let counts = |report: CopyReport| (report.shards, report.kept_shards);
-    assert_eq!(update(&data, &to).map(counts), Ok((2, 0)));
+    assert_eq!(update(&data, &to).map(counts), Ok((3, 0)));
     assert!(backup(&data, &to).unwrap_err().contains("`needle backup --update`"));
     let store = open(&data);
     store.append(incoming("9998 later")).await.unwrap();
