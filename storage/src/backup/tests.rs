@@ -281,7 +281,7 @@ async fn an_update_copies_only_new_shards_and_deletes_replaced_ones() {
     assert_eq!(update(&data, &to).map(counts), Ok((3, 0)));
     assert!(backup(&data, &to).unwrap_err().contains("`needle backup --update`"));
     let store = open(&data);
-    store.append(incoming("9998 later")).await.unwrap();
+    store.append(incoming("9998 later one of two")).await.unwrap();
     store.flush().await.unwrap();
     drop(store);
     assert_eq!(update(&data, &to).map(counts), Ok((3, 2)));
