@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::ops::Range;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arrow::array::StringArray;
 use bytes::{Buf, Bytes};
@@ -46,6 +47,7 @@ pub(crate) struct ShardFile {
     cache: Arc<ReadCache>,
     /// The number of the file in the cache.
     number: u64,
+    ahead: Option<ReadAhead>,
 }
 
 /// The first read extends the footer region to a multiple of this, because the bytes before it are
@@ -56,6 +58,8 @@ const STEPS_BEFORE_TAIL: u64 = 2;
 const SEQUENTIAL_BYTES: u64 = 16 << 10;
 /// Longer reads are not cached, because they would evict everything else.
 const CACHED_BYTES_MAX: u64 = 1 << 20;
+/// A shard up to this size is read ahead as a whole.
+const SMALL_SHARD_BYTES: u64 = 512 << 10;
 
 impl ShardFile {
     /// Reads and verifies the footer region.
@@ -70,9 +74,8 @@ impl ShardFile {
             * STEP_BEFORE_TAIL_BYTES;
         let whole = meta.offset..meta.offset + bytes;
         let wanted = whole.start + start..whole.end;
-        // Nobody needs all of a compound shard.
-        let within = if meta.is_compound() { wanted.clone() } else { whole };
-        let mut before = get_within(objects.as_ref(), &path, wanted, within)?;
+        let ahead = (bytes <= SMALL_SHARD_BYTES).then(|| ReadAhead(Arc::new([whole])));
+        let mut before = get(objects.as_ref(), &path, wanted, ahead)?;
         let read = before.split_off(before.len().min((offset - start) as usize));
         if crc32fast::hash(&read) != tail.crc32 {
             return Err(damaged(&path, meta.offset + tail.offset));
@@ -92,7 +95,15 @@ impl ShardFile {
             blocks: None,
             cache,
             number,
+            ahead: None,
         })
+    }
+
+    /// The same file for a reader that will read these ranges.
+    pub(super) fn reading_ahead(&self, ranges: impl Iterator<Item = Range<u64>>) -> ShardFile {
+        let stored = |at: u64| self.offset + at.min(self.bytes);
+        let ranges = ranges.map(|range| stored(range.start)..stored(range.end));
+        ShardFile { ahead: Some(ReadAhead(ranges.collect())), ..self.clone() }
     }
 
     /// Sets the checksums, after which everything before the footer region can be read.
@@ -191,14 +202,11 @@ impl ShardFile {
         {
             return Ok(within(found));
         }
-        let (stored, end) = (self.offset + whole.start..self.offset + whole.end, self.end());
-        let read = wait_for(self.objects.get_ranges(&self.path, &[stored]))
-            .map_err(|error| store_failure::note(error, self.objects.as_ref(), &self.path, end))?;
-        let read = read
-            .into_iter()
-            .next()
-            .ok_or_else(|| io::Error::other(format!("{}: the read returned nothing", self.path)))?;
-        if let Some(offset) = blocks.damaged(whole.start, &read) {
+        let stored = self.offset + whole.start..self.offset + whole.end;
+        let read = get(self.objects.as_ref(), &self.path, stored, self.ahead.clone())?;
+        let read_end = whole.start + read.len() as u64;
+        let cut = (read_end < whole.end).then_some(read_end);
+        if let Some(offset) = cut.or_else(|| blocks.damaged(whole.start, &read)) {
             return Err(damaged(&self.path, self.offset + offset));
         }
         if cached && keep {
@@ -206,25 +214,24 @@ impl ShardFile {
         }
         Ok(within(read))
     }
-
-    fn end(&self) -> u64 {
-        self.offset + self.bytes
-    }
 }
 
-/// Tells a cache which part of an object the next reads are in, so that it reads ahead only there.
+/// Tells a cache which ranges of an object the reader needs next, so that a miss fetches them too.
 #[derive(Clone, Debug)]
-pub(crate) struct ReadWithin(pub(crate) Range<u64>);
+pub(crate) struct ReadAhead(pub(crate) Arc<[Range<u64>]>);
 
-/// Reads the first of several ranges in one part of an object.
-pub(super) fn get_within(
+/// Reads a range of an object.
+pub(super) fn get(
     objects: &dyn ObjectStore,
     path: &Path,
     range: Range<u64>,
-    part: Range<u64>,
+    ahead: Option<ReadAhead>,
 ) -> io::Result<Bytes> {
-    let (mut options, end) = (GetOptions::new().with_range(Some(range)), part.end);
-    options.extensions.insert(ReadWithin(part));
+    let end = range.end;
+    let mut options = GetOptions::new().with_range(Some(range));
+    if let Some(ahead) = ahead {
+        options.extensions.insert(ahead);
+    }
     wait_for(async { objects.get_opts(path, options).await?.bytes().await })
         .map_err(|error| store_failure::note(error, objects, path, end))
 }
@@ -287,6 +294,10 @@ pub(super) struct IndexFile {
 }
 
 impl IndexFile {
+    fn whole(&self) -> Range<u64> {
+        self.offset..self.offset.saturating_add(self.bytes)
+    }
+
     /// The position of a range of the file in the shard.
     fn range(&self, range: Range<u64>) -> io::Result<Range<u64>> {
         let within = (range.start <= range.end && range.end <= self.bytes).then_some(range);
@@ -308,17 +319,35 @@ impl IndexFile {
 pub(super) struct IndexDirectory {
     file: ShardFile,
     files: Arc<Vec<IndexFile>>,
+    /// The same file for searches of words, which read in several files of tantivy.
+    for_words: ShardFile,
+    /// Opening reads only the ends of those files, and most queries search no word.
+    is_open: Arc<AtomicBool>,
 }
 
 impl IndexDirectory {
     pub(super) fn new(file: ShardFile, files: Vec<IndexFile>) -> IndexDirectory {
-        IndexDirectory { file, files: Arc::new(files) }
+        // The files of tantivy have an extension, and ours have none.
+        let of_words = files.iter().filter(|file| file.name.extension().is_some());
+        let for_words = file.reading_ahead(of_words.map(IndexFile::whole));
+        IndexDirectory { file, files: Arc::new(files), for_words, is_open: Arc::default() }
+    }
+
+    /// Notes that tantivy has opened its files.
+    pub(super) fn set_open(&self) {
+        self.is_open.store(true, Ordering::Relaxed);
     }
 
     /// Reads a range of a file.
     pub(super) fn read(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
         let place = self.find(FilePath::new(name)).map_err(io::Error::other)?;
         self.file.read(place.range(range)?)
+    }
+
+    /// Reads one of many ranges of a file.
+    pub(super) fn read_one_of_many(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
+        let place = self.find(FilePath::new(name)).map_err(io::Error::other)?;
+        self.file.reading_ahead(std::iter::once(place.whole())).read(place.range(range)?)
     }
 
     /// Reads a whole file without caching it; none if the shard does not have it.
@@ -336,13 +365,13 @@ impl IndexDirectory {
 }
 
 struct IndexFileHandle {
-    file: ShardFile,
+    directory: IndexDirectory,
     place: IndexFile,
 }
 
 impl fmt::Debug for IndexFileHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in {}", self.place.name.display(), self.file.path)
+        write!(f, "{} in {}", self.place.name.display(), self.directory.file.path)
     }
 }
 
@@ -354,7 +383,9 @@ impl HasLen for IndexFileHandle {
 
 impl FileHandle for IndexFileHandle {
     fn read_bytes(&self, range: Range<usize>) -> io::Result<OwnedBytes> {
-        let bytes = self.file.read(self.place.range(range.start as u64..range.end as u64)?)?;
+        let IndexDirectory { file, for_words, is_open, .. } = &self.directory;
+        let file = if is_open.load(Ordering::Relaxed) { for_words } else { file };
+        let bytes = file.read(self.place.range(range.start as u64..range.end as u64)?)?;
         Ok(OwnedBytes::new(bytes.to_vec()))
     }
 }
@@ -365,7 +396,8 @@ fn read_only() -> io::Error {
 
 impl Directory for IndexDirectory {
     fn get_file_handle(&self, path: &FilePath) -> Result<Arc<dyn FileHandle>, OpenReadError> {
-        Ok(Arc::new(IndexFileHandle { file: self.file.clone(), place: self.find(path)?.clone() }))
+        let (directory, place) = (self.clone(), self.find(path)?.clone());
+        Ok(Arc::new(IndexFileHandle { directory, place }))
     }
 
     fn exists(&self, path: &FilePath) -> Result<bool, OpenReadError> {

@@ -42,7 +42,7 @@ pub(crate) use compound::{
     ColumnUnion, CompoundWriter, Directory, RollupEntry, RollupFiles, SEGMENTS_MAX,
     intact_segments, pack, unpack,
 };
-pub(crate) use file::ReadWithin;
+pub(crate) use file::ReadAhead;
 pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
 pub use inspect::{ColumnReport, ShardReport};

@@ -20,6 +20,21 @@ pub(crate) struct Page {
     pub(crate) time_max: UnixNanos,
 }
 
+/// The bytes of some fields of the schema, which are ascending, in some row groups.
+pub(super) fn chunk_ranges(
+    metadata: &ParquetMetaData,
+    groups: impl Iterator<Item = usize>,
+    fields: &[usize],
+) -> impl Iterator<Item = Range<u64>> {
+    let schema = metadata.file_metadata().schema_descr();
+    let is_wanted = |column| fields.binary_search(&schema.get_column_root_idx(column)).is_ok();
+    let chunks = groups.flat_map(|group| metadata.row_group(group).columns().iter().enumerate());
+    chunks.filter(move |(column, _)| is_wanted(*column)).map(|(_, chunk)| {
+        let (start, length) = chunk.byte_range();
+        start..start.saturating_add(length)
+    })
+}
+
 /// For each field of the schema: its column for point reads, if it supports them.
 pub(super) fn picked_columns(parquet: &ArrowReaderMetadata) -> Vec<Option<PointColumn>> {
     let fields = parquet.schema().fields();

@@ -22,7 +22,9 @@ use super::line_templates::{LineDescription, TEMPLATE_COLUMN};
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
 use super::page_reader::{self, GroupRows, SelectedPages};
-use super::parquet_metadata::{Page, footer_entry, pages, picked_columns, with_dictionaries};
+use super::parquet_metadata::{
+    Page, chunk_ranges, footer_entry, pages, picked_columns, with_dictionaries,
+};
 use super::point_read::{PointColumn, PointReader};
 use super::read_cache::ReadCache;
 use super::row_ranges::RowRanges;
@@ -108,6 +110,8 @@ pub(crate) enum Projection<'a> {
     Records,
     /// Only these columns.
     Columns(&'a RequiredColumns),
+    /// The same, for a caller that reads the records of the matching rows next.
+    Lookup(&'a RequiredColumns),
 }
 
 impl ShardReader {
@@ -295,7 +299,7 @@ impl ShardReader {
         let mut rows = Vec::new();
         self.read(
             &candidates,
-            Projection::Columns(&RequiredColumns::of_terms(terms)),
+            Projection::Lookup(&RequiredColumns::of_terms(terms)),
             &mut |view, numbers| {
                 rows.extend(wanted.rows(view).into_iter().map(|local| numbers[local as usize]));
                 Ok(true)
@@ -448,10 +452,11 @@ impl ShardReader {
         else {
             return Ok(None);
         };
-        let mut found = RowRanges::default();
-        for group in self.groups(&covered) {
+        let (mut found, groups) = (RowRanges::default(), self.groups(&covered));
+        let file = self.file_for(&groups, number.as_slice());
+        for group in groups {
             match dictionary_filter::matching_rows(
-                &self.file,
+                &file,
                 self.parquet.metadata(),
                 &group,
                 column,
@@ -481,7 +486,10 @@ impl ShardReader {
         match rows.len() {
             0 => Ok(()),
             count if count <= PICKED_ROWS_MAX.max(self.covered(rows).len() / PICKED_OF) => {
-                self.pick(rows, &self.wanted_fields(wanted), keep, visit)
+                let fields = self.wanted_fields(wanted);
+                let all = matches!(wanted, Projection::Lookup(_))
+                    .then(|| self.wanted_fields(Projection::Records));
+                self.pick(rows, &fields, all.as_ref().unwrap_or(&fields), keep, visit)
             }
             _ => self.decode(rows, &self.wanted_fields(wanted), keep, visit),
         }
@@ -489,7 +497,7 @@ impl ShardReader {
 
     /// The requested fields of the schema that are not empty.
     fn wanted_fields(&self, wanted: Projection<'_>) -> Vec<usize> {
-        let has_lines = matches!(wanted, Projection::Columns(columns)
+        let has_lines = matches!(wanted, Projection::Columns(columns) | Projection::Lookup(columns)
             if !self.lines.columns.is_empty() && self.is_wanted(columns, TEMPLATE_COLUMN));
         let is_in_lines = |name: &str| match name {
             column::TIME_NANOS => self.lines.columns.contains(self.meta.signal.time_column()),
@@ -497,7 +505,7 @@ impl ShardReader {
         };
         let is_wanted = |name: &str| match wanted {
             Projection::Records => true,
-            Projection::Columns(columns) => {
+            Projection::Columns(columns) | Projection::Lookup(columns) => {
                 self.is_wanted(columns, name) || has_lines && is_in_lines(name)
             }
         };
@@ -554,8 +562,9 @@ impl ShardReader {
         keep: bool,
     ) -> Result<ParquetRecordBatchReader, ShardError> {
         let covered = self.covered(rows);
-        let (file, metadata) = (self.file.clone(), self.parquet.metadata().clone());
-        let chunks = SelectedPages { file, metadata, groups: self.groups(&covered).into(), keep };
+        let (groups, metadata) = (self.groups(&covered), self.parquet.metadata().clone());
+        let file = self.file_for(&groups, fields);
+        let chunks = SelectedPages { file, metadata, groups: groups.into(), keep };
         let selection = (covered != *rows).then(|| {
             RowSelection::from_consecutive_ranges(places_in(rows, &covered), chunks.num_rows())
         });
@@ -575,21 +584,31 @@ impl ShardReader {
         Ok(parquet_to_arrow_field_levels(description, mask, Some(self.parquet.schema().fields()))?)
     }
 
-    /// Few rows: point reads. Columns that do not support them are decoded.
+    /// The file for a read of these fields of the schema in these row groups.
+    fn file_for(&self, groups: &[GroupRows], fields: &[usize]) -> ShardFile {
+        let groups = groups.iter().map(|rows| rows.group);
+        self.file.reading_ahead(chunk_ranges(self.parquet.metadata(), groups, fields))
+    }
+
+    /// Few rows: point reads. Columns that do not support them are decoded. A cache of the store
+    /// reads the fields `ahead` with the first page that it lacks.
     fn pick(
         &self,
         rows: &RowRanges,
         fields: &[usize],
+        ahead: &[usize],
         keep: bool,
         visit: &mut RowVisitor<'_>,
     ) -> Result<(), ShardError> {
+        let groups = self.groups(rows);
+        let file = self.file_for(&groups, ahead);
         let (picked, others): (Vec<usize>, Vec<usize>) =
             fields.iter().partition(|field| self.picked[**field].is_some());
-        for group in self.groups(rows) {
+        for group in groups {
             let local: Vec<u32> = group.ranges.iter().cloned().flatten().collect();
             let numbers: Vec<u32> = local.iter().map(|row| group.first + row).collect();
             let picker = PointReader {
-                file: &self.file,
+                file: &file,
                 metadata: self.parquet.metadata(),
                 group: group.group,
                 rows: &local,

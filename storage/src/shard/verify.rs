@@ -11,7 +11,7 @@ use parquet::file::metadata::PageIndexPolicy;
 
 use super::checksums::BlockChecksums;
 use super::compound::Directory;
-use super::file::get_within;
+use super::file::get;
 use super::flush_ids::FlushIdSet;
 use super::footer::FooterRegion;
 use super::index::Candidates;
@@ -111,7 +111,7 @@ pub(crate) fn read_verified(
     shard: &ShardMeta,
 ) -> Result<Bytes, ShardError> {
     let whole = shard.offset..shard.offset + shard.bytes;
-    let bytes = get_within(objects, &shard.path.as_str().into(), whole.clone(), whole)?;
+    let bytes = get(objects, &shard.path.as_str().into(), whole, None)?;
     verify_checksums(&bytes, shard).map(|()| bytes)
 }
 

@@ -50,12 +50,13 @@ fn a_cold_query_reads_shards_side_by_side() {
         say(&format!(
             "{route} {query}, {shards} cold shards, 30 ms: {count} GET, {depth} in sequence, {seconds:.2} s"
         ));
-        assert!(count as u64 >= shards && depth < count, "{depth} of {count}");
+        // A debug build on busy cores begins the requests of one wave at different times.
+        assert!(count as u64 >= shards && depth <= count / 2, "{depth} of {count}");
     }
 }
 
 #[test]
-fn senders_share_writes_and_a_filter_reads_its_column() {
+fn senders_share_writes() {
     let (cluster, requests) = (on_s3(), size("CLUSTER_RECORDS", 8_000) / REQUEST_RECORDS);
     cluster.configure("");
     let (store, catalog) =
@@ -80,14 +81,24 @@ fn senders_share_writes_and_a_filter_reads_its_column() {
         ));
         assert!((1..=requests).contains(&commits), "{commits}");
     }
-    store.set_delay(Duration::ZERO);
+}
+
+#[test]
+fn a_cold_filter_reads_at_most_a_quarter_of_the_shards() {
+    let (cluster, requests) = (on_s3(), size("CLUSTER_RECORDS", 80_000) / REQUEST_RECORDS);
+    cluster.configure("");
+    load::send(&[cluster.node("ingest")], 0..requests, 4);
     cluster.node("index,query").flush(true);
-    let query = node_behind(&cluster, "query", &store);
-    let count = || drop(query.get("/api/v1/count", &[("q", "took>500")]).expect(200));
-    let reads = store.during(SHARD_READS, count);
-    let read: usize = reads.iter().map(|it| it.answer_bytes).sum();
-    let all = query.metric("needle_storage_shards_bytes");
-    say(&format!("a filter on one column, cold: {} GET, {read} of {all} bytes", reads.len()));
+    let store = DelayProxy::to(cluster.s3().port);
+    for filter in ["took>500", "took>1020", "host:node-7.shop.example"] {
+        let query = node_behind(&cluster, "query", &store);
+        let count = || drop(query.get("/api/v1/count", &[("q", filter)]).expect(200));
+        let reads = store.during(SHARD_READS, count);
+        let read: u64 = reads.iter().map(|it| it.answer_bytes as u64).sum();
+        let all = query.metric("needle_storage_shards_bytes");
+        say(&format!("{filter}, cold: {} GET, {} % of the shards", reads.len(), 100 * read / all));
+        assert!((1..=all / 4).contains(&read), "{filter}: {read} of {all} bytes");
+    }
 }
 
 #[test]

@@ -32,7 +32,7 @@ use object_store::ObjectStore;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use serde::{Deserialize, Serialize};
 
-use super::file::{ShardFile, get_within};
+use super::file::{ShardFile, get};
 use super::footer::FooterRegion;
 use super::inspect::read_meta;
 use super::parquet_metadata::footer_entry;
@@ -214,10 +214,7 @@ impl RollupEntry {
         name: &str,
     ) -> Result<Option<Bytes>, ShardError> {
         let Some(extent) = self.files.get(name) else { return Ok(None) };
-        let ranges = self.files.values().map(Extent::range);
-        let all = ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
-        let read = get_within(objects, &path.into(), extent.range(), all.unwrap_or_default())?;
-        extent.verify(read).map(Some)
+        extent.verify(get(objects, &path.into(), extent.range(), None)?).map(Some)
     }
 }
 

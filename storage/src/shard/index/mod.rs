@@ -7,6 +7,7 @@ mod regex;
 
 use std::io;
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tantivy::postings::TermInfo;
 use tantivy::schema::{
@@ -37,6 +38,8 @@ const META_FILE: &str = "meta.json";
 const RAW: &str = "raw";
 /// A prefix of more words than this is not narrowed.
 const PREFIX_WORDS_MAX: usize = 1_000;
+/// After this many searches in the fingerprint index, it is read ahead as a whole.
+const SINGLE_SEARCHES_MAX: usize = 2;
 
 /// The fields of the tantivy segment.
 struct Fields {
@@ -114,6 +117,8 @@ pub(super) struct ShardIndex {
     outliers: Option<OutliersLayout>,
     /// Whether the words of original lines are missing.
     lacks_words: bool,
+    /// How often the fingerprint index was searched.
+    searches: AtomicUsize,
 }
 
 impl ShardIndex {
@@ -140,16 +145,19 @@ impl ShardIndex {
             )));
         };
         let lacks_words = has_originals && !cover.doubles.contains(ORIGINAL_KEY);
+        let segment = SegmentReader::open(segment)?;
+        directory.set_open();
         Ok(ShardIndex {
             signal,
             rows,
-            segment: SegmentReader::open(segment)?,
+            segment,
             fields: schema().1,
             pages,
             directory,
             cover,
             outliers,
             lacks_words,
+            searches: AtomicUsize::new(0),
         })
     }
 
@@ -157,7 +165,7 @@ impl ShardIndex {
     pub(super) fn rows_with(&self, terms: &[IdTerm]) -> Result<Candidates, ShardError> {
         let mut ranges = Vec::new();
         for key in terms.iter().flat_map(IdTerm::keys) {
-            match self.find(Fingerprint::of_id(key))? {
+            match self.find_among(Fingerprint::of_id(key), true)? {
                 Candidates::All => return Ok(Candidates::All),
                 Candidates::Rows(rows) => ranges.extend_from_slice(rows.ranges()),
             }
@@ -190,8 +198,17 @@ impl ShardIndex {
     }
 
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
+        self.find_among(key, self.searches.fetch_add(1, Ordering::Relaxed) >= SINGLE_SEARCHES_MAX)
+    }
+
+    /// `is_one_of_many` says that further searches are likely, as for the ids of a journey.
+    fn find_among(&self, key: Fingerprint, is_one_of_many: bool) -> Result<Candidates, ShardError> {
         let read = |range: Range<u64>| -> io::Result<bytes::Bytes> {
-            self.directory.read(PAGES_FILE, range)
+            if is_one_of_many {
+                self.directory.read_one_of_many(PAGES_FILE, range)
+            } else {
+                self.directory.read(PAGES_FILE, range)
+            }
         };
         Ok(match self.pages.find(key, self.rows, read)? {
             PageMatch::Everywhere => Candidates::All,

@@ -141,7 +141,7 @@ fn records(shard: &ShardReader, rows: &RowRanges, is_point_read: bool) -> (Vec<u
         Ok(true)
     };
     if is_point_read {
-        shard.pick(rows, &fields, true, &mut visit)
+        shard.pick(rows, &fields, &fields, true, &mut visit)
     } else {
         shard.decode(rows, &fields, true, &mut visit)
     }

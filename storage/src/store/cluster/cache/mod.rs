@@ -2,9 +2,8 @@
 //! never change, so a piece is valid for as long as it is there. Each has a checksum: a piece that
 //! was cut by a crash or damaged by the disk is read from the object store again.
 //!
-//! A request to an object store costs as much time as some megabytes do. So after the footer and
-//! the index of a shard, the next miss reads ahead, and the columns need no further request. In a
-//! compound shard that holds for each segment.
+//! A request to an object store costs as much time as some megabytes do. So the reader of a shard
+//! names the ranges that it needs next, and a miss fetches all of them at the same time.
 //!
 //! Only shards and runs of the id index that the catalog lists are on disk, so deleted records
 //! leave it with their shard. Queries that still read a removed shard keep its pieces in memory.
@@ -19,6 +18,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use chrono::DateTime;
+use futures::future::join_all;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use lru::LruCache;
 use object_store::path::Path;
@@ -34,15 +34,18 @@ use tokio::sync::OnceCell;
 use super::postgres::changes::Changes;
 use crate::disk::{Disk, Entry, read_all};
 use crate::id_index::run_of;
-use crate::shard::ReadWithin;
+use crate::shard::ReadAhead;
 
-const PIECE_BYTES: u64 = 256 << 10;
+/// A column of a segment has about a hundred kilobytes.
+const PIECE_BYTES: u64 = 64 << 10;
 const CHECKSUM_BYTES: usize = 4;
-/// From this miss in an object on, aligned windows of this many pieces are read.
-const READ_AHEAD_MISS: u32 = 3;
-const READ_AHEAD_PIECES: u64 = 64;
-const COUNTED_OBJECTS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("not zero");
-const UNLISTED_PIECES_MAX: NonZeroUsize = NonZeroUsize::new(64).expect("not zero");
+/// A miss reads ahead at most this many pieces before and after it.
+const READ_AHEAD_PIECES: u64 = 256;
+/// The same in the blocks of the id index, of which a lookup needs a single one.
+const ID_BLOCKS_AHEAD_PIECES: u64 = 8;
+/// Pieces with at most this many others between them are read with one request.
+const GAP_PIECES: u64 = 1;
+const UNLISTED_PIECES_MAX: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
 
 /// How often the cache had a piece, and how often it had not.
 #[derive(Clone, Debug, Default)]
@@ -59,25 +62,16 @@ pub(super) struct CachedStore {
     folder: PathBuf,
     /// The cluster: another one has other objects under the same names.
     lineage: String,
-    /// For each object, the parts in which pieces were missing.
-    misses: Mutex<LruCache<Path, Vec<Misses>>>,
     /// The requests that are not answered yet, by object and missing pieces.
-    in_flight: Mutex<HashMap<(Path, Range<u64>), SharedRead>>,
+    in_flight: Mutex<HashMap<(Path, Vec<u64>), SharedRead>>,
     /// The pieces on disk, with their length.
     pieces: Mutex<Pieces>,
     bytes_max: u64,
     counts: CacheCounts,
 }
 
-/// How often pieces of one part of an object were missing.
-#[derive(Debug)]
-struct Misses {
-    pieces: Range<u64>,
-    count: u32,
-}
-
-/// Consecutive pieces, with the number of the first.
-type ReadPieces = (u64, Bytes);
+/// Pieces, each with its number.
+type ReadPieces = Vec<(u64, Bytes)>;
 /// Holds none if the request failed.
 type SharedRead = Arc<OnceCell<Option<ReadPieces>>>;
 
@@ -135,19 +129,9 @@ impl CachedStore {
             pieces.bytes += entry.bytes;
         }
         let (folder, pieces) = (folder.to_owned(), Mutex::new(pieces));
-        let misses = Mutex::new(LruCache::new(COUNTED_OBJECTS_MAX));
         let in_flight = Mutex::default();
-        let cache = CachedStore {
-            store,
-            disk,
-            folder,
-            lineage,
-            misses,
-            in_flight,
-            pieces,
-            bytes_max,
-            counts,
-        };
+        let cache =
+            CachedStore { store, disk, folder, lineage, in_flight, pieces, bytes_max, counts };
         cache.shrink();
         Ok(cache)
     }
@@ -177,7 +161,8 @@ impl CachedStore {
     }
 
     fn owner(&self, name: &str) -> Owner {
-        let hash = blake3::hash(format!("{}/{name}", self.lineage).as_bytes());
+        // Pieces of another size belong to nothing that is listed, and are removed.
+        let hash = blake3::hash(format!("{}/{PIECE_BYTES}/{name}", self.lineage).as_bytes());
         Owner(u128::from_be_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")))
     }
 
@@ -188,9 +173,9 @@ impl CachedStore {
     /// How the names of an object's pieces begin; none if it is neither a shard nor part of a run.
     fn stem(&self, location: &Path) -> Option<String> {
         if location.extension() == Some("parquet") {
-            return Some(format!("{:032x}", self.owner(location.as_ref()).0));
+            return Some(format!("{:032x}-", self.owner(location.as_ref()).0));
         }
-        Some(format!("{:032x}-{}", self.owner_of_run(run_of(location)?).0, location.filename()?))
+        Some(format!("{:032x}-{}-", self.owner_of_run(run_of(location)?).0, location.filename()?))
     }
 
     /// Removes a piece from disk. If that fails, the next removal in the catalog tries again.
@@ -260,99 +245,124 @@ impl CachedStore {
         }
     }
 
-    /// The pieces of an object that are wanted, by number. Those that are not on disk are read in
-    /// one request.
-    async fn pieces(&self, location: &Path, stem: &str, wanted: &[u64]) -> Result<Vec<Bytes>> {
-        let name = |piece: u64| format!("{stem}-{piece}");
+    /// Reads ranges of a shard or a run.
+    async fn ranges(&self, read: Read<'_>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        let mut wanted: Vec<u64> = ranges.iter().flat_map(touched).collect();
+        wanted.sort_unstable();
+        wanted.dedup();
+        let pieces = self.pieces(read, &wanted).await?;
+        let of_range = |range: &Range<u64>| {
+            let mut bytes = BytesMut::with_capacity((range.end - range.start) as usize);
+            for number in touched(range) {
+                let piece = wanted.binary_search(&number).map_or(&[][..], |at| &pieces[at]);
+                let start = range.start.saturating_sub(number * PIECE_BYTES) as usize;
+                let end = (range.end - number * PIECE_BYTES).min(piece.len() as u64) as usize;
+                bytes.extend_from_slice(piece.get(start..end).unwrap_or_default());
+            }
+            bytes.freeze()
+        };
+        Ok(ranges.iter().map(of_range).collect())
+    }
+
+    /// The pieces with these numbers, which are ascending. A piece beyond the object is empty.
+    async fn pieces(&self, read: Read<'_>, wanted: &[u64]) -> Result<Vec<Bytes>> {
         let mut found: Vec<Option<Bytes>> =
-            wanted.iter().map(|piece| self.read(&name(*piece))).collect();
-        let missing: Vec<usize> = (0..found.len()).filter(|at| found[*at].is_none()).collect();
+            wanted.iter().map(|piece| self.read(&read.name(*piece))).collect();
+        let missing = wanted.iter().zip(&found).filter(|(_, found)| found.is_none());
+        let missing: Vec<u64> = missing.map(|(piece, _)| *piece).collect();
         self.counts.hits.inc_by((found.len() - missing.len()) as u64);
-        if let (Some(first), Some(last)) = (missing.first(), missing.last()) {
+        if !missing.is_empty() {
             self.counts.misses.inc_by(missing.len() as u64);
-            let numbers = wanted[*first]..wanted[*last] + 1;
-            let (first, read) = self.fetch_once(location, stem, numbers).await?;
-            for (number, piece) in (first..).zip(read.chunks(PIECE_BYTES as usize)) {
+            for (number, piece) in self.fetch_once(read, missing).await? {
                 if let Ok(at) = wanted.binary_search(&number) {
-                    found[at] = Some(read.slice_ref(piece));
+                    found[at] = Some(piece);
                 }
             }
         }
         Ok(found.into_iter().map(Option::unwrap_or_default).collect())
     }
 
-    /// Queries that miss the same pieces at the same time share one request. If it fails, each
+    /// Queries that miss the same pieces at the same time share their requests. If one fails, each
     /// makes its own.
-    async fn fetch_once(
-        &self,
-        location: &Path,
-        stem: &str,
-        missing: Range<u64>,
-    ) -> Result<ReadPieces> {
-        let key = (location.clone(), missing.clone());
+    async fn fetch_once(&self, read: Read<'_>, missing: Vec<u64>) -> Result<ReadPieces> {
+        let key = (read.location.clone(), missing);
         let shared = self.in_flight.lock().entry(key.clone()).or_default().clone();
         let mut own_error = None;
-        let read = shared.get_or_init(|| async {
-            let read = self.fetch(location, stem, missing.clone()).await;
+        let fetched = shared.get_or_init(|| async {
+            let fetched = self.fetch(read, &key.1).await;
             self.in_flight.lock().remove(&key);
-            read.map_err(|error| own_error = Some(error)).ok()
+            fetched.map_err(|error| own_error = Some(error)).ok()
         });
-        match (read.await.clone(), own_error) {
-            (Some(read), _) => Ok(read),
+        match (fetched.await.clone(), own_error) {
+            (Some(fetched), _) => Ok(fetched),
             (None, Some(error)) => Err(error),
-            (None, None) => self.fetch(location, stem, missing).await,
+            (None, None) => self.fetch(read, &key.1).await,
         }
     }
 
-    /// Reads at least some missing pieces from the object store, and keeps them.
-    async fn fetch(&self, location: &Path, stem: &str, missing: Range<u64>) -> Result<ReadPieces> {
-        let name = |piece: u64| format!("{stem}-{piece}");
-        let is_listed = self.pieces.lock().is_listed(&name(0));
-        let numbers = if is_listed {
-            self.with_read_ahead(location, missing.clone())
-        } else {
-            missing.clone()
-        };
-        // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
-        let range = numbers.start * PIECE_BYTES..numbers.end * PIECE_BYTES;
-        let read = self.store.get_range(location, range).await?;
-        for (number, piece) in numbers.clone().zip(read.chunks(PIECE_BYTES as usize)) {
-            if missing.contains(&number) || !self.pieces.lock().by_name.contains(&name(number)) {
-                self.keep(name(number), piece);
+    /// Reads missing pieces and those ahead from the object store, and keeps them. Returns the
+    /// missing ones.
+    async fn fetch(&self, read: Read<'_>, missing: &[u64]) -> Result<ReadPieces> {
+        let numbers = self.with_read_ahead(read, missing);
+        let runs = numbers.chunk_by(|one, next| next - one <= 1 + GAP_PIECES);
+        let requests = runs.map(async |run| {
+            // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
+            let range = run[0] * PIECE_BYTES..(run[run.len() - 1] + 1) * PIECE_BYTES;
+            (run, self.store.get_range(read.location, range).await)
+        });
+        let is_missing = |number: &u64| missing.binary_search(number).is_ok();
+        let mut fetched = Vec::new();
+        for (run, bytes) in join_all(requests).await {
+            let bytes = match bytes {
+                Err(error) if run.iter().any(is_missing) => return Err(error),
+                bytes => bytes.unwrap_or_default(),
+            };
+            for (number, piece) in (run[0]..).zip(bytes.chunks(PIECE_BYTES as usize)) {
+                if is_missing(&number) {
+                    fetched.push((number, bytes.slice_ref(piece)));
+                } else if self.pieces.lock().by_name.contains(&read.name(number)) {
+                    continue;
+                }
+                self.keep(read.name(number), piece);
             }
         }
-        Ok((numbers.start, read))
+        Ok(fetched)
     }
 
-    /// The pieces to read for these missing ones.
-    fn with_read_ahead(&self, location: &Path, missing: Range<u64>) -> Range<u64> {
-        let mut misses = self.misses.lock();
-        let parts = misses.get_or_insert_mut_ref(location, Vec::new);
-        let has_all =
-            |it: &Misses| it.pieces.start <= missing.start && missing.end <= it.pieces.end;
-        // The part that was named last comes first, and the whole object last.
-        let at = parts.iter().position(has_all).unwrap_or_else(|| {
-            parts.push(Misses { pieces: 0..u64::MAX, count: 0 });
-            parts.len() - 1
-        });
-        let Misses { pieces: part, count } = &mut parts[at];
-        *count = count.saturating_add(1);
-        // Every lookup reads somewhere in each run of the id index.
-        let is_worth_it = *count >= READ_AHEAD_MISS || location.extension() == Some("ids");
-        if !is_worth_it || self.bytes_max < 2 * READ_AHEAD_PIECES * PIECE_BYTES {
-            return missing;
+    /// The pieces to read for these missing ones, ascending.
+    fn with_read_ahead(&self, read: Read<'_>, missing: &[u64]) -> Vec<u64> {
+        let around = |pieces: u64| missing[0].saturating_sub(pieces)..missing[0] + pieces;
+        let near = around(READ_AHEAD_PIECES);
+        let ahead: Vec<Range<u64>> = match read.location.extension() {
+            Some("parquet") => read.ahead.iter().map(touched).collect(),
+            // Every lookup reads somewhere in each run of the id index.
+            Some("ids") => Vec::from([near.clone()]),
+            _ => Vec::from([around(ID_BLOCKS_AHEAD_PIECES)]),
+        };
+        let (mut numbers, pieces) = (missing.to_vec(), self.pieces.lock());
+        if pieces.is_listed(read.stem) && self.bytes_max >= 2 * READ_AHEAD_PIECES * PIECE_BYTES {
+            let ahead = ahead.iter().flat_map(|it| it.start.max(near.start)..it.end.min(near.end));
+            numbers.extend(ahead.filter(|number| !pieces.by_name.contains(&read.name(*number))));
+            numbers.sort_unstable();
+            numbers.dedup();
         }
-        let end = part.start + (missing.end - part.start).next_multiple_of(READ_AHEAD_PIECES);
-        missing.start - (missing.start - part.start) % READ_AHEAD_PIECES..end.min(part.end)
+        numbers
     }
+}
 
-    /// Notes a part of an object, in which misses are counted separately.
-    fn note_part(&self, location: &Path, ReadWithin(part): &ReadWithin) {
-        let (mut misses, pieces) = (self.misses.lock(), touched(part));
-        let parts = misses.get_or_insert_mut_ref(location, Vec::new);
-        let known = parts.iter().position(|known| known.pieces == pieces);
-        let part = known.map_or(Misses { pieces, count: 0 }, |at| parts.remove(at));
-        parts.insert(0, part);
+/// A read of a shard or a run.
+#[derive(Clone, Copy)]
+struct Read<'a> {
+    location: &'a Path,
+    /// How the names of its pieces begin.
+    stem: &'a str,
+    /// The ranges that the reader needs next.
+    ahead: &'a [Range<u64>],
+}
+
+impl Read<'_> {
+    fn name(&self, piece: u64) -> String {
+        format!("{}{piece}", self.stem)
     }
 }
 
@@ -373,30 +383,19 @@ impl ObjectStore for CachedStore {
         let Some(stem) = self.stem(location) else {
             return self.store.get_ranges(location, ranges).await;
         };
-        let mut wanted: Vec<u64> = ranges.iter().flat_map(touched).collect();
-        wanted.sort_unstable();
-        wanted.dedup();
-        let pieces = self.pieces(location, &stem, &wanted).await?;
-        let of_range = |range: &Range<u64>| {
-            let mut bytes = BytesMut::with_capacity((range.end - range.start) as usize);
-            for number in touched(range) {
-                let piece = wanted.binary_search(&number).map_or(&[][..], |at| &pieces[at]);
-                let start = range.start.saturating_sub(number * PIECE_BYTES) as usize;
-                let end = (range.end - number * PIECE_BYTES).min(piece.len() as u64) as usize;
-                bytes.extend_from_slice(piece.get(start..end).unwrap_or_default());
-            }
-            bytes.freeze()
-        };
-        Ok(ranges.iter().map(of_range).collect())
+        self.ranges(Read { location, stem: &stem, ahead: &[] }, ranges).await
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
         let is_plain = !options.head && options.if_match.is_none() && options.version.is_none();
-        let Some(GetRange::Bounded(range)) = options.range.clone().filter(|_| is_plain) else {
+        let (Some(GetRange::Bounded(range)), Some(stem)) =
+            (options.range.clone().filter(|_| is_plain), self.stem(location))
+        else {
             return self.store.get_opts(location, options).await;
         };
-        options.extensions.get().into_iter().for_each(|part| self.note_part(location, part));
-        let bytes = self.get_ranges(location, std::slice::from_ref(&range)).await?.remove(0);
+        let ahead = options.extensions.get().map_or(&[][..], |ReadAhead(ranges)| ranges);
+        let read = Read { location, stem: &stem, ahead };
+        let bytes = self.ranges(read, std::slice::from_ref(&range)).await?.remove(0);
         let range = range.start..range.start + bytes.len() as u64;
         Ok(GetResult {
             payload: GetResultPayload::Stream(stream::iter([Ok(bytes)]).boxed()),

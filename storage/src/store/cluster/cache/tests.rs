@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::executor::block_on;
-use futures::future::join_all;
 use object_store::memory::InMemory;
 use object_store::throttle::{ThrottleConfig, ThrottledStore};
 
@@ -46,33 +45,24 @@ fn any_range_reads_as_from_the_store_and_the_second_time_from_disk() {
 }
 
 #[test]
-fn the_third_miss_reads_the_rest_of_a_shard() {
-    let folder = tempfile::tempdir().unwrap();
-    let (store, cache) = cache(folder.path(), u64::MAX);
-    let path = Path::from("a.parquet");
-    block_on(store.put(&path, vec![1; 40 * PIECE_BYTES as usize].into())).unwrap();
-    for at in (0..40).rev().map(|piece| piece * PIECE_BYTES) {
-        assert_eq!(block_on(cache.get_range(&path, at..at + 1)).unwrap(), [1][..]);
-    }
-    assert_eq!(cache.counts.misses.get(), 3);
-}
-
-#[test]
-fn misses_in_one_segment_read_ahead_only_there() {
-    let folder = tempfile::tempdir().unwrap();
-    let (store, cache) = cache(folder.path(), u64::MAX);
-    let path = Path::from("a.parquet");
-    block_on(store.put(&path, vec![1; 40 * PIECE_BYTES as usize].into())).unwrap();
-    for (segment, misses) in [(10..20, 3), (30..40, 6)] {
-        let bytes = segment.start * PIECE_BYTES..segment.end * PIECE_BYTES;
-        for at in segment.rev().map(|piece| piece * PIECE_BYTES) {
-            let mut options = GetOptions::new().with_range(Some(at..at + 1));
-            options.extensions.insert(ReadWithin(bytes.clone()));
-            block_on(cache.get_opts(&path, options)).unwrap();
-        }
-        assert_eq!(cache.counts.misses.get(), misses);
-    }
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 20);
+fn a_miss_reads_the_ranges_ahead_and_no_others() {
+    let (folder, watched) = (tempfile::tempdir().unwrap(), Arc::new(Watched::new()));
+    let (_, mut cache) = cache(folder.path(), u64::MAX);
+    cache.store = watched.clone();
+    let (path, far) = (Path::from("a.parquet"), 20 + READ_AHEAD_PIECES);
+    let bytes: Vec<u8> = (0..(far + 1) * PIECE_BYTES).map(|at| (at / PIECE_BYTES) as u8).collect();
+    watched.set(&path, &bytes);
+    let ahead = [2..4, 5..6, 20..22, far..far + 1];
+    let in_bytes = |pieces: Range<u64>| pieces.start * PIECE_BYTES..pieces.end * PIECE_BYTES;
+    let read = |piece: u64| {
+        let mut options = GetOptions::new().with_range(Some(in_bytes(piece..piece + 1)));
+        options.extensions.insert(ReadAhead(ahead.clone().map(in_bytes).into()));
+        let read = block_on(async { cache.get_opts(&path, options).await?.bytes().await });
+        assert_eq!(read.unwrap(), vec![piece as u8; PIECE_BYTES as usize]);
+        (watched.gets.load(Ordering::Relaxed), fs::read_dir(folder.path()).unwrap().count())
+    };
+    assert_eq!([3, 2, 5, 20, 21].map(read), [(2, 6); 5], "one request has the gap");
+    assert_eq!([far, 10].map(read), [(3, 7), (4, 8)]);
 }
 
 #[tokio::test]
