@@ -20,15 +20,11 @@ fn acknowledged_records_are_on_every_query_node_at_once() {
     let ingest = [cluster.node("ingest"), cluster.node("ingest")];
     let query = [cluster.node("query"), cluster.node("query")];
     let reads = || query.each_ref().map(|node| node.metric("needle_cluster_object_reads_total"));
-    let (all, mut reads_at_start) = (lines(0..80), [0; 2]);
+    let (all, reads_at_start) = (lines(0..60), reads());
     for (n, part) in all.chunks(10).enumerate() {
         ingest[n % 2].send(part);
         for node in &query {
             assert_eq!(node.search("*").len(), (n + 1) * 10);
-        }
-        // A holder may be asked for the first object of a writer before it knows its address.
-        if n == 1 {
-            reads_at_start = reads();
         }
     }
     // Nobody flushes yet. The query nodes read the log from the nodes that wrote it.

@@ -1,14 +1,13 @@
 //! Stands between a node and a server, delays each request, and notes when it began and ended.
 
-use std::io::{Read as _, Write as _};
-use std::net::{Shutdown, TcpStream};
+use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
 use crate::harness::let_pass;
-use crate::relay::Listener;
+use crate::relay::{Listener, copy};
 
 /// What a client sent until the server answered, and that answer.
 #[derive(Clone, Debug)]
@@ -92,11 +91,12 @@ fn relay(client: &TcpStream, server: &TcpStream, state: &Mutex<State>) {
                     exchange.answer_bytes += bytes.len();
                     exchange.ended = Instant::now();
                 }
+                true
             });
         });
         copy(client, server, |bytes| {
             if current.lock().as_ref().is_some_and(|it| it.lock().answer_bytes == 0) {
-                return;
+                return true;
             }
             let line = bytes.iter().take_while(|byte| byte.is_ascii_graphic() || **byte == b' ');
             let (request, now) = (line.map(|byte| char::from(*byte)).collect(), Instant::now());
@@ -105,17 +105,7 @@ fn relay(client: &TcpStream, server: &TcpStream, state: &Mutex<State>) {
             state.lock().exchanges.push(exchange);
             let delay = state.lock().delay;
             let_pass(delay);
+            true
         });
     });
-}
-
-fn copy(mut from: &TcpStream, mut to: &TcpStream, mut note: impl FnMut(&[u8])) {
-    let (mut buffer, _) = (vec![0; 64 << 10], to.set_nodelay(true));
-    while let Ok(length @ 1..) = from.read(&mut buffer) {
-        note(&buffer[..length]);
-        if to.write_all(&buffer[..length]).is_err() {
-            break;
-        }
-    }
-    let _ = to.shutdown(Shutdown::Both);
 }

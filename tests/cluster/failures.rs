@@ -60,7 +60,7 @@ fn without_the_catalog_senders_keep_their_records_and_answers_say_what_is_missin
 #[test]
 fn without_the_object_store_senders_keep_their_records() {
     let cluster = Cluster::start();
-    let (mut ingest, query) = (cluster.node("ingest"), cluster.node("query"));
+    let (mut ingest, mut query) = (cluster.node("ingest"), cluster.node("query"));
     ingest.send(&batch(0, 0));
     audit(&query, &BTreeSet::from([(0, 0)]));
     cluster.s3().signal(Signal::STOP);
@@ -74,16 +74,17 @@ fn without_the_object_store_senders_keep_their_records() {
     // What a node has read before is still there.
     audit(&query, &BTreeSet::from([(0, 0), (0, 1)]));
     // A new node cannot tell whether the cluster requires tokens, unless the catalog has some.
-    let new = cluster.node("query");
+    let mut new = cluster.node("query");
     new.get("/api/v1/count", &[]).expect(503);
     new.get("/readyz", &[]).expect(503);
     let token = crate::tokens_required::insert_token(&cluster);
-    let count = |node| crate::tokens_required::count_with(node, &token).expect(200);
+    let count = |node: &_| crate::tokens_required::count_with(node, &token).expect(200);
     // It reads the records from the node that wrote them, and says what is missing without that.
     let answer = count(&new);
     assert_eq!(answer["count"], 2 * batch(0, 0).len(), "{answer}");
     assert_eq!(answer["completeness"]["state"], "complete", "{answer}");
-    ingest.process.kill();
+    // The query nodes may hold the records, too.
+    [&mut ingest, &mut query, &mut new].into_iter().for_each(|node| node.process.kill());
     let last = cluster.node("query");
     let answer = count(&last);
     assert_eq!(answer["completeness"]["state"], "partial", "{answer}");

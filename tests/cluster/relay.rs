@@ -1,5 +1,6 @@
 //! Gives a server a port that stays the same when another server takes its place.
 
+use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,16 +45,26 @@ fn pass_on(client: &Arc<TcpStream>, target: &Mutex<Target>) {
         target.clients.push(client.clone());
         server
     };
-    let copy = |mut from: &TcpStream, mut to: &TcpStream| {
-        let _ = to.set_nodelay(true);
-        let _ = std::io::copy(&mut from, &mut to);
-        let _ = to.shutdown(Shutdown::Both);
-    };
     std::thread::scope(|scope| {
-        scope.spawn(|| copy(&server, client));
-        copy(client, &server);
+        scope.spawn(|| copy(&server, client, |_| true));
+        copy(client, &server, |_| true);
     });
     target.lock().clients.retain(|other| !Arc::ptr_eq(other, client));
+}
+
+/// Copies what `passes`, until a side ends the connection.
+pub(crate) fn copy(
+    mut from: &TcpStream,
+    mut to: &TcpStream,
+    mut passes: impl FnMut(&[u8]) -> bool,
+) {
+    let (mut buffer, _) = (vec![0; 64 << 10], to.set_nodelay(true));
+    while let Ok(length @ 1..) = from.read(&mut buffer) {
+        if passes(&buffer[..length]) && to.write_all(&buffer[..length]).is_err() {
+            break;
+        }
+    }
+    let _ = to.shutdown(Shutdown::Both);
 }
 
 /// Serves each connection to a free port in a thread of its own, until it is dropped.

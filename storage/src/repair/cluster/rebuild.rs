@@ -32,7 +32,7 @@ enum LogRole {
     Stored,
     /// Its senders got an error, or it was flushed a while ago.
     Garbage,
-    /// It is listed anew. The old catalog may have listed it, with these repeated requests.
+    /// It is listed again. The old catalog may have listed it, with these repeated requests.
     New(Option<Vec<i64>>),
 }
 

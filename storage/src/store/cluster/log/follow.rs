@@ -101,6 +101,11 @@ struct OwnObject {
 }
 
 impl Follower {
+    /// Whether the last round has failed.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Ordering::Acquire)
+    }
+
     /// Keeps the records of a log object that this node has written, for the next round.
     pub(crate) fn offer(&self, committed: &Committed, batches: Vec<MemBatch>) {
         let (version, first) = (committed.version, committed.record_first);
@@ -150,7 +155,7 @@ impl Node {
                 && store.accepted.receiver_count() == 0
                 && !self.follower.is_forgotten.load(Ordering::Acquire);
             let polled = self.catalog.database.polled_head().filter(|head| !head.is_lost);
-            if self.follower.is_outdated.load(Ordering::Acquire) {
+            if self.follower.is_outdated() {
                 self.run_round(store, &mut self.follower.copy.lock(), CALL_TIMEOUT);
             } else if !is_idle || polled.is_none_or(|head| head.commit.version != known) {
                 self.follow_now(store);
@@ -163,7 +168,7 @@ impl Node {
     /// responses say since when records may be missing.
     pub(crate) fn follow_now(&self, store: &StoreInner) {
         let begun = self.follower.rounds.load(Ordering::Acquire);
-        while !self.follower.is_outdated.load(Ordering::Acquire) {
+        while !self.follower.is_outdated() {
             let Some(mut copy) = self.follower.copy.try_lock_for(FOLLOW_INTERVAL) else { continue };
             if copy.round <= begun && copy.outdated_since.is_none() {
                 self.run_round(store, &mut copy, PATIENCE);

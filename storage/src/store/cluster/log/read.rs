@@ -41,7 +41,12 @@ impl Node {
         let LogBatch { object, summary } = batch;
         let path = || log_object::path(object.session, object.number);
         let unreadable = |reason: &str| format!("{} cannot be read: {reason}", path());
-        let read = self.read_for_queries(std::slice::from_ref(object), self.patience()).pop();
+        let objects = std::slice::from_ref(object);
+        // Another node may ask for an object before this node has followed the catalog to it.
+        if !self.follower.is_outdated() {
+            self.learn_writers(objects);
+        }
+        let read = self.read_for_queries(objects, self.patience()).pop();
         let (_, batches) = read.ok_or_else(|| unreadable(SILENT_STORE))?;
         let mut batches = batches.map_err(|reason| unreadable(&reason))?;
         batches.retain(|it| it.tenant == summary.tenant && it.signal == summary.signal);

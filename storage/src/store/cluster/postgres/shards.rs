@@ -9,6 +9,8 @@ use crate::shard::{FlushIdSet, FooterRegion, ShardMeta};
 
 /// The rows that one statement reads or writes, so that it ends soon and needs little memory.
 pub(crate) const PAGE_ROWS: usize = 10_000;
+/// A statement is a fixed text, and `FETCH` takes no parameter.
+const FETCH_PAGE: &str = "fetch 10000 from pages";
 
 macro_rules! select_shards {
     ($before:literal, $condition:literal) => {
@@ -33,7 +35,7 @@ pub(crate) async fn added_after(
         shards = rows.iter().map(shard).collect::<Result<_, _>>()?;
     } else {
         connection.run(select_shards!("declare pages no scroll cursor for ", "")).await?;
-        while let rows @ [_, ..] = &connection.page("fetch 10000 from pages").await?[..] {
+        while let rows @ [_, ..] = &connection.page(FETCH_PAGE).await?[..] {
             rows.iter().try_for_each(|row| shard(row).map(|shard| shards.push(shard)))?;
         }
     }
