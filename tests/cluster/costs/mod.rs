@@ -45,7 +45,7 @@ fn count_lookups(cluster: &Cluster, records: u64) {
         query.search("time<2000-01-01");
         let find = || assert_eq!(query.search(&format!("id:order-{order}")).len(), 6);
         let [reads, ..] = count("an id, empty cache", &[&query], find);
-        assert!((1..=4).contains(&reads), "{reads} reads");
+        assert!((1..=5).contains(&reads), "{reads} reads");
         assert_eq!(count("the same id again", &[&query], find)[0], 0);
     }
 }

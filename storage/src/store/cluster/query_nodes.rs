@@ -73,8 +73,8 @@ pub(super) fn holder_of<'a>(
 }
 
 impl Node {
-    /// Reads the query nodes again. Returns the addresses of those that have not failed lately, this
-    /// node first. None if it has no address.
+    /// Reads the query nodes again. Returns the addresses of those that have not failed lately,
+    /// this node first. None if it has no address.
     pub(crate) fn read_query_nodes(&self) -> Result<Vec<String>, CatalogError> {
         if self.session.advertised.is_some() {
             self.set_query_nodes(self.catalog.transaction(query_nodes)?);

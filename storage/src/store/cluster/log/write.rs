@@ -1,8 +1,8 @@
 //! Gathers the requests of an ingest node into groups, and writes several groups at once.
 //!
 //! Object stores charge for each write, and the catalog takes a limited number of commits. So a
-//! busy node writes once in `commit_interval_ms`, or when a group is full. A large group may grow for
-//! a second interval.
+//! busy node writes once in `commit_interval_ms`, or when a group is full. A large group may grow
+//! for a second interval.
 
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
