@@ -145,6 +145,24 @@ impl ComparePlan {
     }
 }
 
+/// The attributes whose values differ, of records and of resources, among those with a wanted key.
+pub(crate) fn differences_in_attributes(
+    compared: &FieldComparison,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Vec<FieldDifference> {
+    let FieldComparison { fields, records, .. } = compared;
+    let is_attribute = |key: &str| fields.contains_key(&ComparedPlace::Attribute(key.to_owned()));
+    let is_compared = |place: &ComparedPlace| match place {
+        ComparedPlace::Attribute(key) | ComparedPlace::Resource(key) => {
+            is_wanted(key) && duration_keys().all(|duration| duration != key)
+        }
+        ComparedPlace::Signal | ComparedPlace::Column(_) => false,
+    };
+    let counted =
+        fields.iter().filter(|(place, it)| is_compared(place) && it.skip_reason.is_none());
+    counted.filter_map(|(place, it)| difference(&name(place, is_attribute), it, *records)).collect()
+}
+
 /// The name of the field in a query.
 fn name(place: &ComparedPlace, is_attribute: impl Fn(&str) -> bool) -> String {
     match place {

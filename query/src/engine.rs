@@ -18,6 +18,7 @@ mod selection;
 mod tables;
 mod tails;
 mod unstored;
+mod why;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

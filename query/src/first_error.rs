@@ -54,7 +54,7 @@ fn ended(record: &Record) -> UnixNanos {
 }
 
 /// What an error says; none where it only says that there was one.
-fn text(record: &Record) -> Option<String> {
+pub(crate) fn text(record: &Record) -> Option<String> {
     let attribute = |attributes: &Attributes, key: &str| {
         attributes.iter().find(|(name, _)| name == key).map(|(_, value)| value.text())
     };

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod analysis;
 mod bulk;
 mod compare;
 mod cursor;
@@ -13,6 +14,7 @@ mod fields;
 mod first_error;
 mod graph;
 mod histogram;
+mod human_duration;
 mod id_prefix;
 mod ids;
 mod journey;
@@ -51,6 +53,7 @@ mod warnings;
 
 pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner};
 pub use error::QueryError;
+pub use human_duration::human_duration;
 pub use ids::{is_certain_id, without_punctuation};
 pub use language::{
     Clause, ColumnRole, Completion, Description, Mark, MarkKind, Outcome, ResultKind, Suggestion,

@@ -227,6 +227,9 @@ pub(crate) const TAILS_BYTES_MAX: usize = if cfg!(test) { 64 << 10 } else { 32 <
 /// Older matches that a tail can send first.
 pub(crate) const TAIL_BACKFILL_MAX: usize = 10_000;
 
+/// The search for causes reads about so many records of its time range, and fewer of earlier times.
+pub(crate) const WHY_RECORDS_MAX: u64 = 120_000;
+
 const _: () = {
     assert!(QUERY_TERMS_MAX < QUERY_BYTES_MAX, "a term is at least one byte and a blank");
     assert!(

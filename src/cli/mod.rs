@@ -38,6 +38,7 @@ mod tail;
 mod time;
 mod token;
 mod trace;
+mod why;
 
 use std::process::ExitCode;
 
@@ -73,6 +74,7 @@ enum Command {
     Tail(Box<tail::TailCommand>),
     Trace(trace::TraceCommand),
     Open(open::OpenCommand),
+    Why(why::WhyCommand),
     Services(services::ServicesCommand),
     Top(services::top::TopCommand),
     Fields(fields::FieldsCommand),
@@ -134,6 +136,7 @@ pub fn main() -> ExitCode {
         Command::Tail(command) => tail::run(*command),
         Command::Trace(command) => trace::run(&command),
         Command::Open(command) => open::run(&command),
+        Command::Why(command) => why::run(&command),
         Command::Services(command) => services::run(&command),
         Command::Top(command) => services::top::run(&command),
         Command::Fields(command) => fields::run(&command),

@@ -21,6 +21,7 @@ pub(crate) fn measure(seed: u64, (logs, spans): (usize, usize), core: Option<usi
     let of_sketches =
         [("services", ""), ("services/graph", ""), ("aggregate", "| p95(duration) by service")];
     let exact = [
+        ("why", ""),
         ("patterns", ""),
         ("compare", "status:error"),
         ("fields", "level:error"),

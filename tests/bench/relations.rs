@@ -62,10 +62,13 @@ fn send_bounces(program: &Program, ids: &[String]) {
     post(&format!("{}/api/v1/logs", program.api()), &[lines], body.as_bytes()).expect(200);
 }
 
-/// Negated relations, for which no condition is rare.
+/// The search for causes, and negated relations, for which no condition is rare.
 fn over_all(program: &Program, records: &str, table: &mut Table) {
     let graph = run_repeatedly(program, &CheckedQuery::graph());
     table.add_cost(&format!("service graph of {records}"), &graph, "");
+    let why = run_repeatedly(program, &CheckedQuery::of_route("why", ""));
+    let name = format!("the causes among {records}");
+    add_multiple(table, &name, &why, (&graph, "service graphs"), "at most 2");
     for (name, query) in [
         ("journey", "is:root | where -journey(status:error) | count()"),
         ("tree", "kind:span | where -child(status:error) | count()"),

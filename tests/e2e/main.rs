@@ -62,6 +62,7 @@ mod terminal;
 mod traces;
 mod typed_queries;
 mod ui;
+mod why;
 mod words;
 
 use needle_test_support::{harness, tools};

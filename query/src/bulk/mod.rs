@@ -50,6 +50,8 @@ pub(crate) enum Detail {
     Extent,
     /// The parents of its nodes. The time is the present one.
     Shape(UnixNanos),
+    /// Its tree by its own records: no neighbors are read for their clocks.
+    OwnTree(UnixNanos),
     /// All that the stitcher finds.
     Tree(UnixNanos),
 }
@@ -76,7 +78,8 @@ pub(crate) fn journeys_with<E: From<ReadError>>(
     let mut periods = Periods::new(&read, seeds, detail == Detail::Extent);
     let mut verdicts = Verdicts::default();
     let stitcher = match detail {
-        Detail::Shape(now) | Detail::Tree(now) => Some(Stitcher::new(now)),
+        Detail::Shape(now) | Detail::Tree(now) => Some(Stitcher::new(now, true)),
+        Detail::OwnTree(now) => Some(Stitcher::new(now, false)),
         Detail::Members | Detail::Extent => None,
     };
     let mut output = Output { stitcher, journeys: Vec::new(), records: 0, told: Vec::new(), visit };
@@ -110,7 +113,7 @@ fn resolve<E: From<ReadError>>(
     take: &mut dyn FnMut(BulkJourney) -> Result<(), E>,
 ) -> Result<(), E> {
     let (mut all, mut places) = (Vec::with_capacity(groups.len()), Vec::new());
-    let has_trees = matches!(detail, Detail::Shape(_) | Detail::Tree(_));
+    let has_trees = matches!(detail, Detail::Shape(_) | Detail::OwnTree(_) | Detail::Tree(_));
     let is_selective = has_trees && !matches!(trees_with, Predicate::All);
     let matching = is_selective.then(|| matching(read, groups, trees_with)).transpose()?;
     for (at, group) in groups.iter().enumerate() {
@@ -127,7 +130,7 @@ fn resolve<E: From<ReadError>>(
                         named_tree::of(*group, &mut journey.members, matches).unwrap_or_default();
                     journey.nodes.is_empty()
                 }
-                Detail::Tree(_) => true,
+                Detail::OwnTree(_) | Detail::Tree(_) => true,
             };
             all.push(Unresolved::Plain(Box::new(journey), needs_headers.then(Box::default)));
             needs_headers

@@ -28,15 +28,16 @@ type Observations = HashMap<String, Arc<Vec<OffsetObservation>>, ahash::RandomSt
 
 pub(super) struct Stitcher {
     options: StitchOptions,
+    reads_neighbors: bool,
     /// The appearances of processes in periods that serve many journeys.
     periods: HashMap<(UncertainClock, Range<UnixNanos>), Arc<[Appearance]>>,
     appearances: usize,
 }
 
 impl Stitcher {
-    pub(super) fn new(now: UnixNanos) -> Stitcher {
+    pub(super) fn new(now: UnixNanos, reads_neighbors: bool) -> Stitcher {
         let options = StitchOptions { inferred: true, corrected: false, now };
-        Stitcher { options, periods: HashMap::new(), appearances: 0 }
+        Stitcher { options, reads_neighbors, periods: HashMap::new(), appearances: 0 }
     }
 
     /// Replaces the headers of each journey by its tree.
@@ -52,7 +53,7 @@ impl Stitcher {
             else {
                 continue;
             };
-            let copy = collected.copy_for_second_pass();
+            let copy = self.reads_neighbors.then(|| collected.copy_for_second_pass()).flatten();
             journey.tree = stitch(&journey.opening, &mut collected, self.options, Arc::default());
             if let Some((copy, tree)) = copy.zip(journey.tree.as_ref()) {
                 let ids = neighbors(tree, &mut |clock, period| self.around(read, clock, period))?;

@@ -10,7 +10,7 @@ use crate::error::QueryError;
 use crate::response::{
     CompareAnswer, Completeness, CompletenessState, CountAnswer, FieldValuesAnswer, FieldsAnswer,
     GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer, SearchAnswer,
-    ServicesAnswer, TimeSpentAnswer,
+    ServicesAnswer, TimeSpentAnswer, WhyAnswer,
 };
 use crate::table::Table;
 
@@ -97,4 +97,4 @@ macro_rules! answers {
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
 answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
-answers!(JourneysAnswer, ServicesAnswer, Table);
+answers!(JourneysAnswer, ServicesAnswer, Table, WhyAnswer);

@@ -5,6 +5,7 @@ mod fields;
 mod journey;
 mod services;
 mod tail;
+mod why;
 
 use needle_storage::model::{Record, UnixNanos};
 
@@ -17,6 +18,7 @@ pub use self::fields::*;
 pub use self::journey::*;
 pub use self::services::*;
 pub use self::tail::*;
+pub use self::why::*;
 
 /// Which data was searched, and what is missing.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

@@ -38,7 +38,7 @@ pub(super) const TARGET: [&str; 10] = [
 const QUERY: [&str; 1] = ["url.query"];
 /// nginx's `$request`: `GET /cart HTTP/1.1`.
 pub(super) const REQUEST: [&str; 1] = ["request"];
-pub(super) const STATUS: [&str; 8] = [
+pub(crate) const STATUS: [&str; 8] = [
     "http.response.status_code",
     "http.status_code",
     "response_code",

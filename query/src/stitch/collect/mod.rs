@@ -19,7 +19,7 @@ mod second_pass;
 mod unnamed_logs;
 mod weak_ids;
 
-pub(crate) use access_line::{AccessLine, Role};
+pub(crate) use access_line::{AccessLine, Role, STATUS as STATUS_KEYS};
 pub(crate) use closure::{
     CollectedRecords, LogBodies, RecordVisitor, collect_beside, collect_records, joins_nothing,
 };

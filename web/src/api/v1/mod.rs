@@ -31,6 +31,7 @@ mod tail;
 mod time;
 mod time_spent;
 mod value;
+mod why;
 
 use utoipa_axum::routes;
 
@@ -57,6 +58,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(journey::skeleton))
         .route(Read, routes!(services::services))
         .route(Read, routes!(services_graph::graph))
+        .route(Read, routes!(why::why))
         .route(Read, routes!(sql::sql))
         .route(Read, routes!(tail::tail))
         .route(Read, routes!(status::status))

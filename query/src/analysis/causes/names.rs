@@ -1,0 +1,111 @@
+//! Numbers the texts that many requests have in common, and names the statement that wrote a log.
+
+use indexmap::IndexSet;
+use needle_storage::{is_masked, mask, readable, split};
+
+/// The words of a message that identify its statement. Later ones are often data.
+const STATEMENT_WORDS: usize = 8;
+/// Loggers write the place in the code among the first chunks of a message.
+const PLACE_CHUNKS: usize = 3;
+
+/// A text in [`Names`]. Its number depends on the order of reads, so it must decide no tie.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Name(u32);
+
+impl Name {
+    /// The empty text.
+    pub(crate) const NONE: Name = Name(0);
+
+    pub(crate) fn is_some(self) -> bool {
+        self != Name::NONE
+    }
+
+    pub(crate) fn or(self, other: Name) -> Name {
+        if self.is_some() { self } else { other }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Names {
+    texts: IndexSet<Box<str>, ahash::RandomState>,
+    template: String,
+}
+
+impl Default for Names {
+    fn default() -> Names {
+        Names { texts: IndexSet::from_iter(["".into()]), template: String::new() }
+    }
+}
+
+impl Names {
+    pub(crate) fn of(&mut self, text: &str) -> Name {
+        let known = self.texts.get_index_of(text);
+        Name(known.unwrap_or_else(|| self.texts.insert_full(text.into()).0) as u32)
+    }
+
+    pub(crate) fn text(&self, name: Name) -> &str {
+        &self.texts[name.0 as usize]
+    }
+
+    /// The name of a span without its ids: `GET /orders/<num>`.
+    pub(crate) fn operation(&mut self, name: &str) -> Name {
+        let is_id = |part: &str| {
+            let digits = part.bytes().filter(u8::is_ascii_digit).count();
+            digits > 0 && digits == part.len() || digits >= 4
+        };
+        if !name.split(['/', '?']).skip(1).any(is_id) {
+            return self.of(name);
+        }
+        let path = name.split('?').next().unwrap_or(name).split('/').enumerate();
+        let parts = path.map(|(at, part)| if at > 0 && is_id(part) { "<id>" } else { part });
+        self.of(&parts.collect::<Vec<_>>().join("/"))
+    }
+
+    /// The first words of a message, without numbers and ids. They stay when its line moves.
+    pub(crate) fn statement(&mut self, message: &str) -> Name {
+        mask(message, &mut self.template);
+        let words = split(&self.template).0.into_iter().filter(|token| !is_masked(token));
+        let words = readable(&words.take(STATEMENT_WORDS).collect::<Vec<_>>().join(" "));
+        self.of(&words)
+    }
+
+    /// The place in the code if a message names it, such as `cart.go:17`; else its statement. A
+    /// place tells apart the statements that begin alike, and joins those whose words vary.
+    pub(crate) fn step(&mut self, message: &str) -> Name {
+        match message.split_whitespace().take(PLACE_CHUNKS).find(|chunk| is_place(chunk)) {
+            Some(place) => self.of(place),
+            None => self.statement(message),
+        }
+    }
+}
+
+/// Whether a chunk is a file or a class with a line: `cart.go:17`, `[Cart.java:17]`, `Cart#17`.
+fn is_place(chunk: &str) -> bool {
+    let chunk = chunk.trim_end_matches([']', ')', ':']);
+    let Some(at) = chunk.rfind([':', '#']) else { return false };
+    let (file, line) = (&chunk[..at], &chunk[at + 1..]);
+    let is_line = (1..=5).contains(&line.len()) && line.bytes().all(|byte| byte.is_ascii_digit());
+    is_line && file.contains('.') && file.ends_with(|last: char| last.is_alphabetic())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn data_in_a_text_does_not_change_its_name() {
+        type Naming = fn(&mut Names, &str) -> Name;
+        let mut names = Names::default();
+        for (naming, one, other, is_same) in [
+            (Names::operation as Naming, "GET /v1/orders/17", "GET /v1/orders/4f1c-9a77?x=1", true),
+            (Names::operation, "GET /v1/orders", "GET /v2/orders", false),
+            (Names::statement, "cart.go:17 order 5 failed", "cart.go:24 order 71 failed", true),
+            (Names::statement, "order 5 failed", "order 5 was sent", false),
+            (Names::step, "[cart.go:17] added tea", "[cart.go:17] added green coffee", true),
+            (Names::step, "a.Cart#17 done", "a.Cart#18 done", false),
+            (Names::step, "order #17 done at 10:15", "order #18 done at 10:16", true),
+        ] {
+            assert_eq!(naming(&mut names, one) == naming(&mut names, other), is_same, "{one}");
+        }
+    }
+}

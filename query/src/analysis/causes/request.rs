@@ -1,0 +1,279 @@
+//! Reduces the tree of a request to its visits.
+
+use std::ops::Range;
+
+use needle_storage::model::{RecordId, SpanKind, UnixNanos};
+
+use super::names::Name;
+
+/// A stored record.
+pub(crate) type RecordKey = (RecordId, UnixNanos);
+
+/// A node of a stitched tree, with what its records say.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RequestNode {
+    pub(crate) depth: usize,
+    pub(crate) service: Name,
+    /// None for a node that consists of logs.
+    pub(crate) name: Name,
+    pub(crate) kind: SpanKind,
+    /// By the corrected clocks.
+    pub(crate) time: Range<i64>,
+    pub(crate) is_missing: bool,
+    pub(crate) is_span: bool,
+    /// Its span, or its first log.
+    pub(crate) record: RecordKey,
+    /// Whether that record matches the query.
+    pub(crate) is_match: bool,
+    /// The version and the instance of the service.
+    pub(crate) instance: Name,
+    /// The address that a call goes to.
+    pub(crate) peer: Name,
+    /// What the status of its span or its response says.
+    pub(crate) failure: Option<Failure>,
+    /// The time and the step of each log.
+    pub(crate) logs: Vec<(i64, Name)>,
+    pub(crate) logged_errors: Vec<Failure>,
+}
+
+/// An error that a record reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Failure {
+    pub(crate) statement: Name,
+    pub(crate) kind: FailureKind,
+    pub(crate) record: RecordKey,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum FailureKind {
+    /// A span has failed, or a response has a status of 5xx.
+    Status,
+    /// A response has a status of 4xx.
+    Rejected,
+    /// A log has the level error or above.
+    Logged,
+    /// The caller reports it, and the service does not.
+    OfCaller,
+}
+
+/// A request, or a log without ids.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Request {
+    /// The id that opens its journey; empty for a log without ids.
+    pub(crate) id: Box<str>,
+    pub(crate) time: UnixNanos,
+    pub(crate) duration_ns: i64,
+    /// How many requests it stands for in a sample.
+    pub(crate) weight: f32,
+    /// Whether records of it may still arrive, so that nothing counts as missing.
+    pub(crate) is_arriving: bool,
+    /// Callers come before their callees.
+    pub(crate) visits: Vec<Visit>,
+}
+
+/// What one service did for one call.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Visit {
+    pub(crate) service: Name,
+    /// None if the service only logs.
+    pub(crate) operation: Name,
+    pub(crate) instance: Name,
+    pub(crate) caller: Option<u32>,
+    /// The caller's span.
+    pub(crate) call: Option<Call>,
+    pub(crate) record: RecordKey,
+    pub(crate) is_span: bool,
+    pub(crate) is_match: bool,
+    /// Whether only the call is known: the service that usually answers it has recorded nothing.
+    pub(crate) is_unanswered: bool,
+    pub(crate) duration_ns: i64,
+    /// Its duration less the time in which it waited for calls.
+    pub(crate) own_ns: i64,
+    /// Each once, in the order of their first occurrence.
+    pub(crate) steps: Vec<Step>,
+    pub(crate) calls: u32,
+    /// The calls that no visit answers, such as those to a database.
+    pub(crate) outside_calls: Vec<Call>,
+    /// Its errors, except those that pass on the failure of a callee.
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) has_failed: bool,
+}
+
+/// A span in which a service waits for another one, or sends it a message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Call {
+    pub(crate) name: Name,
+    pub(crate) peer: Name,
+    pub(crate) record: RecordKey,
+    pub(crate) is_message: bool,
+    pub(crate) duration_ns: i64,
+    /// The time of the call outside of the callee, or the time that a message has waited.
+    pub(crate) gap_ns: i64,
+    pub(crate) failure: Option<Failure>,
+}
+
+/// Something that a visit has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Step {
+    /// Every visit begins with it.
+    Start,
+    Span(Name),
+    Log(Name),
+    /// It has reached this service.
+    Callee(Name),
+}
+
+/// A visit while its nodes are read.
+#[derive(Default)]
+struct Work {
+    time: Range<i64>,
+    steps: Vec<(i64, Step)>,
+    waits: Vec<Range<i64>>,
+    /// The nodes of its calls, and whether a visit answers each.
+    calls: Vec<(usize, bool)>,
+    /// Whether a callee has answered with a failure.
+    has_failed_callee: bool,
+}
+
+/// The visits of a tree whose nodes are in pre-order.
+pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
+    let (mut visits, mut works): (Vec<Visit>, Vec<Work>) = Default::default();
+    // The received ancestors of a node, each with its visit.
+    let mut above: Vec<(usize, usize)> = Vec::new();
+    for (at, node) in nodes.iter().enumerate() {
+        above.truncate(above.partition_point(|(other, _)| nodes[*other].depth < node.depth));
+        if node.is_missing {
+            continue;
+        }
+        let is_entry = matches!(node.kind, SpanKind::SERVER | SpanKind::CONSUMER);
+        let parent = above.last().copied();
+        let number = match parent {
+            Some((parent, visit)) if nodes[parent].service == node.service && !is_entry => {
+                let work = &mut works[visit];
+                work.steps.extend(
+                    node.name.is_some().then_some((node.time.start, Step::Span(node.name))),
+                );
+                if is_call(node) {
+                    work.calls.push((at, false));
+                }
+                visit
+            }
+            _ => {
+                let mut visit = Visit::of(node);
+                if let Some((parent, caller)) = parent {
+                    visit.caller = Some(caller as u32);
+                    visit.call = works[caller].add_callee((parent, &nodes[parent]), node);
+                }
+                let calls = Vec::from_iter(is_call(node).then_some((at, false)));
+                works.push(Work { time: node.time.clone(), calls, ..Work::default() });
+                visits.push(visit);
+                visits.len() - 1
+            }
+        };
+        let visit = &mut visits[number];
+        works[number].steps.extend(node.logs.iter().map(|(time, step)| (*time, Step::Log(*step))));
+        visit.failures.extend(node.failure.filter(|_| !is_call(node)));
+        visit.failures.extend(&node.logged_errors);
+        above.push((at, number));
+    }
+    for number in (0..visits.len()).rev() {
+        let visit = &mut visits[number];
+        let tells_caller = visit.finish(std::mem::take(&mut works[number]), nodes);
+        if let Some(caller) = visit.caller {
+            works[caller as usize].has_failed_callee |= tells_caller;
+        }
+    }
+    visits
+}
+
+fn is_call(node: &RequestNode) -> bool {
+    matches!(node.kind, SpanKind::CLIENT | SpanKind::PRODUCER)
+}
+
+fn call_of(node: &RequestNode) -> Call {
+    Call {
+        name: node.name,
+        peer: node.peer,
+        record: node.record,
+        is_message: node.kind == SpanKind::PRODUCER,
+        duration_ns: length(&node.time),
+        gap_ns: 0,
+        failure: node.failure,
+    }
+}
+
+fn length(time: &Range<i64>) -> i64 {
+    time.end.saturating_sub(time.start).max(0)
+}
+
+impl Work {
+    /// Notes that a node of another visit is the child of a node of this one. Returns the call.
+    fn add_callee(
+        &mut self,
+        (at, parent): (usize, &RequestNode),
+        callee: &RequestNode,
+    ) -> Option<Call> {
+        self.steps.push((callee.time.start, Step::Callee(callee.service)));
+        self.waits.push(callee.time.clone());
+        // A span without a kind is a call if it has a callee, unless it is the visit itself.
+        let is_inner = parent.name.is_some() && parent.time != self.time;
+        match self.calls.iter_mut().rev().find(|(call, _)| *call == at) {
+            Some((_, is_answered)) => *is_answered = true,
+            None if is_inner && parent.kind == SpanKind::default() => self.calls.push((at, true)),
+            None => return None,
+        }
+        let call = call_of(parent);
+        let gap_ns = match call.is_message || callee.kind == SpanKind::CONSUMER {
+            true => length(&(parent.time.end..callee.time.start)),
+            false => (call.duration_ns - length(&callee.time)).max(0),
+        };
+        Some(Call { gap_ns, ..call })
+    }
+}
+
+impl Visit {
+    pub(crate) fn of(node: &RequestNode) -> Visit {
+        let RequestNode { service, name, instance, record, is_span, is_match, .. } = *node;
+        let duration_ns = length(&node.time);
+        Visit {
+            service,
+            operation: name,
+            instance,
+            record,
+            is_span,
+            is_match,
+            duration_ns,
+            ..Visit::default()
+        }
+    }
+
+    /// Returns whether its caller has got a failure as its answer.
+    fn finish(&mut self, mut work: Work, nodes: &[RequestNode]) -> bool {
+        work.waits.extend(work.calls.iter().map(|(at, _)| nodes[*at].time.clone()));
+        work.waits.sort_unstable_by_key(|wait| wait.start);
+        let mut free_from = work.time.start;
+        for wait in work.waits.iter().chain([&(work.time.end..work.time.end)]) {
+            self.own_ns += length(&(free_from..wait.start.min(work.time.end)));
+            free_from = free_from.max(wait.end);
+        }
+        work.steps.sort_by_key(|(time, _)| *time);
+        let steps = [Step::Start].into_iter().chain(work.steps.iter().map(|(_, step)| *step));
+        self.steps =
+            steps.collect::<indexmap::IndexSet<_, ahash::RandomState>>().into_iter().collect();
+        self.calls = work.calls.len() as u32;
+        let outside = work.calls.iter().filter(|(_, is_answered)| !is_answered);
+        self.outside_calls = outside.map(|(at, _)| call_of(&nodes[*at])).collect();
+
+        let of_caller = self.call.and_then(|call| call.failure);
+        let is_status = |failure: &Failure| failure.kind != FailureKind::Logged;
+        let tells_caller = of_caller.is_some() || self.failures.iter().any(is_status);
+        self.has_failed = of_caller.is_some() || !self.failures.is_empty();
+        let has_failed_call = self.outside_calls.iter().any(|call| call.failure.is_some());
+        if work.has_failed_callee || has_failed_call {
+            self.failures.clear();
+        } else if self.failures.is_empty() {
+            self.failures.extend(of_caller.map(|it| Failure { kind: FailureKind::OfCaller, ..it }));
+        }
+        tells_caller
+    }
+}

@@ -1,0 +1,169 @@
+//! Finds visits that lack a step which they always had.
+//!
+//! A *rule* says that a visit of an operation with one step also has another. A rule that held in
+//! the whole baseline and is now broken without an error shows a wrong result. The shares of
+//! optional steps say nothing, because they follow the mix of requests.
+
+use std::collections::{HashMap, HashSet};
+
+use indexmap::IndexMap;
+
+use super::finding::{Finding, Symptom};
+use super::names::Name;
+use super::request::{Step, Visit};
+use super::rise::{Floor, Marks, Trials, add_point, among};
+use super::timeline::{Comparison, Point, Timeline};
+
+const BROKEN: Floor = Floor::of(0.05, 0.02);
+/// A broken rule is more severe if it has held in so many requests.
+const FIRM_RULE_REQUESTS: f64 = 50.0;
+const FIRM_RULE_SEVERITY: f64 = 1.5;
+/// A step begins a rule if so many visits of the baseline have it.
+const VISITS_MIN: usize = 5;
+/// The rules of an operation that are tested: those that most visits break.
+const TESTED_RULES: usize = 8;
+/// Later steps of a visit begin no rule.
+const STEPS_MAX: usize = 256;
+
+/// The visits of one operation. The value of a point is the number of its list of steps.
+#[derive(Default)]
+struct Visits<'a> {
+    points: Vec<Point>,
+    lists: IndexMap<&'a [Step], (), ahash::RandomState>,
+}
+
+/// What the baseline knows of an operation.
+#[derive(Default)]
+struct Usual {
+    /// For each step, the visits with it, and the steps that all of them have, in order.
+    rules: HashMap<Step, (usize, Vec<Step>), ahash::RandomState>,
+    instances: HashSet<Name, ahash::RandomState>,
+}
+
+pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Finding> {
+    let mut operations: HashMap<(Name, Name), Visits<'_>, ahash::RandomState> = HashMap::default();
+    for request in comparison.baseline.clone().chain(comparison.judged.clone()) {
+        let whole = &timeline.requests[request as usize];
+        let is_judged = |visit: &Visit| !visit.has_failed && !visit.is_unanswered;
+        if whole.is_arriving || whole.id.is_empty() {
+            continue;
+        }
+        for (visit, own) in (0..).zip(&whole.visits).filter(|(_, own)| is_judged(own)) {
+            let visits = operations.entry((own.service, own.operation)).or_default();
+            let value = visits.lists.insert_full(&own.steps, ()).0 as i64;
+            visits.points.push(Point { request, visit, value });
+        }
+    }
+    let find = |(key, mut visits): (_, Visits<'_>)| {
+        // A baseline may be later than the range.
+        visits.points.sort_by_key(|point| point.request);
+        visits.test(timeline, comparison, key)
+    };
+    operations.into_iter().filter_map(find).collect()
+}
+
+impl Visits<'_> {
+    fn steps(&self, list: i64) -> &[Step] {
+        self.lists.get_index(list as usize).map_or(&[], |(steps, ())| steps)
+    }
+
+    /// The lists of some points, each with the number of its points, in their order.
+    fn counted(&self, points: &[Point]) -> IndexMap<i64, usize, ahash::RandomState> {
+        let mut counts = IndexMap::default();
+        points.iter().for_each(|point| *counts.entry(point.value).or_default() += 1);
+        counts
+    }
+
+    fn usual(&self, timeline: &Timeline, baseline: &[Point]) -> Usual {
+        let instances = baseline.iter().map(|point| timeline.visit(point).instance).collect();
+        let mut usual = Usual { instances, ..Usual::default() };
+        for (list, count) in self.counted(baseline) {
+            let steps = self.steps(list);
+            let present: HashSet<&Step, ahash::RandomState> = steps.iter().collect();
+            for step in steps.iter().take(STEPS_MAX) {
+                let (visits, always) =
+                    usual.rules.entry(*step).or_insert_with(|| (0, steps.to_vec()));
+                *visits += count;
+                always.retain(|other| present.contains(other));
+            }
+        }
+        usual
+    }
+
+    fn test(
+        &self,
+        timeline: &Timeline,
+        comparison: &Comparison,
+        key: (Name, Name),
+    ) -> Option<Finding> {
+        let usual = self.usual(timeline, among(&self.points, &comparison.baseline));
+        let mut broken: IndexMap<(Step, Step), usize, ahash::RandomState> = IndexMap::default();
+        for (list, count) in self.counted(among(&self.points, &comparison.judged)) {
+            usual
+                .broken_by(self.steps(list))
+                .for_each(|rule| *broken.entry(rule).or_default() += count);
+        }
+        broken.sort_by(|_, one, _, other| other.cmp(one));
+        let test_rule = |&(step, missing): &(Step, Step)| {
+            let has = |wanted| Vec::from_iter(self.lists.keys().map(|list| list.contains(&wanted)));
+            let (has_step, has_missing) = (has(step), has(missing));
+            let (mut trials, mut marks) = (Vec::new(), Vec::new());
+            for point in self.points.iter().filter(|point| has_step[point.value as usize]) {
+                add_point(&mut trials, Point { value: 0, ..*point });
+                if !has_missing[point.value as usize] && !usual.is_release(timeline.visit(point)) {
+                    add_point(&mut marks, Point { value: 0, ..*point });
+                }
+            }
+            let marks = Marks { timeline, marks: &marks, trials: Trials::Of(&trials) };
+            let is_firm = marks.share(&comparison.baseline).trials >= FIRM_RULE_REQUESTS;
+            let rise =
+                marks.rise(comparison, BROKEN, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
+            let example = timeline.visit(&rise.hurt[rise.hurt.len() / 2]);
+            let after_callee = usual.callee_before(example, (step, missing));
+            let is_unanswered =
+                is_unanswered(timeline, among(&trials, &rise.baseline), example, missing);
+            let symptom = Symptom::MissingStep { step: missing, after_callee, is_unanswered };
+            Some(Finding::of(key, symptom, (marks, rise), 1.0))
+        };
+        let found = broken.keys().take(TESTED_RULES).filter_map(test_rule);
+        found.reduce(|best, next| if next.score > best.score { next } else { best })
+    }
+}
+
+impl Usual {
+    /// For each step of a visit, the first step that it lacks of those that always came with it.
+    fn broken_by<'a>(&'a self, steps: &'a [Step]) -> impl Iterator<Item = (Step, Step)> + 'a {
+        let present: HashSet<&Step, ahash::RandomState> = steps.iter().collect();
+        steps.iter().filter_map(move |step| {
+            let (_, always) = self.rules.get(step).filter(|(visits, _)| *visits >= VISITS_MIN)?;
+            Some((*step, *always.iter().find(|other| !present.contains(other))?))
+        })
+    }
+
+    /// Whether a new instance has new steps, which may take the place of the usual ones.
+    fn is_release(&self, visit: &Visit) -> bool {
+        let is_new_instance =
+            !visit.instance.is_some() || !self.instances.contains(&visit.instance);
+        is_new_instance && visit.steps.iter().any(|step| !self.rules.contains_key(step))
+    }
+
+    /// The service that a visit has called last before the missing step.
+    fn callee_before(&self, visit: &Visit, (step, missing): (Step, Step)) -> Name {
+        let later = self.rules[&step].1.iter().skip_while(|other| **other != missing);
+        let later: Vec<&Step> = later.collect();
+        let before = visit.steps.iter().take_while(|own| !later.contains(own));
+        let callees =
+            before.filter_map(|own| if let Step::Callee(it) = own { Some(*it) } else { None });
+        callees.last().unwrap_or(Name::NONE)
+    }
+}
+
+/// Whether the missing step is a callee, and a visit has the call that this callee usually answers.
+fn is_unanswered(timeline: &Timeline, baseline: &[Point], visit: &Visit, missing: Step) -> bool {
+    let calls = baseline.iter().flat_map(|point| {
+        let all = timeline.requests[point.request as usize].visits.iter();
+        all.filter(|it| it.caller == Some(point.visit) && Step::Callee(it.service) == missing)
+    });
+    let mut names = calls.filter_map(|callee| Some(callee.call?.name));
+    names.any(|name| visit.outside_calls.iter().any(|call| call.name == name))
+}

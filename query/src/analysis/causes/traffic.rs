@@ -1,0 +1,147 @@
+//! Finds services that have fallen silent, and entry services with many times their usual requests.
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use needle_storage::model::UnixNanos;
+
+use super::finding::{Finding, Symptom};
+use super::names::Name;
+use super::rise::{Rise, Share, add_point, among};
+use super::timeline::{Comparison, Point, Timeline};
+
+/// Exporters send in batches, and retry for some time.
+const SILENCE_MIN_NS: i64 = 60_000_000_000;
+/// A silence is so many times as long as any earlier pause, so that a periodic job has none.
+const PAUSE_FACTOR: i64 = 4;
+const EARLIER_REQUESTS_MIN: usize = 30;
+const SILENCE_EVIDENCE_MIN: f64 = 12.0;
+/// A surge has so many times the requests of the busiest earlier time.
+const SURGE_FACTOR: usize = 4;
+/// Requests are counted in this many parts of the range, and in earlier parts of the same length.
+const PARTS: i64 = 20;
+const EARLIER_PARTS_MIN: usize = 5;
+
+type ByService = HashMap<Name, Vec<Point>, ahash::RandomState>;
+
+pub(super) fn findings(timeline: &Timeline, comparison: Option<&Comparison>) -> Vec<Finding> {
+    let (mut visits, mut entries) = (ByService::default(), ByService::default());
+    for (request, whole) in (0..).zip(&timeline.requests) {
+        for (visit, own) in (0..).zip(&whole.visits).filter(|(_, own)| !own.is_unanswered) {
+            let point = Point { request, visit, value: 0 };
+            add_point(visits.entry(own.service).or_default(), point);
+            if visit == 0 && !whole.id.is_empty() {
+                entries.entry(own.service).or_default().push(point);
+            }
+        }
+    }
+    let silences =
+        visits.iter().filter_map(|(service, points)| silence(timeline, *service, points));
+    let surges =
+        entries.iter().filter_map(|(service, it)| surge(timeline, comparison?, *service, it));
+    silences.chain(surges).collect()
+}
+
+/// The last silence of a service that reaches into the range. Its hurt requests are the last ones
+/// before it, with a weight that makes them stand for those that are missing.
+fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Finding> {
+    let range = &timeline.periods.range;
+    let points = among(points, &(0..timeline.within(range).end));
+    let times =
+        Vec::from_iter(points.iter().map(|it| timeline.time(it.request)).chain([range.end]));
+    let read = |from: UnixNanos, to| timeline.read_ns(to) - timeline.read_ns(from);
+    let absent_at_first_ns = read(timeline.requests.first()?.time, times[0]);
+    let (mut longest_ns, mut found) = (0, None);
+    for (last, pause) in times.windows(2).enumerate() {
+        let (active_ns, pause_ns) = (read(times[0], pause[0]), read(pause[0], pause[1]));
+        // A job that has run once was absent before, too.
+        let usual_ns = longest_ns.max(if active_ns < pause_ns { absent_at_first_ns } else { 0 });
+        let evidence = last as f64 * (1.0 + pause_ns as f64 / active_ns.max(1) as f64).ln();
+        let is_silence = last >= EARLIER_REQUESTS_MIN
+            && pause[1] > range.start
+            && pause[1].since(pause[0]) >= SILENCE_MIN_NS
+            && pause_ns >= PAUSE_FACTOR.saturating_mul(usual_ns)
+            && evidence >= SILENCE_EVIDENCE_MIN;
+        if is_silence {
+            found = Some((last, evidence));
+        } else {
+            longest_ns = longest_ns.max(pause_ns);
+        }
+    }
+    let (last, evidence) = found?;
+    let before = &points[last - EARLIER_REQUESTS_MIN..=last];
+    let rate = last as f64 / read(times[0], times[last]).max(1) as f64;
+    let missing = rate * times[last + 1].since(times[last].max(range.start)) as f64;
+    let rise = Rise {
+        evidence,
+        during: Share { marks: missing, trials: missing },
+        began: points[last].request,
+        ended: points.get(last + 1).map(|next| next.request),
+        baseline: points[0].request..points[last].request + 1,
+        ..Rise::default()
+    };
+    let symptom = Symptom::Silent { for_ns: times[last + 1].since(times[last]) };
+    let score =
+        evidence.min(rate * read(times[last].max(range.start), times[last + 1]) as f64 * 2.0);
+    Some(Finding {
+        service,
+        operation: Name::NONE,
+        symptom,
+        rise,
+        score,
+        is_hint: false,
+        spared: before.to_vec(),
+    })
+}
+
+fn surge(
+    timeline: &Timeline,
+    comparison: &Comparison,
+    service: Name,
+    points: &[Point],
+) -> Option<Finding> {
+    let range = &timeline.periods.range;
+    let clock = |point: &Point| timeline.read_ns(timeline.time(point.request));
+    let part_ns = ((timeline.read_ns(range.end) - timeline.read_ns(range.start)) / PARTS).max(1);
+    let parts_of = |requests: &Range<u32>| -> Vec<&[Point]> {
+        among(points, requests)
+            .chunk_by(|one, next| clock(one) / part_ns == clock(next) / part_ns)
+            .collect()
+    };
+    let earlier = match timeline.periods.is_baseline_given {
+        true => parts_of(&comparison.baseline),
+        false => parts_of(&(0..comparison.baseline.end)),
+    };
+    // The newest parts of the baseline may have the beginning of the surge.
+    let mut counts = Vec::from_iter(earlier.iter().map(|part| part.len()));
+    counts.sort_unstable();
+    let busy = *counts.get(counts.len() * 9 / 10).filter(|_| counts.len() >= EARLIER_PARTS_MIN)?;
+    let limit = SURGE_FACTOR * busy + EARLIER_REQUESTS_MIN;
+    let high: Vec<&[Point]> =
+        parts_of(&comparison.judged).into_iter().filter(|it| it.len() >= limit).collect();
+    let (hurt, usual) = (high.concat(), counts.iter().sum::<usize>() as f64 / counts.len() as f64);
+    let (first, last) = (*hurt.first()?, *hurt.last()?);
+    let factor = hurt.len() as f64 / high.len() as f64 / usual;
+    let is_over = timeline.read_ns(range.end) - clock(&last) > part_ns;
+    let rise = Rise {
+        evidence: (high.len() as f64 * usual * factor.ln()).max(SILENCE_EVIDENCE_MIN),
+        usual: Share { marks: 1.0, trials: factor },
+        during: Share { marks: 1.0, trials: 1.0 },
+        began: first.request,
+        ended: is_over.then_some(last.request),
+        baseline: comparison.baseline.clone(),
+        hurt,
+        is_by_time: false,
+    };
+    let (symptom, spared) = (Symptom::Surge { factor }, among(points, &rise.baseline).to_vec());
+    // More requests hurt nobody by themselves.
+    Some(Finding {
+        service,
+        operation: Name::NONE,
+        symptom,
+        score: rise.evidence / 4.0,
+        rise,
+        is_hint: false,
+        spared,
+    })
+}

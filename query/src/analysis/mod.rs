@@ -1,0 +1,102 @@
+//! Finds where a trouble began.
+//!
+//! # Terms
+//!
+//! - **Visit**: what one service did for one call.
+//! - **Baseline**: requests of a time without the trouble.
+//! - **Finding**: the share of requests with some mark has risen in one service.
+//! - **Cause**: a service with the findings that are due to it.
+//!
+//! # Steps
+//!
+//! 1. [`periods`] chooses the times to read, and [`slices`] a sample of them if they are large.
+//! 2. [`read`] stitches their requests, and adds what the [`details`] of their records say.
+//! 3. [`causes`] tests durations, errors, steps and traffic, and blames services.
+//! 4. [`describe`] words each cause, and [`fields`] finds what sets its requests apart.
+//!
+//! The answer depends on the records and the times alone: no seed, and no order of a hash table.
+
+mod causes;
+mod describe;
+mod details;
+mod fields;
+mod periods;
+mod queries;
+mod read;
+mod scope;
+mod sentences;
+mod slices;
+#[cfg(test)]
+mod tests;
+
+use needle_storage::ReadError;
+
+use crate::response::{CompletenessState, Verdict, WhyAnswer};
+use crate::search::completeness;
+pub(crate) use causes::Periods;
+use causes::{Comparison, REQUESTS_MIN, Timeline};
+pub(crate) use periods::periods;
+pub(crate) use read::{Budget, Source};
+pub(crate) use scope::without_outcomes;
+
+/// The fields are compared for so many causes.
+const CAUSES_WITH_FIELDS: usize = 10;
+
+/// The causes of what has changed in the time range. `scope` is the text of the query, for the
+/// queries that show the evidence.
+pub(crate) fn why(
+    source: &Source<'_, impl crate::bulk::BulkReader>,
+    periods: Periods,
+    scope: Option<&crate::Query>,
+) -> Result<WhyAnswer, ReadError> {
+    let read::Sample { timeline, mut coverage, is_cut } = read::sample(source, periods)?;
+    let comparisons = timeline.comparisons();
+    let mut answer = WhyAnswer::default();
+    for suspect in &causes::suspects(&timeline, &comparisons) {
+        let examples = fields::examples(source.reader, &timeline, suspect, &mut coverage)?;
+        let mut cause = describe::cause(&timeline, suspect, &examples, scope);
+        if answer.causes.len() < CAUSES_WITH_FIELDS {
+            cause.fields = fields::telling(source.reader, &timeline, suspect, &mut coverage)?;
+        }
+        answer.causes.push(cause);
+    }
+    if answer.causes.len() > CAUSES_WITH_FIELDS {
+        answer.notes.push(format!("only the first {CAUSES_WITH_FIELDS} causes have fields"));
+    }
+    answer.completeness = completeness(&coverage);
+    if is_cut {
+        answer.completeness.state = CompletenessState::Partial;
+        answer
+            .completeness
+            .reasons
+            .push("the query timed out before it had read its sample".into());
+    }
+    Ok(with_verdict(answer, &timeline, comparisons.first()))
+}
+
+fn with_verdict(
+    mut answer: WhyAnswer,
+    timeline: &Timeline,
+    first: Option<&Comparison>,
+) -> WhyAnswer {
+    let range = timeline.periods.range.clone();
+    let judged = first.map_or_else(|| timeline.within(&range), |first| first.judged.clone());
+    let all = timeline.requests[judged.start as usize..judged.end as usize].iter();
+    answer.requests = judged.len() as u64;
+    answer.requests_total =
+        all.map(|request| f64::from(request.weight)).sum::<f64>().round() as u64;
+    answer.baseline_requests = first.map_or(0, |first| first.baseline.len() as u64);
+    answer.baseline = first.map(|first| timeline.period_of(&first.baseline));
+    answer.verdict = match first {
+        _ if !answer.causes.is_empty() => Verdict::Causes,
+        Some(_) if judged.len() as u32 >= REQUESTS_MIN => Verdict::Quiet,
+        _ => Verdict::TooLittleData,
+    };
+    answer.summary = sentences::verdict(&answer);
+    answer.notes.extend(sentences::sample(&answer));
+    if let Some(first) = first.filter(|_| answer.causes.is_empty()) {
+        answer.notes.extend(sentences::rare_errors(timeline, first));
+    }
+    answer.range = range;
+    answer
+}

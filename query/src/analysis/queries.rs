@@ -1,0 +1,110 @@
+//! Writes the queries that show the evidence of a cause.
+
+use needle_storage::model::{Record, SpanKind, StatusCode};
+
+use super::causes::{Finding, Measure, Name, Symptom, Timeline};
+use crate::language::{Query, quoted_text};
+use crate::response::CauseComparison;
+use crate::stitch::STATUS_KEYS;
+
+/// A query for the records that show a finding, or else for its example journeys.
+pub(super) fn evidence(
+    timeline: &Timeline,
+    finding: &Finding,
+    (example, journeys): (Option<&Record>, &[String]),
+    scope: Option<&Query>,
+) -> String {
+    let Some(conditions) = conditions(timeline, finding, example) else {
+        let ids: Vec<String> =
+            journeys.iter().map(|id| format!("id:{}", quoted_text(id))).collect();
+        return ids.join(" OR ");
+    };
+    // The scope selects requests, and may be false of the records of this service.
+    let points = if finding.rise.hurt.is_empty() { &finding.spared } else { &finding.rise.hurt };
+    let scope = scope.filter(|_| points.iter().all(|point| timeline.visit(point).is_match));
+    scope.map_or_else(|| conditions.join(" "), |scope| scope.text_with(&conditions))
+}
+
+/// The records of a finding among those that could have had its symptom.
+pub(super) fn comparison(
+    timeline: &Timeline,
+    finding: &Finding,
+    example: Option<&Record>,
+) -> Option<CauseComparison> {
+    let mut conditions = conditions(timeline, finding, example).filter(|all| all.len() > 1)?;
+    let mut pick = conditions.pop()?;
+    match example {
+        Some(Record::Span(span))
+            if span.kind == SpanKind::SERVER && span.status == StatusCode::ERROR =>
+        {
+            conditions.push("is:request".to_owned());
+            "is:failed".clone_into(&mut pick);
+        }
+        Some(Record::Span(_)) => conditions.push("kind:span".to_owned()),
+        Some(Record::Log(_)) => conditions.push("kind:log".to_owned()),
+        None => {}
+    }
+    Some(CauseComparison { of: conditions.join(" "), pick })
+}
+
+/// The last one is about the symptom, unless it is the only one.
+fn conditions(
+    timeline: &Timeline,
+    finding: &Finding,
+    example: Option<&Record>,
+) -> Option<Vec<String>> {
+    let is = |field: &str, name: Name| format!("{field}:{}", exact(timeline.names.text(name)));
+    let named = |name: Name| match timeline.names.text(name).contains("<id>") || !name.is_some() {
+        true => None,
+        false => Some(is("name", name)),
+    };
+    let visits = || finding.rise.hurt.iter().map(|point| timeline.visit(point));
+    let longer = |least_ns: Option<i64>| Some(format!("duration>={}ms", least_ns? / 1_000_000));
+    let (service, others) = match finding.symptom {
+        Symptom::Errors { .. } => return conditions_of_error(example?),
+        Symptom::Slow { measure: Measure::OwnTime, .. } if finding.operation.is_some() => {
+            let operation = named(finding.operation).filter(|_| visits().all(|it| it.is_span));
+            (finding.service, [operation, longer(visits().map(|it| it.duration_ns).min())])
+        }
+        Symptom::Slow { measure: Measure::Stated, .. } => {
+            (finding.service, [None, longer(visits().map(|it| it.duration_ns).min())])
+        }
+        Symptom::Slow { measure: Measure::OutsideCall(name), .. } => (
+            finding.service,
+            [named(name), longer(finding.rise.hurt.iter().map(|it| it.value).min())],
+        ),
+        Symptom::Slow { measure: Measure::Gap(caller), .. } => {
+            let calls = || visits().filter_map(|visit| visit.call);
+            let name = calls()
+                .next()
+                .map(|first| first.name)
+                .filter(|name| calls().all(|it| it.name == *name));
+            (caller, [name.and_then(named), longer(calls().map(|call| call.duration_ns).min())])
+        }
+        Symptom::Silent { .. } | Symptom::Surge { .. } => (finding.service, [None, None]),
+        _ => return None,
+    };
+    Some([is("service", service)].into_iter().chain(others.into_iter().flatten()).collect())
+}
+
+fn conditions_of_error(example: &Record) -> Option<Vec<String>> {
+    let common = example.common();
+    let status = common.attributes.iter().find(|(key, value)| {
+        STATUS_KEYS.contains(&key.as_str()) && matches!(value.text().parse(), Ok(400..600_u16))
+    });
+    let by_code = status.map(|(key, code)| format!("attr.{key}:{}", code.text()));
+    let outcome = match example {
+        Record::Log(log) if log.severity.is_error() => "level>=error".to_owned(),
+        Record::Span(span) if span.status == StatusCode::ERROR => "status:error".to_owned(),
+        Record::Span(_) => by_code.unwrap_or_else(|| "has:exception".to_owned()),
+        Record::Log(_) => by_code?,
+    };
+    Some(vec![format!("service:{}", exact(&common.service)), outcome])
+}
+
+/// A value without wildcards, in quotes if it needs them.
+fn exact(value: &str) -> String {
+    let is_plain = value.starts_with(char::is_alphanumeric)
+        && value.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    if is_plain { value.to_owned() } else { quoted_text(value) }
+}

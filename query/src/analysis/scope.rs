@@ -1,0 +1,57 @@
+//! Takes the conditions on the outcome of a request out of a filter. With them, all requests of the
+//! baseline would have the trouble too.
+
+use needle_storage::predicate::{Field, Predicate};
+
+use crate::language::is_on_status_of_logs;
+
+pub(crate) const NOTE: &str = "conditions on levels, statuses and durations are left out, because \
+    failed and slow requests are compared with the others";
+
+/// The filter without its conditions on outcomes, and the note about that. None if it has none.
+pub(crate) fn without_outcomes(filter: &Predicate) -> Option<(Predicate, &'static str)> {
+    let mut kept = Vec::new();
+    let is_changed = keep_scope(filter, &mut kept);
+    is_changed.then(|| (if kept.is_empty() { Predicate::All } else { Predicate::And(kept) }, NOTE))
+}
+
+/// Returns whether a condition is left out.
+fn keep_scope(filter: &Predicate, kept: &mut Vec<Predicate>) -> bool {
+    match filter {
+        _ if is_outcome(filter) => true,
+        Predicate::And(all) => all.iter().filter(|one| keep_scope(one, kept)).count() > 0,
+        _ => {
+            kept.push(filter.clone());
+            false
+        }
+    }
+}
+
+fn is_outcome(predicate: &Predicate) -> bool {
+    match predicate {
+        _ if is_on_status_of_logs(predicate) => true,
+        Predicate::Field { field, .. } => is_outcome_field(field),
+        Predicate::HasException | Predicate::IsRequest { failed: true } => true,
+        Predicate::Not(inner) => is_outcome(inner),
+        Predicate::Or(any) => any.iter().any(is_outcome),
+        _ => false,
+    }
+}
+
+fn is_outcome_field(field: &Field) -> bool {
+    match field {
+        Field::Severity | Field::Status | Field::StatusMessage | Field::Duration => true,
+        Field::Any(keys) | Field::Anywhere(keys) | Field::Attribute(keys) => {
+            keys.iter().any(|key| is_outcome_key(key))
+        }
+        Field::OfPlainLog(field) => is_outcome_field(field),
+        _ => false,
+    }
+}
+
+/// Whether an attribute says how a request has ended.
+pub(super) fn is_outcome_key(key: &str) -> bool {
+    let words = ["status", "statuscode", "error", "err", "exception", "level", "severity"];
+    let key = key.to_ascii_lowercase();
+    key == "response_code" || key.split(['.', '_', '-']).any(|word| words.contains(&word))
+}

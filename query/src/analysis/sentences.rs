@@ -1,0 +1,235 @@
+//! Words findings, causes and verdicts. Sentences have no times of day, so they fit any time zone.
+
+use std::collections::{BTreeMap, HashSet};
+
+use needle_storage::model::Record;
+
+use super::causes::{
+    Comparison, FailureKind, Finding, Measure, Name, Step, Suspect, Symptom, Timeline,
+};
+use crate::first_error;
+use crate::human_duration::human_duration;
+use crate::response::{CauseKind, Verdict, WhyAnswer};
+
+/// A sentence quotes so many characters of a message.
+const QUOTED_CHARS_MAX: usize = 160;
+/// With fewer requests, only large changes show.
+const FEW_REQUESTS: u64 = 100;
+const RARE_ERRORS_MAX: usize = 3;
+
+pub(super) fn cause(
+    timeline: &Timeline,
+    suspect: &Suspect,
+    kind: CauseKind,
+    first: &str,
+) -> String {
+    let service = service_name(timeline, suspect.service);
+    let is_silent = |it: &&Finding| matches!(it.symptom, Symptom::Silent { .. });
+    let silent = suspect.findings.iter().filter(is_silent).count();
+    match suspect.findings[0].symptom {
+        Symptom::Silent { .. } if silent > 1 => {
+            format!("{silent} services have fallen silent at the same time. {first}")
+        }
+        Symptom::Slow { measure: Measure::Gap(caller), .. } if caller == suspect.service => {
+            let what = if kind == CauseKind::Network { "has slow connections" } else { "is slow" };
+            format!("{service} {what}. {first}")
+        }
+        Symptom::MissingStep { after_callee, .. }
+            if suspect.findings[0].service != suspect.service =>
+        {
+            let what = if after_callee == suspect.service {
+                "gives wrong answers"
+            } else {
+                "does not answer"
+            };
+            format!("{service} probably {what}. {first}")
+        }
+        _ => first.to_owned(),
+    }
+}
+
+/// `example` is a record with the error of the finding.
+pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&Record>) -> String {
+    let (name, rise) = (|name| service_name(timeline, name), &finding.rise);
+    let service = name(finding.service);
+    let has_ids =
+        rise.hurt.first().is_none_or(|it| !timeline.requests[it.request as usize].id.is_empty());
+    let unit = unit(timeline, finding, has_ids);
+    let (share, usual_share) = (percent(rise.during.value()), percent(rise.usual.value()));
+    let shares = match rise.is_by_time {
+        true => format!("{} times (in the baseline {} times)", rise.during.marks, rise.usual.marks),
+        false => format!("in {share} of {unit} (usually {usual_share})"),
+    };
+    match finding.symptom {
+        Symptom::Slow { measure, usual, now } => {
+            format!("{}, in {share} of {unit}.", slow(timeline, finding, measure, (now, usual)))
+        }
+        Symptom::Errors { kind, statement } => {
+            let statement = statement.map(|it| timeline.names.text(it));
+            let code =
+                statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
+            let message =
+                code.or_else(|| example.and_then(first_error::text).map(|it| quoted(&it)));
+            let lead = if statement.is_some() { ":" } else { ", for example:" };
+            let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));
+            match kind {
+                FailureKind::OfCaller => format!("Calls to {service} fail {shares}{message}"),
+                FailureKind::Logged => format!("{service} reports an error {shares}{message}"),
+                FailureKind::Rejected => format!("{service} refuses the client {shares}{message}"),
+                FailureKind::Status => format!("{service} fails {shares}{message}"),
+            }
+        }
+        Symptom::Unanswered => {
+            format!(
+                "{service} records nothing for {share} of the calls to it (usually {usual_share})."
+            )
+        }
+        Symptom::MissingStep { step, after_callee, .. } => {
+            let step = match step {
+                Step::Callee(callee) => format!("its call to {}", name(callee)),
+                Step::Log(log) => format!("the log {}", quoted(timeline.names.text(log))),
+                Step::Span(span) => format!("the span {}", quoted(timeline.names.text(span))),
+                Step::Start => "its start".to_owned(),
+            };
+            let after = Some(after_callee)
+                .filter(|it| it.is_some())
+                .map(|it| format!(", after its call to {}", name(it)));
+            format!(
+                "{service} skips {step} without an error{}: {shares}.",
+                after.unwrap_or_default()
+            )
+        }
+        Symptom::Silent { for_ns } if rise.ended.is_some() => {
+            format!("{service} sent nothing for {}.", human_duration(for_ns))
+        }
+        Symptom::Silent { for_ns } => {
+            format!("{service} has sent nothing for {}.", human_duration(for_ns))
+        }
+        Symptom::Surge { factor } => {
+            format!("{service} gets {factor:.0} times its usual requests.")
+        }
+    }
+}
+
+fn unit(timeline: &Timeline, finding: &Finding, has_ids: bool) -> String {
+    match timeline.names.text(finding.operation) {
+        _ if !has_ids => "its logs".to_owned(),
+        "" => "its requests".to_owned(),
+        operation => format!("the requests to {}", quoted(operation)),
+    }
+}
+
+fn slow(
+    timeline: &Timeline,
+    finding: &Finding,
+    measure: Measure,
+    (now, usual): (i64, i64),
+) -> String {
+    let name = |name| service_name(timeline, name);
+    let service = name(finding.service);
+    let times = format!("{} instead of {}", human_duration(now), human_duration(usual));
+    match measure {
+        Measure::OwnTime => format!("{service} is slow: its own work takes {times}"),
+        Measure::Stated => format!("{service} is slow: it logs a duration of {times}"),
+        Measure::OutsideCall(call) => {
+            format!(
+                "{service} is slow: its call {} takes {times}",
+                quoted(timeline.names.text(call))
+            )
+        }
+        Measure::Gap(caller) if timeline.visit(&finding.rise.hurt[0]).operation.is_some() => {
+            format!("Calls from {} to {service} spend {times} on the way", name(caller))
+        }
+        Measure::Gap(caller) => {
+            format!("{service} is slow: beside its logs, calls from {} take {times}", name(caller))
+        }
+        Measure::Queue(sender) => {
+            format!("Messages from {} wait {times} for {service}", name(sender))
+        }
+        Measure::Calls => format!("{service} makes {now} calls instead of {usual}"),
+    }
+}
+
+pub(super) fn verdict(answer: &WhyAnswer) -> String {
+    let WhyAnswer { requests, baseline_requests, .. } = *answer;
+    match (answer.verdict, answer.causes.len()) {
+        (Verdict::Causes, 1) => "1 cause was found.".to_owned(),
+        (Verdict::Causes, count) => format!("{count} causes were found."),
+        (Verdict::Quiet, _) if requests.min(baseline_requests) < FEW_REQUESTS => format!(
+            "No cause was found, but only large changes show in {requests} requests and \
+             {baseline_requests} of the baseline."
+        ),
+        (Verdict::Quiet, _) => {
+            "No cause was found: requests are as they were in the baseline.".to_owned()
+        }
+        (Verdict::TooLittleData, _) if baseline_requests > 0 || requests == 0 => {
+            format!("Too little data to judge: the time range has {requests} requests.")
+        }
+        (Verdict::TooLittleData, _) => {
+            format!(
+                "Too little data to judge: {requests} requests have no baseline to compare with."
+            )
+        }
+    }
+}
+
+pub(super) fn sample(answer: &WhyAnswer) -> Option<String> {
+    let WhyAnswer { requests, requests_total, .. } = *answer;
+    (requests_total > requests).then(|| {
+        format!(
+            "a sample of {requests} of about {requests_total} requests was read, so counts and times \
+             are estimates: a shorter time range or a query such as service:NAME shows rarer faults"
+        )
+    })
+}
+
+/// Names the first errors that the baseline lacks. They are too rare for a cause.
+pub(super) fn rare_errors(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
+    let errors = |requests: &std::ops::Range<u32>| {
+        let visits = timeline.requests[requests.start as usize..requests.end as usize]
+            .iter()
+            .flat_map(|it| &it.visits);
+        visits.flat_map(|visit| {
+            let failures = visit.failures.iter().filter(|it| it.kind != FailureKind::Rejected);
+            failures.map(|failure| (visit.service, failure.statement))
+        })
+    };
+    let known: HashSet<(Name, Name)> = errors(&comparison.baseline).collect();
+    let mut new: BTreeMap<(Name, Name), (usize, u64)> = BTreeMap::new();
+    for (at, error) in errors(&comparison.judged).filter(|it| !known.contains(it)).enumerate() {
+        new.entry(error).or_insert((at, 0)).1 += 1;
+    }
+    let mut new = Vec::from_iter(new);
+    new.sort_unstable_by_key(|(_, (first, _))| *first);
+    let named = new.iter().take(RARE_ERRORS_MAX).map(|((service, statement), (_, count))| {
+        let statement = Some(timeline.names.text(*statement)).filter(|it| !it.is_empty());
+        let statement = statement.map_or("without a message".to_owned(), quoted);
+        format!("{} {statement} ({count}×)", service_name(timeline, *service))
+    });
+    let more = new.len().checked_sub(RARE_ERRORS_MAX).filter(|more| *more > 0);
+    let all: Vec<String> = named.chain(more.map(|more| format!("and {more} more"))).collect();
+    (!all.is_empty()).then(|| {
+        format!("new errors that are too rare for a cause, the earliest first: {}", all.join(", "))
+    })
+}
+
+fn service_name(timeline: &Timeline, service: Name) -> &str {
+    if service.is_some() { timeline.names.text(service) } else { "A service without a name" }
+}
+
+/// The beginning of the first line of a text, in quotes.
+fn quoted(text: &str) -> String {
+    let line = text.trim().lines().next().unwrap_or_default();
+    let cut: String = line.chars().take(QUOTED_CHARS_MAX).collect();
+    format!("\"{cut}{}\"", if cut.len() < text.trim().len() { "…" } else { "" })
+}
+
+fn percent(share: f64) -> String {
+    let digits = match 100.0 * share {
+        0.0 => 0,
+        ..0.1 => 2,
+        ..10.0 | 99.5..100.0 => 1,
+        _ => 0,
+    };
+    format!("{:.digits$} %", 100.0 * share)
+}
