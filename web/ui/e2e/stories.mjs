@@ -51,7 +51,7 @@ try {
     const { click, ...counted } = hand();
     await page.goto(base);
     const card = incident(page, "inventory")
-      .filter({ hasText: "p95" })
+      .filter({ hasText: "slow" })
       .filter({ hasText: "db.shard" });
     await card.waitFor();
     await click(card.getByRole("link", { name: "What differs?" }));

@@ -8,6 +8,8 @@ export type ServicesAnswer = Schemas["ServicesAnswer"];
 export type GraphNode = Schemas["GraphNode"];
 export type GraphEdge = Schemas["GraphEdge"];
 export type GraphAnswer = Schemas["GraphAnswer"];
+export type WhyAnswer = Schemas["WhyAnswer"];
+export type Cause = Schemas["Cause"];
 
 /** Percentiles of a large range are then off by at most 0.4 %. */
 const fast = ({ q, start, end }: Scoped) => ({ q, start, end, approximate: true });
@@ -18,4 +20,8 @@ export function services(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswe
 
 export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnswer> {
   return get("/api/v1/services/graph", fast(p), signal);
+}
+
+export function why({ q, start, end }: Scoped, signal?: AbortSignal): Promise<WhyAnswer> {
+  return get("/api/v1/why", { q, start, end }, signal);
 }

@@ -3,23 +3,24 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
-import { journeys, patterns, type ApiError, type Times } from "../api";
+import { journeys, patterns, why, type ApiError, type Times, type WhyAnswer } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
+import { narrowable } from "../query/edit";
 import { patternQuery } from "../query/pattern";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import { ErrorsCell, LatencyCell, RateCell } from "../services/cells";
 import { ServiceLink } from "../services/ServiceLink";
 import { changeOf, useServices } from "../services/useServices";
+import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { describeRange } from "../time/range";
 import { TimeCell } from "../time/TimeCell";
 import { useStoreIsEmpty } from "../welcome/useStoreIsEmpty";
-import { IncidentCard } from "./IncidentCard";
-import { findIncidents, type Findings } from "./incidents";
+import { CauseCard } from "./CauseCard";
 import "./overview.css";
 
 const Welcome = lazy(() => import("../welcome/Welcome"));
@@ -34,7 +35,7 @@ export function OverviewPage() {
     );
   return (
     <div className="min-h-0 flex-1 space-y-5 overflow-y-auto p-4">
-      <Changes />
+      <Causes />
       <div className="grid grid-cols-1 items-start gap-4 lg:grid-cols-[3fr_2fr]">
         <ServicesByChange />
         <div className="space-y-4">
@@ -46,60 +47,48 @@ export function OverviewPage() {
   );
 }
 
-function Changes() {
-  const { times, range, zone, asOf, go } = useScope();
-  const bounded = times.start !== undefined && times.end !== undefined;
-  const query = useQuery<Findings, ApiError>({
-    queryKey: ["incidents", times, asOf],
-    queryFn: ({ signal }) =>
-      findIncidents({ start: times.start ?? "", end: times.end ?? "" }, signal),
-    enabled: bounded,
+function Causes() {
+  const { times, range, zone, asOf, query: described } = useScope();
+  const records = narrowable(described);
+  const query = useQuery<WhyAnswer, ApiError>({
+    queryKey: ["why", records, times, asOf],
+    queryFn: ({ signal }) => why({ q: records, ...times }, signal),
     placeholderData: keepPreviousData,
     retry: false,
   });
-  const findings = query.data?.findings ?? [];
+  const answer = query.data;
   const when = describeRange(range, zone).replace(/^Last/, "the last");
-  if (!bounded) {
-    return (
-      <header>
-        <h1 className="text-xl font-semibold">Overview</h1>
-        <p className="text-muted">
-          To see what changed, choose a time range:{" "}
-          <button type="button" className="link" onClick={() => go({ from: "1h", to: "" })}>
-            the last hour
-          </button>
-        </p>
-      </header>
-    );
-  }
-  const title = query.isPending
-    ? `Looking for changes in ${when}…`
-    : query.isError && !query.data
-      ? "Overview"
-      : findings.length === 0
-        ? `Nothing unusual in ${when}`
-        : `${findings.length} ${findings.length === 1 ? "thing" : "things"} changed in ${when}`;
   return (
-    <section aria-label="Changes" className="space-y-3">
+    <section aria-label="Causes" className="space-y-3">
       <header className="flex flex-wrap items-baseline gap-x-4">
-        <h1 className="text-xl font-semibold tracking-tight">{title}</h1>
-        {query.data && <p className="text-sm text-muted">compared with the time before</p>}
+        <h1 className="text-xl font-semibold tracking-tight">
+          {query.isPending ? `Looking for causes in ${when}…` : titleOf(answer, when)}
+        </h1>
+        {answer?.causes.length === 0 && <p className="text-sm text-muted">{answer.summary}</p>}
       </header>
       {query.error && <Failure error={query.error} retry={() => void query.refetch()} />}
       <div className="incidents" aria-busy={query.isPending}>
         {query.isPending &&
           [0, 1, 2].map((i) => <div key={i} className="incident panel" data-kind="none" />)}
-        {query.data &&
-          findings.map((one) => (
-            <IncidentCard
-              key={`${one.incident.kind} ${one.incident.anomalies[0]?.service} ${one.from}`}
-              finding={one}
-              range={query.data.range}
-            />
-          ))}
+        {answer?.causes.map((one) => (
+          <CauseCard key={one.service} cause={one} answer={answer} />
+        ))}
       </div>
+      {answer?.notes?.map((note) => (
+        <p key={note} className="text-sm wrap-anywhere text-muted first-letter:uppercase">
+          {visibleText(note)}
+        </p>
+      ))}
     </section>
   );
+}
+
+function titleOf(answer: WhyAnswer | undefined, when: string): string {
+  if (!answer) return "Overview";
+  if (answer.verdict === "too_little_data") return `Too little data in ${when}`;
+  const count = answer.causes.length;
+  if (count === 0) return `Nothing unusual in ${when}`;
+  return `${count} ${count === 1 ? "cause" : "causes"} of trouble in ${when}`;
 }
 
 const SERVICES_SHOWN = 10;

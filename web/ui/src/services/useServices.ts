@@ -42,10 +42,10 @@ export function bucketSeconds({ start, end }: Times): number {
   return WIDTHS_S.find((width) => seconds / width <= BUCKETS) ?? 604_800;
 }
 
-export type SeriesByService = Map<string, (number | null)[]>;
+type SeriesByService = Map<string, (number | null)[]>;
 
 /** One column of `... by service every ...`, as a series for each service. */
-export function seriesByService(
+function seriesByService(
   answer: TableAnswer,
   column: string,
   { start, end }: Period,

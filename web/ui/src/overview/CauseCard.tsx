@@ -1,0 +1,139 @@
+// One cause as the server has found it: what, since when, whom it hurts, and where to go on.
+
+import { Link } from "@tanstack/react-router";
+import type { Cause, WhyAnswer } from "../api";
+import { JourneyLink } from "../components/JourneyLink";
+import { ServiceName } from "../components/Tags";
+import { Spark } from "../design/Spark";
+import { useScope } from "../scope/ScopeProvider";
+import { visibleText } from "../text/visible";
+import { clockAt, instantOfMillis } from "../time/instant";
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+
+const RECORDS_LINK: Record<Cause["kind"], string> = {
+  errors: "Failed requests",
+  slow: "Slow requests",
+  network: "Slow requests",
+  changed: "Requests",
+};
+
+/** Whole minutes read better in the address and above the page. */
+function minute(time: string, round: (minutes: number) => number): string {
+  return new Date(round(Date.parse(time) / MINUTE_MS) * MINUTE_MS).toISOString();
+}
+
+const percent = (share: number) => `${Math.round(share * 100)} %`;
+
+export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }) {
+  const { zone, search } = useScope();
+  const clock = (time: string) => {
+    const { date, time: ofDay } = clockAt(instantOfMillis(Date.parse(time)), zone);
+    const isOld = Date.parse(answer.end) - Date.parse(time) > DAY_MS / 2;
+    return `${isOld ? `${date} ` : ""}${ofDay.slice(0, 5)}`;
+  };
+  const tz = search.tz ? { tz: search.tz } : {};
+  const from = minute(cause.began, Math.floor);
+  const during = { ...tz, from, to: minute(cause.ended ?? answer.end, Math.ceil) };
+  const whole = {
+    ...tz,
+    from: minute(answer.start, Math.floor),
+    to: minute(answer.end, Math.ceil),
+  };
+  const isSlow = cause.kind === "slow" || cause.kind === "network";
+  const isEstimate = answer.requests_total > answer.requests;
+  return (
+    <article className="incident panel" data-kind={cause.kind}>
+      <h2 className="flex min-w-0 flex-wrap items-baseline gap-x-2 font-semibold">
+        <ServiceName name={cause.service} />
+        <span className={cause.kind === "errors" ? "text-error" : "text-warn"}>{cause.kind}</span>
+        <span className="text-sm font-normal text-muted tabular-nums">
+          {cause.ended
+            ? `${clock(cause.began)}–${clock(cause.ended)}`
+            : `since ${clock(cause.began)}`}
+          {` · ${isEstimate ? "about " : ""}${cause.requests.toLocaleString("en")} `}
+          {cause.requests === 1 ? "request" : "requests"}
+        </span>
+      </h2>
+      <p className="text-sm wrap-anywhere">{visibleText(cause.summary)}</p>
+      {cause.trend.some(Boolean) && (
+        <Spark
+          values={cause.trend}
+          tone={cause.kind === "errors" ? "error" : "warn"}
+          className="h-9 w-full"
+        />
+      )}
+      <Details cause={cause} />
+      <div className="mt-auto flex flex-wrap gap-2 pt-1">
+        {cause.comparison && (
+          <Link
+            to="/explore"
+            search={{ ...whole, view: "compare", ...cause.comparison }}
+            className="button button-primary"
+          >
+            What differs?
+          </Link>
+        )}
+        <Link
+          to="/explore"
+          search={{ ...during, q: cause.query, ...(isSlow ? { sort: "slowest" } : {}) }}
+          className="button"
+        >
+          {RECORDS_LINK[cause.kind]}
+        </Link>
+      </div>
+    </article>
+  );
+}
+
+function Details({ cause: { affected, fields, evidence } }: { cause: Cause }) {
+  const [first, ...others] = evidence;
+  return (
+    <dl className="incident-reason">
+      {affected.length > 0 && (
+        <div>
+          <dt>Hurts</dt>
+          <dd>{affected.map((one) => visibleText(one.service)).join(", ")}</dd>
+        </div>
+      )}
+      {fields.length > 0 && (
+        <div>
+          <dt>Goes with</dt>
+          <dd>
+            {fields.map(({ field, value, share, usual_share }) => (
+              <div key={`${field} ${value}`}>
+                <b className="font-semibold">{visibleText(`${field} ${value}`)}</b>{" "}
+                <span className="text-muted">
+                  {percent(share)} vs {percent(usual_share)}
+                </span>
+              </div>
+            ))}
+          </dd>
+        </div>
+      )}
+      {first && first.journeys.length > 0 && (
+        <div>
+          <dt>Examples</dt>
+          <dd className="flex gap-3 font-mono text-xs">
+            {first.journeys.map((id) => (
+              <JourneyLink key={id} id={id} className="link truncate py-1">
+                {visibleText(id)}
+              </JourneyLink>
+            ))}
+          </dd>
+        </div>
+      )}
+      {others.length > 0 && (
+        <div>
+          <dt>Also</dt>
+          <dd className="space-y-1">
+            {others.map(({ summary, query }) => (
+              <div key={`${summary} ${query}`}>{visibleText(summary)}</div>
+            ))}
+          </dd>
+        </div>
+      )}
+    </dl>
+  );
+}
