@@ -140,7 +140,9 @@ fn every_example_of_the_help_runs() {
         // Deleting comes last, so that the others have something to find.
         for example in examples(&command) {
             let output = run_example(&example, folder.path(), &server);
-            assert!(output.status.success(), "{command}: {example}\n{output:?}");
+            // These few records have no trouble, and `needle why` then exits with 1.
+            let code = i32::from(command == "why");
+            assert_eq!(output.status.code(), Some(code), "{command}: {example}\n{output:?}");
             count += 1;
         }
     }
