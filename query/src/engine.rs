@@ -345,6 +345,14 @@ impl QueryEngine {
         report.map_err(QueryError::Storage)
     }
 
+    /// The time of the first record of a tenant.
+    pub(crate) async fn first_time(
+        &self,
+        tenant: &Tenant,
+    ) -> Result<Option<UnixNanos>, QueryError> {
+        self.run("count", tenant, |context| Ok(context.snapshot.time_bounds().map(|it| it.0))).await
+    }
+
     /// The reasons why the store does not accept records, or none if it does.
     pub fn not_ready(&self) -> Vec<String> {
         self.store.not_ready()
@@ -436,7 +444,8 @@ impl Drop for CancelOnDrop {
     }
 }
 
-fn now() -> UnixNanos {
+/// The time of the system clock.
+pub fn now() -> UnixNanos {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     UnixNanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
 }

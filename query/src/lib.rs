@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod alerts;
 mod analysis;
 mod bulk;
 mod compare;
@@ -29,6 +30,7 @@ mod name_tests;
 mod neighbor_clocks;
 mod patterns;
 mod peer_names;
+mod plain_text;
 mod prefer_ids;
 mod query_ids;
 mod reader;
@@ -49,9 +51,11 @@ mod test_requests;
 #[cfg(test)]
 mod test_store;
 mod totals;
+mod ui_link;
 mod warnings;
 
-pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner};
+pub use alerts::*;
+pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, now};
 pub use error::QueryError;
 pub use human_duration::human_duration;
 pub use ids::{is_certain_id, without_punctuation};
@@ -66,7 +70,9 @@ pub use needle_storage::{
     ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
     NodeReport, model,
 };
+pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
 pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};
+pub use ui_link::{journey_link, page_link};

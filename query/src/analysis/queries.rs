@@ -3,7 +3,7 @@
 use needle_storage::model::{Record, SpanKind, StatusCode};
 
 use super::causes::{Finding, Measure, Name, Symptom, Timeline};
-use crate::language::{Query, quoted_text};
+use crate::language::{Query, listed, quoted_text};
 use crate::response::CauseComparison;
 use crate::stitch::STATUS_KEYS;
 
@@ -53,7 +53,7 @@ fn conditions(
     finding: &Finding,
     example: Option<&Record>,
 ) -> Option<Vec<String>> {
-    let is = |field: &str, name: Name| format!("{field}:{}", exact(timeline.names.text(name)));
+    let is = |field: &str, name: Name| format!("{field}:{}", listed(timeline.names.text(name)));
     let named = |name: Name| match timeline.names.text(name).contains("<id>") || !name.is_some() {
         true => None,
         false => Some(is("name", name)),
@@ -99,12 +99,5 @@ fn conditions_of_error(example: &Record) -> Option<Vec<String>> {
         Record::Span(_) => by_code.unwrap_or_else(|| "has:exception".to_owned()),
         Record::Log(_) => by_code?,
     };
-    Some(vec![format!("service:{}", exact(&common.service)), outcome])
-}
-
-/// A value without wildcards, in quotes if it needs them.
-fn exact(value: &str) -> String {
-    let is_plain = value.starts_with(char::is_alphanumeric)
-        && value.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
-    if is_plain { value.to_owned() } else { quoted_text(value) }
+    Some(vec![format!("service:{}", listed(&common.service)), outcome])
 }

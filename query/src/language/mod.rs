@@ -14,6 +14,7 @@ mod operators;
 mod parser;
 mod progress;
 mod query;
+mod rows;
 mod steps;
 mod token;
 mod values;
@@ -35,6 +36,7 @@ pub use fields::is_field_name;
 pub(crate) use fields::{
     NAMES, facet, has_other_meaning, is_attribute, is_on_status_of_logs, places,
 };
+pub(crate) use habits::listed;
 pub use habits::{condition_text, quoted_text, regex_text};
 pub use marks::{Mark, MarkKind};
 pub(crate) use mentions::{Mention, mentions};

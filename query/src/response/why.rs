@@ -110,7 +110,7 @@ pub enum CauseKind {
 }
 
 impl CauseKind {
-    /// Its name in the API and in the labels of alerts.
+    /// Its name in the API and in alerts.
     pub fn name(self) -> &'static str {
         match self {
             CauseKind::Slow => "slow",

@@ -337,13 +337,19 @@ impl Step {
 
     /// Whether its result for a row depends on that row alone.
     pub fn is_row_by_row(&self) -> bool {
-        let mut needs_others = self.makes_table();
+        let is_on_all = matches!(self, Step::Sort(_) | Step::Limit { .. }) || self.makes_table();
+        !is_on_all && !self.needs_other_rows()
+    }
+
+    /// Whether one of its values is a relation or a total.
+    pub fn needs_other_rows(&self) -> bool {
+        let mut needs_others = false;
         self.visit(&mut |part| {
             use Expression::{Related, SelfTime, Total};
             needs_others |= matches!(part, Part::Value(Related(_) | SelfTime | Total(_)));
             true
         });
-        !needs_others && !matches!(self, Step::Sort(_) | Step::Limit { .. })
+        needs_others
     }
 
     /// Calls `visit` with its conditions and values.

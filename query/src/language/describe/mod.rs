@@ -10,6 +10,7 @@ mod tests;
 
 pub use clauses::{Clause, Term};
 pub use complete::{Completion, Suggestion};
+pub(super) use outcome::roles;
 pub use outcome::{ColumnRole, Outcome, ResultKind};
 
 use std::collections::HashMap;

@@ -87,7 +87,7 @@ fn depends_on_selection(step: &Step) -> bool {
 }
 
 /// The roles of the columns after these steps, of which the first makes a table.
-fn roles(steps: &[Step]) -> Vec<ColumnRole> {
+pub(in crate::language) fn roles(steps: &[Step]) -> Vec<ColumnRole> {
     let mut columns: Vec<(&str, ColumnRole)> = Vec::new();
     for step in steps {
         let kept = |output: &Output| match &output.value {

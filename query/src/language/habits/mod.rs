@@ -17,6 +17,7 @@ use super::error::LanguageError;
 use super::token::SearchText;
 pub(super) use scan::{Item, Kind, items};
 pub(super) use translation::Translation;
+pub(crate) use writing::listed;
 pub use writing::{condition_text, quoted_text, regex_text};
 
 /// Translates a query. One in needle's own syntax stays as it is.

@@ -29,8 +29,8 @@ pub fn condition_text(field: &str, value: &str) -> String {
     }
 }
 
-/// An exact value for a list, in quotes if it needs them.
-pub(super) fn listed(value: &str) -> String {
+/// A value without wildcards, in quotes if it needs them.
+pub(crate) fn listed(value: &str) -> String {
     let is_plain = value.starts_with(char::is_alphanumeric)
         && value.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c))
         && !["and", "or", "not"].contains(&value.to_ascii_lowercase().as_str());

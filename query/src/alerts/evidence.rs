@@ -1,0 +1,138 @@
+//! Adds sample lines and the cause to findings. An alert is sent without them if they fail.
+
+use std::cmp::Reverse;
+use std::time::{Duration, Instant};
+
+use needle_storage::model::{Record, UnixNanos};
+
+use super::evaluate::{causes, within};
+use super::findings::{Evaluation, Finding, range_of};
+use super::rule::Rule;
+use super::state::{Alert, AlertCause, AlertEvidence, AlertPage};
+use crate::engine::QueryEngine;
+use crate::language::Query;
+use crate::plain_text::{journey_id, one_line, record_line, record_message};
+use crate::response::{Cause, CauseField, SearchRequest};
+
+/// The evidence holds up an alert for at most this long.
+const WAIT_MAX: Duration = Duration::from_secs(20);
+const SAMPLES: usize = 3;
+/// The samples are chosen among so many of the newest records.
+const CANDIDATES: usize = 100;
+const SAMPLE_BYTES_MAX: usize = 500;
+const CAUSE_BYTES_MAX: usize = 1000;
+const MINUTE_NS: i64 = 60_000_000_000;
+/// A shorter time range has too few requests for a cause.
+const CAUSE_RANGE_MIN_NS: u64 = 5 * MINUTE_NS as u64;
+/// A threshold may be crossed before there is enough evidence for a cause. So the search is
+/// repeated at growing intervals, until the alert is this old.
+const CAUSE_SEARCH_NS: i64 = 15 * MINUTE_NS;
+
+pub(super) async fn add(
+    engine: &QueryEngine,
+    rule: &Rule,
+    alerts: &[Alert],
+    evaluation: &mut Evaluation,
+    timeout: Duration,
+) {
+    let (time, deadline) = (evaluation.time, Instant::now() + timeout.min(WAIT_MAX));
+    let left = || deadline.saturating_duration_since(Instant::now());
+    let mut found = Vec::new();
+    for finding in evaluation.findings.iter_mut().filter(|it| is_due(it, alerts, time)) {
+        // The next evaluation goes on with the others.
+        if left().is_zero() {
+            break;
+        }
+        let samples = samples(engine, rule, finding, time, left()).await;
+        found.push((finding, samples));
+    }
+    let mut all_causes = Vec::new();
+    if !found.is_empty() && !rule.text.why {
+        // The rule's query selects the victims, and would hide the healthy requests.
+        let range = range_of(rule, time, CAUSE_RANGE_MIN_NS);
+        let answer = causes(engine, rule, Query::default(), range, left()).await;
+        all_causes = answer.map(|answer| answer.causes).unwrap_or_default();
+    }
+    for (finding, samples) in found {
+        let cause = finding.cause.as_ref().or_else(|| cause_of(finding, &samples, &all_causes));
+        let example = cause.and_then(|cause| cause.evidence.first()?.journeys.first().cloned());
+        finding.evidence = Some(AlertEvidence {
+            time,
+            journey: samples.iter().find_map(journey_id).or(example),
+            samples: samples.iter().map(|record| record_line(record, SAMPLE_BYTES_MAX)).collect(),
+            cause: cause.map(in_short),
+        });
+    }
+}
+
+fn is_due(finding: &Finding, alerts: &[Alert], time: UnixNanos) -> bool {
+    let alert = alerts.iter().find(|alert| alert.labels == finding.labels);
+    let age_ns = alert.map_or(0, |alert| time.since(alert.since).max(0));
+    if finding.page == AlertPage::Rules || (age_ns as u64) < finding.for_ns {
+        return false;
+    }
+    let Some((fired, evidence)) = alert.and_then(|it| it.fired.zip(it.evidence.as_ref())) else {
+        return true;
+    };
+    // The cause of a rule with `why` costs nothing more.
+    let is_wanted = finding.cause.is_some()
+        || (evidence.cause.is_none() && time.since(fired) <= CAUSE_SEARCH_NS);
+    is_wanted && time.since(evidence.time) >= evidence.time.since(fired).max(MINUTE_NS)
+}
+
+/// Errors come first, then slow spans, then the newest. Different messages come before repeats.
+async fn samples(
+    engine: &QueryEngine,
+    rule: &Rule,
+    finding: &Finding,
+    time: UnixNanos,
+    timeout: Duration,
+) -> Vec<Record> {
+    let Some(Ok(query)) = finding.records.as_deref().map(Query::parse) else { return Vec::new() };
+    let window = rule.window_at(time);
+    let (start, end) = (Some(window.start), Some(window.end));
+    let request = SearchRequest { query, start, end, limit: CANDIDATES, ..Default::default() };
+    let answer =
+        within(timeout, engine.with_timeout(timeout).search(&rule.id.tenant, request)).await;
+    let mut records = answer.map(|answer| answer.records).unwrap_or_default();
+    records.sort_by_key(|record| match record {
+        Record::Span(span) => Reverse((record.is_error(), span.duration_ns)),
+        Record::Log(_) => Reverse((record.is_error(), i64::MAX * i64::from(record.is_error()))),
+    });
+    let mut seen = std::collections::HashSet::new();
+    let (first, repeated): (Vec<_>, Vec<_>) = records.into_iter().partition(|record| {
+        seen.insert(record_message(record).replace(|it: char| it.is_ascii_digit(), ""))
+    });
+    let has_error = first.first().is_some_and(Record::is_error);
+    let all = first.into_iter().chain(repeated);
+    all.filter(|record| record.is_error() || !has_error).take(SAMPLES).collect()
+}
+
+/// The cause that is in a service of the finding, or else the first that hurts one.
+fn cause_of<'c>(finding: &Finding, samples: &[Record], causes: &'c [Cause]) -> Option<&'c Cause> {
+    let is_its = |service: &String| {
+        finding.labels.get("service") == Some(service)
+            || samples.iter().any(|record| record.common().service == *service)
+    };
+    let hurts = |cause: &&Cause| cause.affected.iter().any(|victim| is_its(&victim.service));
+    causes.iter().find(|cause| is_its(&cause.service)).or_else(|| causes.iter().find(hurts))
+}
+
+fn in_short(cause: &Cause) -> AlertCause {
+    let mut summary = cause.summary.clone();
+    let fields =
+        cause.fields.iter().map(|CauseField { field, value, .. }| format!("{field}={value}"));
+    let victims = cause.affected.iter().map(|victim| victim.service.clone());
+    for (words, list) in [("It goes with", fields.collect()), ("It hurts", Vec::from_iter(victims))]
+    {
+        if !list.is_empty() {
+            summary += &format!(" {words} {}.", list.join(", "));
+        }
+    }
+    AlertCause {
+        service: one_line(&cause.service, CAUSE_BYTES_MAX),
+        kind: cause.kind.name().to_owned(),
+        summary: one_line(&summary, CAUSE_BYTES_MAX),
+        began: cause.began,
+    }
+}

@@ -1,0 +1,235 @@
+//! Starts and ends the alerts of a rule. The state is also the stored document, so a new field
+//! needs a default.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use needle_storage::model::UnixNanos;
+use serde::{Deserialize, Serialize};
+
+use super::findings::{Evaluation, Finding, fingerprint};
+use super::rule::{Labels, Rule, RuleId, RuleSource, RuleText};
+use crate::ui_link::page_link;
+
+/// The ended alerts that a rule keeps, beside those that a receiver still lacks.
+const HISTORY_MAX: usize = 200;
+/// With those.
+const UNSENT_HISTORY_MAX: usize = 2000;
+/// The end of an alert is offered to a receiver for so long.
+const UNSENT_MAX_NS: i64 = 24 * 3_600_000_000_000;
+
+/// What is known of a rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuleState {
+    /// Its tenant and name.
+    pub id: RuleId,
+    /// The rule as it was last evaluated.
+    pub rule: RuleText,
+    /// Where it is defined.
+    pub source: RuleSource,
+    /// The rule no longer exists. The state stays until its receivers know that its alerts ended.
+    pub is_removed: bool,
+    /// The time of the last evaluation.
+    pub evaluated: Option<UnixNanos>,
+    /// Why that has failed.
+    pub problem: Option<String>,
+    /// Remarks on its query, for example that no record has one of its fields.
+    pub notes: Vec<String>,
+    /// The pending and the firing alerts.
+    pub alerts: Vec<Alert>,
+    /// The alerts that have fired and ended, the oldest first.
+    pub history: Vec<Alert>,
+    /// For each receiver whose last delivery has failed, the reason.
+    pub delivery_errors: BTreeMap<String, String>,
+}
+
+/// The findings with the same labels in successive evaluations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alert {
+    /// What it is about.
+    pub labels: Labels,
+    /// The last finding in words.
+    pub summary: String,
+    /// The computed columns of the last finding.
+    pub values: Labels,
+    /// The time of the first evaluation with the finding.
+    pub since: UnixNanos,
+    /// The time from which it fires. Until then it is pending.
+    pub fired: Option<UnixNanos>,
+    /// The time of the first complete evaluation without the finding.
+    pub ended: Option<UnixNanos>,
+    /// Sample lines and the cause.
+    pub evidence: Option<AlertEvidence>,
+    /// The receivers that do not know yet that it fires, or that it has ended.
+    pub unsent: BTreeSet<String>,
+    pub(super) page: AlertPage,
+    /// The start of the first window.
+    page_start: UnixNanos,
+}
+
+/// The page of the UI that shows an alert, with its query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum AlertPage {
+    Records(String),
+    Table(String),
+    Causes(String),
+    Rules,
+}
+
+/// What an alert carries beside its numbers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertEvidence {
+    /// When it was collected.
+    pub time: UnixNanos,
+    /// Some records, one line each. They are removed when all receivers know of the end.
+    pub samples: Vec<String>,
+    /// An id that opens the journey of an example.
+    pub journey: Option<String>,
+    /// Where the trouble began.
+    pub cause: Option<AlertCause>,
+}
+
+/// A cause in short.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertCause {
+    /// The service in which the trouble began.
+    pub service: String,
+    /// `slow`, `network`, `errors` or `changed`.
+    pub kind: String,
+    /// What has happened, to whom, and with which fields.
+    pub summary: String,
+    /// The time of the first hurt request.
+    pub began: UnixNanos,
+}
+
+impl Alert {
+    /// Whether it has fired and not ended.
+    pub fn is_firing(&self) -> bool {
+        self.fired.is_some() && self.ended.is_none()
+    }
+
+    /// Identifies its labels: 16 hex digits.
+    pub fn fingerprint(&self) -> String {
+        format!("{:016x}", fingerprint(&self.labels))
+    }
+
+    /// Its page, relative to the server.
+    pub fn link(&self) -> String {
+        let (page, query) = match &self.page {
+            AlertPage::Records(query) => ("/explore?view=records", query),
+            AlertPage::Table(query) => ("/explore", query),
+            AlertPage::Causes(query) => ("/overview", query),
+            AlertPage::Rules => return "/alerts".to_owned(),
+        };
+        page_link(page, query, Some(self.page_start), self.ended)
+    }
+
+    fn pending(rule: &Rule, finding: &Finding, time: UnixNanos) -> Alert {
+        Alert {
+            labels: finding.labels.clone(),
+            summary: String::new(),
+            values: Labels::new(),
+            since: time,
+            fired: None,
+            ended: None,
+            evidence: None,
+            unsent: BTreeSet::new(),
+            page: finding.page.clone(),
+            page_start: rule.window_at(time).start,
+        }
+    }
+}
+
+impl RuleState {
+    /// The state of a rule that was never evaluated.
+    pub fn new(rule: &Rule) -> RuleState {
+        RuleState {
+            id: rule.id.clone(),
+            rule: rule.text.clone(),
+            source: rule.source,
+            is_removed: false,
+            evaluated: None,
+            problem: None,
+            notes: Vec::new(),
+            alerts: Vec::new(),
+            history: Vec::new(),
+            delivery_errors: BTreeMap::new(),
+        }
+    }
+
+    /// Applies an evaluation. `receivers` are to learn of each alert that starts to fire or ends.
+    pub fn advance(&mut self, rule: &Rule, evaluation: Evaluation, receivers: &BTreeSet<String>) {
+        let Evaluation { time, findings, problem, notes } = evaluation;
+        let mut earlier: BTreeMap<Labels, Alert> =
+            self.alerts.drain(..).map(|alert| (alert.labels.clone(), alert)).collect();
+        for finding in findings {
+            let known = earlier.remove(&finding.labels);
+            let mut alert = known.unwrap_or_else(|| Alert::pending(rule, &finding, time));
+            if alert.fired.is_none() && time.0.saturating_sub(alert.since.0) >= finding.for_ns {
+                (alert.fired, alert.unsent) = (Some(time), receivers.clone());
+            }
+            (alert.summary, alert.values, alert.page) =
+                (finding.summary, finding.values, finding.page);
+            alert.evidence = finding.evidence.or(alert.evidence);
+            self.alerts.push(alert);
+        }
+        match problem {
+            Some(_) => self.alerts.extend(earlier.into_values()),
+            None => self.end(earlier.into_values(), time, receivers),
+        }
+        (self.rule, self.source, self.is_removed) = (rule.text.clone(), rule.source, false);
+        (self.evaluated, self.problem, self.notes) = (Some(time), problem, notes);
+    }
+
+    /// Ends all alerts, because the rule no longer exists.
+    pub fn remove(&mut self, time: UnixNanos, receivers: &BTreeSet<String>) {
+        let alerts = std::mem::take(&mut self.alerts);
+        self.end(alerts.into_iter(), time, receivers);
+        self.is_removed = true;
+    }
+
+    /// Drops what no receiver waits for: old alerts, and the sample lines of ended ones.
+    pub fn trim(&mut self, time: UnixNanos, receivers: &BTreeSet<String>) {
+        self.delivery_errors.retain(|name, _| receivers.contains(name));
+        for alert in self.alerts.iter_mut().chain(&mut self.history) {
+            let is_old = alert.ended.is_some_and(|ended| time.since(ended) > UNSENT_MAX_NS);
+            alert.unsent.retain(|name| !is_old && receivers.contains(name));
+        }
+        for alert in self.history.iter_mut().filter(|alert| alert.unsent.is_empty()) {
+            alert.evidence.iter_mut().for_each(|evidence| evidence.samples.clear());
+        }
+        let mut newer = self.history.len();
+        self.history.retain(|alert| {
+            newer -= 1;
+            newer < if alert.unsent.is_empty() { HISTORY_MAX } else { UNSENT_HISTORY_MAX }
+        });
+    }
+
+    /// Notes that a receiver has got these alerts, unless they have changed meanwhile.
+    pub fn delivered(&mut self, receiver: &str, sent: &[Alert]) {
+        let sent: BTreeSet<_> = sent.iter().map(|it| (&it.labels, it.fired, it.ended)).collect();
+        for alert in self.alerts.iter_mut().chain(&mut self.history) {
+            if sent.contains(&(&alert.labels, alert.fired, alert.ended)) {
+                alert.unsent.remove(receiver);
+            }
+        }
+        self.delivery_errors.remove(receiver);
+    }
+
+    /// The alerts whose start or end a receiver lacks, in the order in which it should get them.
+    pub fn unsent<'a>(&'a self, receiver: &'a str) -> impl Iterator<Item = &'a Alert> {
+        self.history.iter().chain(&self.alerts).filter(move |alert| alert.unsent.contains(receiver))
+    }
+
+    fn end(
+        &mut self,
+        alerts: impl Iterator<Item = Alert>,
+        time: UnixNanos,
+        receivers: &BTreeSet<String>,
+    ) {
+        // The clock may have been set back, and no alert ends before it starts.
+        self.history.extend(alerts.filter_map(|alert| {
+            Some(Alert { ended: Some(time.max(alert.fired?)), unsent: receivers.clone(), ..alert })
+        }));
+    }
+}

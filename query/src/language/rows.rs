@@ -1,0 +1,112 @@
+//! Derives other queries from one that makes a table: for the records of a row, and for the same
+//! table in many windows of time.
+
+use needle_sql::steps::{Aggregation, Expression, Step};
+
+use super::describe::{ColumnRole, roles};
+use super::habits::{listed, quoted_text};
+use super::is_field_name;
+use super::query::Query;
+
+impl Query {
+    /// What each column of the table is.
+    pub(crate) fn column_roles(&self) -> Vec<ColumnRole> {
+        roles(self.table_steps())
+    }
+
+    /// The text of the query for the records before the table.
+    pub(crate) fn records_text(&self) -> &str {
+        self.translated_text()[..self.records_end()].trim()
+    }
+
+    /// The text of the query for the records of the row with these groups, by their column. `None`
+    /// if no condition can select them, for example because a function computes a group.
+    pub(crate) fn records_of_row(&self, groups: &[(&str, Option<&str>)]) -> Option<String> {
+        let outputs = match self.table_steps().first()? {
+            Step::Aggregate(aggregation) => aggregation.groups.as_slice(),
+            Step::Fields(outputs) => outputs,
+            Step::Journeys(_) => {
+                let (_, id) = groups.iter().find(|(name, _)| *name == "id")?;
+                return Some(format!("id:{}", quoted_text((*id)?)));
+            }
+            _ => return None,
+        };
+        let condition = |(column, value): &(&str, Option<&str>)| {
+            let field = match &outputs.iter().find(|output| output.name == *column)?.value {
+                Expression::Stored(field) => field.name.as_str(),
+                Expression::Call(..) if self.set_names().is_some() => return None,
+                _ if self.set_names().is_none_or(|set| set.contains(column)) => column,
+                _ => return None,
+            };
+            is_field_name(field).then(|| match value {
+                Some(value) => format!("{field}:{}", listed(value)),
+                None => format!("NOT {field}:*"),
+            })
+        };
+        let conditions: Vec<String> = groups.iter().map(condition).collect::<Option<_>>()?;
+        let records = Query::parse(self.records_text()).ok()?;
+        Some(match records.has_steps() && !conditions.is_empty() {
+            true => format!("{} | where {}", self.records_text(), conditions.join(" ")),
+            false => records.text_with(&conditions),
+        })
+    }
+
+    /// The query with a first column `time`, whose rows for one bucket are the table of this query
+    /// for the `window_ns` up to the end of that bucket. `None` if the steps do not allow that.
+    pub(crate) fn in_windows(&self, every_ns: u64, window_ns: u64) -> Option<Query> {
+        let (Step::Aggregate(aggregation), later) = self.table_steps().split_first()? else {
+            return None;
+        };
+        let earlier = &self.steps[..self.steps.len() - later.len() - 1];
+        let Aggregation { buckets: None, groups, .. } = aggregation.as_ref() else { return None };
+        let keeps_buckets = |step: &Step| step.is_row_by_row() || matches!(step, Step::Sort(_));
+        let is_possible = earlier.iter().all(Step::is_row_by_row)
+            && later.iter().all(keeps_buckets)
+            && !self.table_steps()[0].needs_other_rows()
+            && !self.asks_for_requests()
+            && window_ns.is_multiple_of(every_ns);
+        if !is_possible {
+            return None;
+        }
+        // A `|` may also stand in quotes. Then the text before it is no query.
+        let (text, table_at) = (self.translated_text(), self.table_at?);
+        let pipes = text.match_indices('|').map(|(at, _)| at).filter(|at| *at > table_at);
+        let end = pipes.chain([text.len()]).find(|end| Query::parse(&text[..*end]).is_ok())?;
+        // Without groups, a window without records has a row, too.
+        let fill = if groups.is_empty() { " fill" } else { "" };
+        let (before, after) = text.split_at(end);
+        Query::parse(&format!("{before} every {every_ns}ns over {window_ns}ns{fill} {after}")).ok()
+    }
+
+    fn table_steps(&self) -> &[Step] {
+        &self.steps[self.steps.iter().position(Step::makes_table).unwrap_or(self.steps.len())..]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_records_of_a_row_have_its_groups() {
+        let service = [("service", Some("web"))];
+        for (query, groups, expected) in [
+            ("a OR b | count() by service", &service[..], Some("(a OR b) service:web")),
+            ("| count() by service | where count>3", &service, Some("service:web")),
+            ("a | count() by host as service", &service, Some("a host:web")),
+            ("a | count() by pod", &[("pod", None)], Some("a NOT pod:*")),
+            ("a | count() by pod", &[("pod", Some("x* or"))], Some("a pod:\"x* or\"")),
+            ("a | count()", &[], Some("a")),
+            (
+                "a | parse 'of <table> ' | count() by table",
+                &[("table", Some("t"))],
+                Some("a | parse 'of <table> ' | where table:t"),
+            ),
+            ("a | count() by lower(host) as service", &service, None),
+            ("a | journeys", &[("id", Some("r-1")), ("root", None)], Some("id:\"r-1\"")),
+        ] {
+            let text = Query::parse(query).unwrap().records_of_row(groups);
+            assert_eq!(text.as_deref(), expected, "{query}");
+        }
+    }
+}
