@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use needle_query::QueryError;
+use needle_query::{AlertStoreError, QueryError};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -70,7 +70,10 @@ pub(crate) enum ApiError {
     NoTenant,
     /// A search was not saved.
     #[error(transparent)]
-    Save(SaveError),
+    Save(#[from] SaveError),
+    /// A rule is invalid, or rules and alerts are not available.
+    #[error(transparent)]
+    Alerts(#[from] AlertStoreError),
     /// The query took too long.
     #[error(
         "timed out after {} ms: use a shorter time range or a more specific query, or a longer \
@@ -124,6 +127,7 @@ impl ApiError {
             | ApiError::QueryString(_)
             | ApiError::Path(_)
             | ApiError::Body(_)
+            | ApiError::Alerts(AlertStoreError::Refused(_))
             | ApiError::Save(SaveError::Unusable(_)) => (StatusCode::BAD_REQUEST, "bad_parameter"),
             ApiError::Query(QueryError::TooLarge(_)) => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
@@ -134,6 +138,7 @@ impl ApiError {
             }
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
             ApiError::Query(_)
+            | ApiError::Alerts(AlertStoreError::Storage(_))
             | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }

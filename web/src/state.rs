@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use needle_query::{Query, QueryEngine, QueryError};
+use needle_query::{AlertStore, Query, QueryEngine, QueryError};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +22,10 @@ pub struct Web {
     pub(super) shared: Arc<ApiState>,
     pub(super) metrics: WebMetrics,
     saved: SavedSearches,
+    alerts: AlertStore,
+    /// The names of those who get alerts.
+    receivers: Arc<[String]>,
+    external_url: Arc<str>,
     status: StatusSource,
     pub(super) has_queries: bool,
     /// Why the program refuses all requests, if it does.
@@ -55,6 +59,9 @@ impl Web {
             shared: Arc::new(shared),
             metrics: WebMetrics::default(),
             saved: SavedSearches::default(),
+            alerts: AlertStore::default(),
+            receivers: Arc::default(),
+            external_url: Arc::default(),
             status,
             has_queries: true,
             refusal: Arc::new(|| None),
@@ -87,6 +94,18 @@ impl Web {
         Web { saved, ..self }
     }
 
+    /// Keeps rules there, and reads their alerts. `receivers` names those who get them.
+    #[must_use]
+    pub fn with_alerts(self, alerts: AlertStore, receivers: Vec<String>) -> Web {
+        Web { alerts, receivers: receivers.into(), ..self }
+    }
+
+    /// Begins the links for assistants with this address, which has no `/` at its end.
+    #[must_use]
+    pub fn with_external_url(self, url: &str) -> Web {
+        Web { external_url: url.into(), ..self }
+    }
+
     /// Answers `GET /api/v1/status` from `status`.
     #[must_use]
     pub fn with_status(self, status: StatusSource) -> Web {
@@ -116,6 +135,18 @@ impl Web {
 
     pub(crate) fn saved(&self) -> &SavedSearches {
         &self.saved
+    }
+
+    pub(crate) fn alerts(&self) -> &AlertStore {
+        &self.alerts
+    }
+
+    pub(crate) fn receivers(&self) -> &[String] {
+        &self.receivers
+    }
+
+    pub(crate) fn external_url(&self) -> &str {
+        &self.external_url
     }
 
     pub(crate) fn status(&self) -> ServerStatus {

@@ -1,11 +1,12 @@
-//! Contains the versions of the API, and its description.
+//! Contains the versions of the API, the tools for assistants, and their description.
 
+mod mcp;
 pub(crate) mod v1;
 
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::{Modify, OpenApi};
 
-use crate::access::{Routes, TOKEN};
+use crate::access::{Access, Routes, TOKEN};
 use crate::monitoring;
 
 /// The description of the API as OpenAPI 3.1. `GET /api/openapi.json` returns the same bytes, and
@@ -25,7 +26,8 @@ pub fn record_json(record: needle_query::model::Record) -> String {
 
 /// All documented routes.
 pub(crate) fn routes() -> Routes {
-    monitoring::routes(v1::routes(Routes::new(Description::openapi())))
+    let routes = v1::routes(Routes::new(Description::openapi()));
+    monitoring::routes(routes.route(Access::Read, utoipa_axum::routes!(mcp::mcp)))
 }
 
 /// The routes of a process that answers no queries.
@@ -65,6 +67,8 @@ impl Modify for Tokens {
         (name = "fields", description = "Fields and their values"),
         (name = "journeys", description = "All records of a request as a tree"),
         (name = "services", description = "Services"),
+        (name = "alerts", description = "Alerts and their rules"),
+        (name = "assistants", description = "Model Context Protocol"),
         (name = "import", description = "Import of records"),
         (name = "session", description = "Sessions of browsers"),
         (name = "operation", description = "Operation of the server")
@@ -91,7 +95,7 @@ mod tests {
         }
         #[utoipa::path(get, path = "/other", responses((status = 200, body = Session)))]
         async fn other() {}
-        routes().route(crate::Access::Read, utoipa_axum::routes!(other));
+        routes().route(Access::Read, utoipa_axum::routes!(other));
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub(crate) async fn flush(
 /// Rejects requests that another website sends through a browser. Any page in a browser on this
 /// machine can send a plain POST request here. Browsers add the origin of such a request (Fetch
 /// Metadata, `Sec-Fetch-Site`), while other programs do not send this header.
-pub(super) fn refuse_cross_site(headers: &HeaderMap) -> Result<(), ApiError> {
+pub(crate) fn refuse_cross_site(headers: &HeaderMap) -> Result<(), ApiError> {
     match headers.get("sec-fetch-site").map(|site| site.as_bytes()) {
         None | Some(b"same-origin" | b"none") => Ok(()),
         Some(_) => Err(ApiError::CrossSite),

@@ -2,23 +2,25 @@
 //! plain structs, which are converted to JSON here.
 
 mod aggregate;
+mod alert_rules;
+mod alerts;
 mod cluster;
 mod compare;
 mod completeness;
 mod delete;
 mod describe;
 mod fields;
-mod flush;
+pub(crate) mod flush;
 mod histogram;
 mod ids;
 mod journey;
 mod journeys;
 mod latency;
 mod logs;
-mod parameters;
+pub(crate) mod parameters;
 mod patterns;
 pub(crate) mod record;
-mod response;
+pub(crate) mod response;
 mod saved;
 mod search;
 mod services;
@@ -28,7 +30,7 @@ mod sql;
 mod status;
 mod table;
 mod tail;
-mod time;
+pub(crate) mod time;
 mod time_spent;
 mod value;
 mod why;
@@ -65,6 +67,11 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(cluster::cluster))
         .route(Read, routes!(saved::list))
         .route(Read, routes!(saved::save, saved::remove))
+        .route(Read, routes!(alerts::alerts))
+        .route(Read, routes!(alerts::history))
+        .route(Read, routes!(alert_rules::list))
+        .route(Read, routes!(alert_rules::preview))
+        .route(Admin, routes!(alert_rules::save, alert_rules::remove))
         .route(Admin, routes!(delete::delete))
         .route(Admin, routes!(flush::flush))
         .describe(routes!(logs::import_logs))

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::flush::refuse_cross_site;
 use super::parameters::CurrentTenant;
-use super::response;
+use super::response::{self, blocking};
 use crate::error::{ApiError, ErrorBody};
 use crate::saved::{self, SaveError};
 use crate::state::Web;
@@ -134,14 +134,4 @@ pub(crate) async fn remove(
     let saved = web.saved().clone();
     let deleted = blocking(move || saved.remove(&tenant, &name)).await?;
     Ok(response::json(move || RemovedSearch { deleted }).await)
-}
-
-/// Reads or writes the file where it holds up no other request.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, SaveError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let done = tokio::task::spawn_blocking(work)
-        .await
-        .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-    done.map_err(ApiError::Save)
 }

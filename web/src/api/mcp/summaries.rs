@@ -1,0 +1,153 @@
+//! Answers the tools that summarise many records: causes, services, fields and differences.
+
+use std::cmp::Reverse;
+
+use needle_query::{
+    Cause, CompareRequest, FieldValuesRequest, FieldsRequest, ServicesRequest, WhyRequest,
+    human_duration, time_text,
+};
+
+use super::arguments::Call;
+use super::text::Text;
+use crate::error::ApiError;
+
+const LISTED_DEFAULT: usize = 100;
+
+pub(super) async fn why(call: Call) -> Result<String, ApiError> {
+    let request = WhyRequest {
+        query: call.query.clone(),
+        start: call.start,
+        end: call.end,
+        baseline_start: call.time("baseline_since")?,
+        baseline_end: call.time("baseline_until")?,
+    };
+    let answer = call.web.within(None, call.engine().why(&call.tenant, request)).await?;
+    let (mut text, limit) = (call.answer("/overview"), call.limit.unwrap_or(LISTED_DEFAULT));
+    text.line(&answer.summary);
+    answer.causes.iter().take(limit).for_each(|cause| write_cause(&mut text, cause));
+    text.limited(limit, answer.causes.len(), "causes");
+    Ok(text.finish(&answer.notes, &answer.completeness))
+}
+
+fn write_cause(text: &mut Text, cause: &Cause) {
+    let ended =
+        cause.ended.map_or_else(|| "goes on".to_owned(), |it| format!("ended {}", time_text(it)));
+    text.line("");
+    text.line(&format!(
+        "cause: {} ({}), began {}, {ended}, {} hurt requests",
+        cause.service,
+        cause.kind.name(),
+        time_text(cause.began),
+        cause.requests
+    ));
+    if !cause.affected.is_empty() {
+        let victims = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));
+        text.line(&format!("  hurts: {}", victims.join(", ")));
+    }
+    for field in &cause.fields {
+        let (share, usual) = (percent(field.share), percent(field.usual_share));
+        text.line(&format!(
+            "  goes with: {}={} in {share}, in others {usual}",
+            field.field, field.value
+        ));
+    }
+    for evidence in &cause.evidence {
+        text.line(&format!("  evidence: {}", evidence.summary));
+        text.line(&format!("    query: {}", evidence.query));
+        if !evidence.journeys.is_empty() {
+            text.line(&format!("    journeys: {}", evidence.journeys.join(" ")));
+        }
+    }
+}
+
+pub(super) async fn services(call: Call) -> Result<String, ApiError> {
+    let (query, start, end) = (call.query.clone(), call.start, call.end);
+    let request = ServicesRequest { query, start, end, approximate: true };
+    let mut answer = call.web.within(None, call.engine().services(&call.tenant, request)).await?;
+    answer.services.sort_by_key(|service| Reverse(service.errors));
+    let (mut text, limit) = (call.answer("/services"), call.limit.unwrap_or(LISTED_DEFAULT));
+    text.line(&format!("{} services", answer.services.len()));
+    text.row([
+        "service", "requests", "failed", "p50", "p95", "p99", "spans", "logs", "errors", "last",
+    ]);
+    for service in answer.services.iter().take(limit) {
+        let (requests, times) = (&service.requests, service.requests.percentiles);
+        let counted = [requests.count, requests.failed]
+            .map(|count| requests.source.map(|_| count.to_string()).unwrap_or_default());
+        let durations = [times.p50_ns, times.p95_ns, times.p99_ns];
+        let cells = [service.name.clone()].into_iter().chain(counted);
+        let cells = cells.chain(durations.map(|it| it.map(human_duration).unwrap_or_default()));
+        let cells =
+            cells.chain([service.spans, service.logs, service.errors].map(|it| it.to_string()));
+        text.row(cells.chain([time_text(service.last_seen)]));
+    }
+    text.limited(limit, answer.services.len(), "services");
+    Ok(text.finish(&answer.notes, &answer.completeness))
+}
+
+pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
+    let of = FieldsRequest { query: call.query.clone(), start: call.start, end: call.end };
+    let (mut text, limit) = (call.answer("/explore"), call.limit.unwrap_or(LISTED_DEFAULT));
+    let (engine, tenant) = (call.engine(), &call.tenant);
+    if let Some(name) = call.text("field").map(str::to_owned) {
+        text.row([name.as_str(), "records"]);
+        let request = FieldValuesRequest { name, of, prefix: String::new(), limit: Some(limit) };
+        let answer = call.web.within(None, engine.field_values(tenant, request)).await?;
+        answer.values.iter().for_each(|(value, count)| text.row([value, &count.to_string()]));
+        text.remark(&format!("{} records lack the field", answer.without));
+        if answer.other > 0 {
+            text.remark(&format!("truncated: {} records have other values", answer.other));
+        }
+        if !answer.exact {
+            text.remark("there are too many values to be sure that these are the most frequent");
+        }
+        return Ok(text.finish(&answer.notes, &answer.completeness));
+    }
+    let answer = call.web.within(None, engine.fields(tenant, of)).await?;
+    text.row(["field", "records", "types"]);
+    for field in answer.fields.iter().take(limit) {
+        let types = Vec::from_iter(field.types.iter().map(|(name, _)| *name)).join(", ");
+        text.row([&field.name, &field.count.to_string(), &types]);
+    }
+    text.limited(limit, answer.fields.len(), "fields");
+    if answer.more {
+        text.remark("truncated: the records have too many different fields");
+    }
+    Ok(text.finish(&answer.notes, &answer.completeness))
+}
+
+pub(super) async fn compare(call: Call) -> Result<String, ApiError> {
+    let baseline = match call.text("baseline") {
+        Some(text) => Some(call.web.parse("compare", Some(text)).await?),
+        None => None,
+    };
+    let (query, start, end, limit) = (call.query.clone(), call.start, call.end, call.limit);
+    let request = CompareRequest { query, baseline, start, end, limit };
+    let answer = call.web.within(None, call.engine().compare(&call.tenant, request)).await?;
+    let mut text = call.answer("/explore?view=compare");
+    let (selected, others) = (answer.selected_total, answer.baseline_total);
+    text.line(&format!("{selected} matching records against {others} others"));
+    text.row(["field", "value", "share of matching", "share of others"]);
+    let share =
+        |part: u64, all: u64| format!("{} ({part})", percent(part as f64 / all.max(1) as f64));
+    for field in &answer.fields {
+        for value in &field.values {
+            text.row([
+                field.field.clone(),
+                value.value.clone().unwrap_or_else(|| "(absent)".to_owned()),
+                share(value.selected, value.selected_total),
+                share(value.baseline, value.baseline_total),
+            ]);
+        }
+    }
+    text.limited(answer.fields.len(), answer.total, "fields");
+    if !answer.skipped.is_empty() {
+        let names = Vec::from_iter(answer.skipped.iter().map(|it| it.field.as_str()));
+        text.remark(&format!("not compared: {}", names.join(", ")));
+    }
+    Ok(text.finish(&answer.notes, &answer.completeness))
+}
+
+fn percent(share: f64) -> String {
+    format!("{:.1} %", share * 100.0)
+}

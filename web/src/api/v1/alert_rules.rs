@@ -1,0 +1,291 @@
+//! Implements `/api/v1/alerts/rules` and `POST /api/v1/alerts/preview`.
+
+use std::collections::BTreeMap;
+
+use axum::Extension;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use needle_query as query;
+use needle_query::model::Tenant;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::alerts::{Alert, problems, rules_of};
+use super::flush::refuse_cross_site;
+use super::parameters::{
+    CurrentTenant, NoParameters, Parameters, QueryWithTimeout, TimeoutParameter, time_range,
+};
+use super::response::{self, blocking};
+use super::time::Rfc3339Time;
+use crate::access::Access;
+use crate::error::{ApiError, ErrorBody};
+use crate::state::Web;
+
+/// A rule, with the keys of the rule file.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes `RuleText`, which the rule file and the API share")]
+pub(crate) struct AlertRule {
+    /// Unique within its tenant.
+    #[schema(example = "errors")]
+    name: String,
+    /// Each row of its table is an alert. A query for records has one alert while any matches.
+    #[schema(required = false, example = "level:error | count() by service | where count>3")]
+    query: String,
+    /// Whether its alerts are causes. The query then selects requests.
+    #[schema(required = false)]
+    why: bool,
+    /// The length of the time range of the query; `5m` by default.
+    window: Option<String>,
+    /// The time between two evaluations; `30s` by default.
+    every: Option<String>,
+    /// How long a row must last before its alert fires.
+    r#for: Option<String>,
+    /// How long before the evaluation the window ends, for records that arrive late.
+    delay: Option<String>,
+    /// In a request, only the tenant of its token.
+    tenant: Option<String>,
+    /// The largest number of its alerts: 100 by default, up to 1,000.
+    limit: Option<usize>,
+    /// Further labels of its alerts.
+    #[schema(required = false)]
+    labels: BTreeMap<String, String>,
+    /// Further annotations of its alerts.
+    #[schema(required = false)]
+    annotations: BTreeMap<String, String>,
+}
+
+/// The rules of the tenant.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct AlertRulesAnswer {
+    /// By name.
+    rules: Vec<AlertRuleStatus>,
+    /// The names of those who get alerts. Without any, alerts are only listed.
+    receivers: Vec<String>,
+    /// Whether this client may save and delete rules.
+    can_change: bool,
+    /// Why alerts may be missing or not arrive, for example an invalid rule file.
+    problems: Vec<String>,
+}
+
+/// A rule and its last evaluation.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct AlertRuleStatus {
+    /// The rule.
+    #[schema(value_type = AlertRule)]
+    rule: query::RuleText,
+    /// Whether it is in the rule file. The API cannot change such a rule.
+    in_file: bool,
+    /// The time of its last evaluation.
+    #[schema(required)]
+    evaluated: Option<Rfc3339Time>,
+    /// Why that has failed.
+    #[schema(required)]
+    problem: Option<String>,
+    /// Remarks on its query, for example that no record has one of its fields.
+    notes: Vec<String>,
+    /// The number of its alerts that fire.
+    firing: usize,
+    /// The number of those that are pending.
+    pending: usize,
+}
+
+/// Whether there was such a rule.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct RemovedRule {
+    /// False: there was none.
+    deleted: bool,
+}
+
+/// A rule to try on stored records.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AlertPreviewRequest {
+    /// The rule.
+    #[schema(value_type = AlertRule)]
+    rule: query::RuleText,
+    /// The first evaluation is after this time: RFC 3339 or unix nanoseconds. By default the time
+    /// of the first record.
+    start: Option<String>,
+    /// The last one is at this time, or now if that is earlier.
+    end: Option<String>,
+    /// `next_cursor` of the previous page.
+    cursor: Option<String>,
+}
+
+/// A page of the alerts that a rule would have had.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct AlertPreviewAnswer {
+    /// Those that ended on this page, without samples and cause. The last page also has those that
+    /// still fire.
+    alerts: Vec<Alert>,
+    /// The share of the time range that is done, from 0 to 1.
+    progress: f64,
+    /// The cursor of the next page; null on the last one.
+    #[schema(required)]
+    next_cursor: Option<String>,
+    /// Remarks on the query and on the windows. A later page may repeat them.
+    notes: Vec<String>,
+    /// Whether an evaluation had a partial answer. The notes say why.
+    partial: bool,
+}
+
+/// The rules, with the outcome of their last evaluation.
+#[utoipa::path(
+    get,
+    path = "/api/v1/alerts/rules",
+    tag = "alerts",
+    responses(
+        (status = 200, description = "Rules", body = AlertRulesAnswer),
+        (status = 400, description = "Bad parameter", body = ErrorBody)
+    )
+)]
+pub(crate) async fn list(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    access: Option<Extension<Access>>,
+    _: Parameters<NoParameters>,
+) -> Result<Response, ApiError> {
+    let list = rules_of(&web, tenant).await?;
+    let status = |query::ListedRule { rule, source, state }| {
+        let firing = state.alerts.iter().filter(|alert| alert.is_firing()).count();
+        AlertRuleStatus {
+            rule,
+            in_file: source == query::RuleSource::File,
+            evaluated: state.evaluated.map(Into::into),
+            problem: state.problem,
+            notes: state.notes,
+            firing,
+            pending: state.alerts.len() - firing,
+        }
+    };
+    Ok(response::json(move || AlertRulesAnswer {
+        problems: problems(&list),
+        rules: list.rules.into_iter().map(status).collect(),
+        receivers: web.receivers().to_vec(),
+        can_change: matches!(access, Some(Extension(Access::Admin))),
+    })
+    .await)
+}
+
+/// Saves a rule, in place of the one with its name. The server evaluates it within seconds.
+#[utoipa::path(
+    put,
+    path = "/api/v1/alerts/rules/{name}",
+    tag = "alerts",
+    params(("name" = String, Path, description = "The name of the rule")),
+    request_body = AlertRule,
+    responses(
+        (status = 200, description = "Saved, with these defaults", body = AlertRule),
+        (status = 400, description = "The rule is invalid, or in the rule file", body = ErrorBody)
+    )
+)]
+pub(crate) async fn save(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, ApiError> {
+    refuse_cross_site(&headers)?;
+    let text: query::RuleText = read(&body)?;
+    if text.name != name {
+        return Err(refused(format!(
+            "the rule is named {:?}, but its path has {name:?}",
+            text.name
+        )));
+    }
+    let (rule, store) = (checked(text, &tenant).await?, web.alerts().clone());
+    let saved = blocking(move || store.save_rule(&rule).map(|()| rule.text)).await?;
+    Ok(response::json(move || saved).await)
+}
+
+/// Deletes a rule with its history. Its alerts end.
+#[utoipa::path(
+    delete,
+    path = "/api/v1/alerts/rules/{name}",
+    tag = "alerts",
+    params(("name" = String, Path, description = "The name of the rule")),
+    responses(
+        (status = 200, description = "It is gone", body = RemovedRule),
+        (status = 400, description = "The rule is in the rule file", body = ErrorBody)
+    )
+)]
+pub(crate) async fn remove(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    refuse_cross_site(&headers)?;
+    let store = web.alerts().clone();
+    let deleted = blocking(move || store.remove_rule(&query::RuleId { tenant, name })).await?;
+    Ok(response::json(move || RemovedRule { deleted }).await)
+}
+
+/// Shows when a rule would have fired. It saves and sends nothing.
+#[utoipa::path(
+    post,
+    path = "/api/v1/alerts/preview",
+    tag = "alerts",
+    params(TimeoutParameter),
+    request_body = AlertPreviewRequest,
+    responses(
+        (status = 200, description = "A page", body = AlertPreviewAnswer),
+        (status = 400, description = "Bad rule, time or cursor", body = ErrorBody),
+        (status = 422, description = "A query of the rule exceeds a limit", body = ErrorBody)
+    )
+)]
+pub(crate) async fn preview(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    QueryWithTimeout { timeout, .. }: QueryWithTimeout<NoParameters>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, ApiError> {
+    refuse_cross_site(&headers)?;
+    let AlertPreviewRequest { rule, start, end, cursor } = read(&body)?;
+    let (name, rule) = (rule.name.clone(), checked(rule, &tenant).await?);
+    let ((start, end), now) = (time_range(start, end)?, query::now());
+    let request = query::PreviewRequest {
+        rule,
+        start: start.unwrap_or_default(),
+        end: end.map_or(now, |end| end.min(now)),
+        // The engine refuses what is no cursor.
+        cursor: cursor.map(|cursor| URL_SAFE_NO_PAD.decode(cursor).unwrap_or_default()),
+        timeout: web.settings().query_timeout(timeout),
+    };
+    let page = web.engine().preview_rule(request).await?;
+    Ok(response::json(move || AlertPreviewAnswer {
+        alerts: page.alerts.into_iter().map(|alert| Alert::new(&name, alert)).collect(),
+        progress: page.progress,
+        next_cursor: page.cursor.map(|cursor| URL_SAFE_NO_PAD.encode(cursor)),
+        notes: page.notes,
+        partial: page.is_partial,
+    })
+    .await)
+}
+
+async fn checked(mut text: query::RuleText, tenant: &Tenant) -> Result<query::Rule, ApiError> {
+    let own = tenant.as_str();
+    let named = text.tenant.get_or_insert_with(|| own.to_owned());
+    if named != own {
+        return Err(refused(format!(
+            "rule {:?} is for the tenant {named:?}, not for {own:?}: use a token of that tenant",
+            text.name
+        )));
+    }
+    blocking(move || query::Rule::new(text, query::RuleSource::Api)).await.map_err(refused)
+}
+
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+    serde_json::from_slice(body).map_err(|error| refused(format!("invalid request body: {error}")))
+}
+
+fn refused(problem: String) -> ApiError {
+    query::AlertStoreError::Refused(problem).into()
+}
