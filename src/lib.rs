@@ -1,5 +1,6 @@
 //! Stores logs and traces and shows the whole journey of a request across all services.
 
+mod address;
 mod allocator;
 mod auth_setup;
 mod cli;
@@ -8,6 +9,7 @@ mod duration;
 mod exit;
 #[doc(hidden)]
 pub mod fuzzing;
+mod jobs;
 mod memory;
 mod serve;
 mod server;

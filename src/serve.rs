@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth_setup::AuthSetup;
 use crate::exit::{ConfigError, ExitStatus};
+use crate::jobs::{AlertJob, RuleFile};
 use crate::server::{
     ErrorFormat, ListenerConfig, ProtectedRouter, RefusedSenders, ServerMetrics, peers,
     raise_descriptors,
@@ -78,6 +79,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
             }
         };
         server.announce();
+        server.start_alerts(std::future::ready(()));
         systemd::report(systemd::Progress::Ready);
         let failure = server.run_until(signals.next()).await;
         systemd::report(systemd::Progress::Stopping);
@@ -337,6 +339,7 @@ pub(crate) struct Server {
     store: Arc<Store>,
     ingest: Ingest,
     web: Web,
+    alerts: AlertJob,
     listening: JoinSet<&'static str>,
     shutdown: CancellationToken,
     cut: CancellationToken,
@@ -351,7 +354,7 @@ impl Server {
     /// Opens the data folder and serves all listeners.
     pub(crate) async fn start(settings: &Settings, listeners: Listeners) -> anyhow::Result<Server> {
         let addresses = listeners.addresses()?;
-        let peers = listeners.peers(settings)?;
+        let (peers, rule_file) = (listeners.peers(settings)?, RuleFile::open(settings)?);
         let Opened { store, mut registry, tokens, has_announced } =
             open(settings, &listeners).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
@@ -359,6 +362,8 @@ impl Server {
         let auth = AuthSetup::open(settings, &store, tokens, &ingest, &mut registry)?;
         let (web_metrics, metrics) =
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
+        let url = settings.external_url(address(&addresses, "http")?)?;
+        let alerts = AlertJob::new(settings, rule_file, &store, &engine, &url, &mut registry)?;
         let roles = settings.roles();
         let mut further = auth.layer.session_routes();
         if roles.ingest {
@@ -371,6 +376,8 @@ impl Server {
             .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
             .with_saved_searches(SavedSearches::new(store.metadata()))
+            .with_alerts(alerts.store(), alerts.receiver_names())
+            .with_external_url(&url)
             .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));
         let (shutdown, cut) = (CancellationToken::new(), CancellationToken::new());
         let limits = Arc::new(settings.server.clone());
@@ -381,21 +388,8 @@ impl Server {
             shutdown: shutdown.clone(),
             cut: cut.clone(),
         };
-        let mut listening = JoinSet::new();
-        for (name, listener, routes) in
-            listeners.with_routes(&auth, &ingest, &web, &store, tasks, &refused)
-        {
-            let mut serving = serving.clone();
-            if name == "peer" {
-                // The request that carries a task stays open while the query runs.
-                Arc::make_mut(&mut serving.limits).body_timeout_ms =
-                    settings.web.query_timeout_max_ms;
-            }
-            listening.spawn(async move {
-                serving.serve(name, listener, routes).await;
-                name
-            });
-        }
+        let served = listeners.with_routes(&auth, &ingest, &web, &store, tasks, &refused);
+        let listening = listen(settings, &serving, served);
         auth.watch_certificates(&shutdown);
         let shutdown_timeout = Duration::from_millis(settings.shutdown_timeout_ms);
         let drain_timeout = settings.server.drain_timeout();
@@ -403,6 +397,7 @@ impl Server {
             store,
             ingest,
             web,
+            alerts,
             listening,
             shutdown,
             cut,
@@ -415,8 +410,12 @@ impl Server {
 
     /// The address of a listener.
     pub(crate) fn address(&self, name: &str) -> anyhow::Result<SocketAddr> {
-        let found = self.addresses.iter().find(|(known, _)| *known == name);
-        found.map(|(_, address)| *address).with_context(|| format!("there is no listener {name}"))
+        address(&self.addresses, name)
+    }
+
+    /// Evaluates the alert rules from the time at which `ready` completes.
+    pub(crate) fn start_alerts(&mut self, ready: impl Future + Send + 'static) {
+        self.alerts.start(ready);
     }
 
     /// Prints the addresses to stderr. Scripts wait for these lines.
@@ -453,7 +452,8 @@ impl Server {
                 self.shutdown.cancel();
                 join_listeners(&mut self.listening).await;
             };
-            if tokio::time::timeout(self.drain_timeout, requests).await.is_err() {
+            let requests = tokio::time::timeout(self.drain_timeout, requests);
+            if tokio::join!(self.alerts.stop(), requests).1.is_err() {
                 self.shutdown.cancel();
                 self.cut.cancel();
                 join_listeners(&mut self.listening).await;
@@ -468,6 +468,31 @@ impl Server {
             );
         }
     }
+}
+
+/// Serves each listener in a task, which ends with the name of the listener.
+fn listen(
+    settings: &Settings,
+    serving: &ListenerConfig,
+    served: Vec<(&'static str, TcpListener, ProtectedRouter)>,
+) -> JoinSet<&'static str> {
+    let task = |(name, listener, routes)| {
+        let mut serving = serving.clone();
+        if name == "peer" {
+            // The request that carries a task stays open while the query runs.
+            Arc::make_mut(&mut serving.limits).body_timeout_ms = settings.web.query_timeout_max_ms;
+        }
+        async move {
+            serving.serve(name, listener, routes).await;
+            name
+        }
+    };
+    served.into_iter().map(task).collect()
+}
+
+fn address(addresses: &[(&'static str, SocketAddr)], name: &str) -> anyhow::Result<SocketAddr> {
+    let found = addresses.iter().find(|(known, _)| *known == name);
+    found.map(|(_, address)| *address).with_context(|| format!("there is no listener {name}"))
 }
 
 async fn join_listeners(listening: &mut JoinSet<&'static str>) {

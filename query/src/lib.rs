@@ -49,6 +49,8 @@ mod tail;
 #[cfg(test)]
 mod test_requests;
 #[cfg(test)]
+mod test_shop;
+#[cfg(test)]
 mod test_store;
 mod totals;
 mod ui_link;
@@ -75,4 +77,4 @@ pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
 pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};
-pub use ui_link::{journey_link, page_link};
+pub use ui_link::{encoded, journey_link, page_link};

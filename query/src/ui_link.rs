@@ -23,9 +23,13 @@ pub fn page_link(
 
 /// The page of a journey.
 pub fn journey_link(id: &str) -> String {
+    format!("/journey/{}", encoded(id))
+}
+
+/// A text as a segment of a path, or as the value of a parameter.
+pub fn encoded(text: &str) -> String {
     // Only a query string reads `+` as a blank. The encoder writes a plus sign as `%2B`.
-    let id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
-    format!("/journey/{}", id.replace('+', "%20"))
+    form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
 }
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ impl Client {
         if url.starts_with("https://") {
             config = config.tls_config(super::client_tls::tls(arguments)?);
         }
-        if super::address::is_this_machine(&url) {
+        if crate::address::is_this_machine(&url) {
             // A proxy would connect to its own loopback interface.
             config = config.proxy(None);
         }
@@ -122,6 +122,15 @@ impl Client {
         self.get(path, parameters)?.with_context(|| {
             format!("{} does not know {path}: is it a needle server of this version?", self.url)
         })
+    }
+
+    /// `GET path`, parsed, of a route that runs no query and takes no `timeout`.
+    pub(crate) fn fetch<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        self.parse(path, self.open(path, parameters, &[], None)?)
     }
 
     /// `GET path` with an unread body; `silence_max` limits the time without a single byte.

@@ -42,7 +42,7 @@ const HEADER: [&str; 6] = ["NODE", "ROLES", "VERSION", "LAST SIGN", "FLUSHING", 
 /// Runs the command.
 pub(crate) fn run(command: &ClusterCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
-    let raw: Box<serde_json::value::RawValue> = client.ask("/api/v1/cluster", &[])?;
+    let raw: Box<serde_json::value::RawValue> = client.fetch("/api/v1/cluster", &[])?;
     let mut output = Output::stdout(Color::Never);
     if command.json {
         output.line(raw.get())?;

@@ -1,6 +1,6 @@
 //! The command line. This module defines the commands; each has a module of its own.
 
-mod address;
+mod alerts;
 mod arguments;
 mod backup;
 mod check;
@@ -10,6 +10,7 @@ mod cluster;
 mod compare;
 mod config;
 mod delete;
+mod details;
 mod doctor;
 mod export;
 mod fields;
@@ -21,6 +22,7 @@ mod grep;
 mod leading_dash;
 mod live_values;
 mod manual;
+mod mcp;
 mod open;
 mod output;
 mod pager;
@@ -75,6 +77,7 @@ enum Command {
     Trace(trace::TraceCommand),
     Open(open::OpenCommand),
     Why(why::WhyCommand),
+    Alerts(Box<alerts::AlertsCommand>),
     Services(services::ServicesCommand),
     Top(services::top::TopCommand),
     Fields(fields::FieldsCommand),
@@ -82,6 +85,7 @@ enum Command {
     Patterns(patterns::PatternsCommand),
     Compare(compare::CompareCommand),
     Sql(sql::SqlCommand),
+    Mcp(mcp::McpCommand),
     Send(send::SendCommand),
     Delete(delete::DeleteCommand),
     Flush(flush::FlushCommand),
@@ -137,6 +141,7 @@ pub fn main() -> ExitCode {
         Command::Trace(command) => trace::run(&command),
         Command::Open(command) => open::run(&command),
         Command::Why(command) => why::run(&command),
+        Command::Alerts(command) => alerts::run(&command),
         Command::Services(command) => services::run(&command),
         Command::Top(command) => services::top::run(&command),
         Command::Fields(command) => fields::run(&command),
@@ -144,6 +149,7 @@ pub fn main() -> ExitCode {
         Command::Patterns(command) => patterns::run(&command),
         Command::Compare(command) => compare::run(&command),
         Command::Sql(command) => sql::run(&command),
+        Command::Mcp(command) => mcp::run(&command),
         Command::Send(command) => send::run(&command),
         Command::Delete(command) => delete::run(&command),
         Command::Flush(command) => flush::run(&command),

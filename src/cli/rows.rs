@@ -41,6 +41,24 @@ pub(crate) fn print<R: Row>(
     rows: &[Parsed<'_, R>],
     table: impl FnOnce(&[Parsed<'_, R>], TextStyler) -> Vec<String>,
 ) -> anyhow::Result<()> {
+    print_with(arguments, rows, table, true)
+}
+
+/// The same, for lines that a terminal gets whole.
+pub(crate) fn print_whole<R: Row>(
+    arguments: &OutputArguments,
+    rows: &[Parsed<'_, R>],
+    lines: impl FnOnce(&[Parsed<'_, R>], TextStyler) -> Vec<String>,
+) -> anyhow::Result<()> {
+    print_with(arguments, rows, lines, false)
+}
+
+fn print_with<R: Row>(
+    arguments: &OutputArguments,
+    rows: &[Parsed<'_, R>],
+    table: impl FnOnce(&[Parsed<'_, R>], TextStyler) -> Vec<String>,
+    cuts: bool,
+) -> anyhow::Result<()> {
     let mut output = arguments.paged_stdout()?;
     let lines = match arguments.format() {
         // A table without rows has no header either.
@@ -49,7 +67,7 @@ pub(crate) fn print<R: Row>(
         Format::Human if arguments.fields.is_empty() => table(rows, output.paint),
         format => lines(rows, &arguments.fields, format, output.terminal)?,
     };
-    match arguments.columns(&output).filter(|_| arguments.format() == Format::Human) {
+    match arguments.columns(&output).filter(|_| cuts && arguments.format() == Format::Human) {
         Some(columns) => lines.iter().try_for_each(|line| output.line(&cut(line, columns)))?,
         None => lines.iter().try_for_each(|line| output.line(line))?,
     }

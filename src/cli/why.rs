@@ -3,19 +3,19 @@
 use anstyle::Style;
 use anyhow::Context as _;
 use clap::Args;
-use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Zoned};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
 use super::client::Client;
+use super::details::{clock, labelled, wrap_columns};
 use super::output::{commas, plural, shown, verdict};
 use super::response_reader::Completeness;
 use super::rows::{self, Parsed, Row};
 use super::time::parse_time;
 use crate::exit::ExitStatus;
-use crate::terminal::{self, TextStyler, wrapped};
+use crate::terminal::TextStyler;
 
 /// Name the services in which a trouble began, with the evidence
 ///
@@ -49,8 +49,6 @@ pub(crate) struct WhyCommand {
 }
 
 const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(1);
-/// The width of the labels of a cause, with its indentation.
-const LABEL_COLUMNS: usize = 13;
 
 #[derive(Debug, Deserialize)]
 struct Answer {
@@ -115,8 +113,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     }
     let answer: Answer = Client::new(&command.server)?.ask("/api/v1/why", &parameters)?;
     let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
-        let columns = std::io::IsTerminal::is_terminal(&std::io::stdout()).then(terminal::columns);
-        let all = causes.iter().map(|(_, cause)| cause.lines(&now, paint, columns));
+        let all = causes.iter().map(|(_, cause)| cause.lines(&now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
     };
     rows::print(output, &rows::parse::<Cause>(&answer.causes)?, print)?;
@@ -172,16 +169,7 @@ impl Cause {
         let service = paint.on(Style::new().bold(), &shown(&self.service));
         let hurt = plural(self.requests, "request");
         let mut lines = vec![format!("{service}  {}  {when}, {hurt}", shown(&self.kind))];
-        for (label, text) in self.details() {
-            let text = shown(&text);
-            let width = |all: usize| all.saturating_sub(LABEL_COLUMNS).max(LABEL_COLUMNS);
-            let parts =
-                columns.map_or_else(|| vec![text.clone()], |all| wrapped(&text, width(all)));
-            for (at, part) in parts.iter().enumerate() {
-                let label = format!("  {:1$}", if at == 0 { label } else { "" }, LABEL_COLUMNS - 2);
-                lines.push(format!("{}{part}", paint.on(Style::new().dimmed(), &label)));
-            }
-        }
+        lines.extend(labelled(self.details(), paint, columns));
         lines
     }
 
@@ -197,17 +185,8 @@ impl Cause {
         let journeys = self.evidence.first().map(|first| first.journeys.join(" "));
         details.push(("journeys", journeys.unwrap_or_default()));
         details.push(("query", self.query.clone()));
-        details.retain(|(_, text)| !text.is_empty());
         details
     }
-}
-
-/// A time of day, with its date unless that is today.
-fn clock(time: &str, now: &Zoned) -> String {
-    let Ok(time) = time.parse::<Timestamp>() else { return shown(time) };
-    let time = time.to_zoned(TimeZone::clone(now.time_zone()));
-    time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })
-        .to_string()
 }
 
 #[cfg(test)]

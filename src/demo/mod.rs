@@ -9,7 +9,7 @@ mod shop;
 mod untraced_service;
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
+use tokio_util::sync::CancellationToken;
 
 use crate::exit::{ConfigError, ExitStatus};
 use crate::serve::{Listeners, Server, runtime};
@@ -56,6 +57,12 @@ pub(crate) struct DemoCommand {
     /// Where the UI and the API are [default: 127.0.0.1:7117, or a free port].
     #[arg(long, env = "NEEDLE_HTTP", value_name = "ADDRESS")]
     http: Option<String>,
+    /// File with alert rules (TOML).
+    #[arg(long, value_name = "FILE")]
+    alert_rules: Option<PathBuf>,
+    /// Alertmanager that gets the alerts.
+    #[arg(long, value_name = "URL")]
+    alertmanager: Vec<String>,
     /// What is logged to stderr.
     #[arg(long, env = "NEEDLE_LOG", default_value = "warn", value_name = "FILTER")]
     log: String,
@@ -86,6 +93,8 @@ pub(crate) fn run(command: &DemoCommand) -> anyhow::Result<ExitStatus> {
         otlp_grpc: command.otlp_grpc.clone(),
         otlp_http: command.otlp_http.clone(),
         http: command.http.clone(),
+        alert_rules: command.alert_rules.clone(),
+        alertmanager: command.alertmanager.clone(),
         log: Some(command.log.clone()),
         ..ServeFlags::default()
     };
@@ -108,8 +117,11 @@ async fn demonstrate(
         ["otlp-grpc", "otlp-http", "http"].map(|name| server.address(name));
     let (otlp_grpc, otlp_http, http) = (otlp_grpc?, otlp_http?, http?);
     let shop = Arc::new(Shop::open(otlp_grpc, otlp_http, http)?);
+    let has_history = CancellationToken::new();
+    server.start_alerts(has_history.clone().cancelled_owned());
     let outcome = {
-        let (trade, command_exits) = (trade(command, &shop, http, folder), command.exit);
+        let trade = trade(command, &shop, http, folder, &has_history);
+        let command_exits = command.exit;
         let trade = async {
             trade.await?;
             // Without traffic, but with all that was sent: until a signal comes.
@@ -161,6 +173,7 @@ async fn trade(
     shop: &Arc<Shop>,
     http: SocketAddr,
     folder: &Path,
+    has_history: &CancellationToken,
 ) -> anyhow::Result<()> {
     let total = command.requests.unwrap_or(u64::MAX);
     let first = FIRST_REQUESTS.min(total);
@@ -175,6 +188,7 @@ async fn trade(
     if !command.no_history {
         shop.relive().await?;
     }
+    has_history.cancel();
     wait_until_found(http, &checkouts).await?;
     introduce(http, folder, &checkouts)?;
 

@@ -26,7 +26,7 @@ mod metrics;
 mod misdirected;
 pub(crate) mod peers;
 mod refused;
-mod reloader;
+pub(crate) mod reloader;
 mod session_routes;
 mod sessions;
 pub(crate) mod starting;

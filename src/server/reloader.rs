@@ -78,19 +78,19 @@ impl Reloader {
 }
 
 /// Spares regular rounds the reading of documents while none has changed.
-pub(super) struct DocumentChanges {
+pub(crate) struct DocumentChanges {
     store: Arc<dyn MetadataStore>,
     /// The revision before the last reading that has succeeded, and its time.
     read: Cell<Option<(u64, Instant)>>,
 }
 
 impl DocumentChanges {
-    pub(super) fn of(store: Arc<dyn MetadataStore>) -> DocumentChanges {
+    pub(crate) fn of(store: Arc<dyn MetadataStore>) -> DocumentChanges {
         DocumentChanges { store, read: Cell::new(None) }
     }
 
     /// Calls `read` if it may find something new. Returns false if it has failed.
-    pub(super) fn read(&self, is_wanted: bool, read: impl FnOnce() -> bool) -> bool {
+    pub(crate) fn read(&self, is_wanted: bool, read: impl FnOnce() -> bool) -> bool {
         let revision = if is_wanted { None } else { self.store.revision() };
         let last = self.read.get().filter(|(_, at)| at.elapsed() < UNREAD_MAX);
         if revision.is_some() && revision == last.map(|(revision, _)| revision) {

@@ -52,6 +52,7 @@ pub(crate) fn effective(
         settings.data = Some(platform_folder()?);
     }
     settings.catalog = settings.catalog.as_deref().map(needle_storage::catalog_without_password);
+    settings.hide_secrets_of_receivers();
     let values = serde_json::to_value(&settings).map_err(|error| ConfigError(error.to_string()))?;
     let mut flat = Vec::new();
     flatten("", &values, &mut flat);

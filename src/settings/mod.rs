@@ -17,12 +17,14 @@ use crate::allocator::MemoryLimit;
 use crate::exit::ConfigError;
 use crate::server::{AllowedHosts, AllowedOrigins, ListenerExposure, ServerLimits, TlsFiles};
 
+mod alerts;
 mod cluster;
 mod effective;
 mod memory;
 mod renamed;
 mod retention;
 
+pub(crate) use alerts::{AlertSettings, Destination, MessageFormat};
 pub(crate) use cluster::PeerListener;
 pub(crate) use effective::{EffectiveSetting, effective};
 pub(crate) use memory::MemoryPlan;
@@ -99,6 +101,18 @@ pub(crate) struct ServeFlags {
     /// if it listens on localhost and requires no token
     #[arg(long, env = "NEEDLE_ALLOWED_HOSTS", value_name = "NAME", value_delimiter = ',')]
     pub(crate) allowed_hosts: Vec<String>,
+    /// Address under which people reach the UI, e.g. https://needle.example; links in alerts and
+    /// for assistants begin with it [default: that of --http]
+    #[arg(long, env = "NEEDLE_EXTERNAL_URL", value_name = "URL")]
+    pub(crate) external_url: Option<String>,
+    /// File with alert rules (TOML). Reloaded when the file changes
+    #[arg(long, env = "NEEDLE_ALERT_RULES", value_name = "FILE")]
+    pub(crate) alert_rules: Option<PathBuf>,
+    /// Alertmanager that gets the alerts, e.g. http://alertmanager:9093; several are separated by
+    /// commas
+    #[arg(long, env = "NEEDLE_ALERTMANAGER", hide_env_values = true)]
+    #[arg(value_name = "URL", value_delimiter = ',')]
+    pub(crate) alertmanager: Vec<String>,
     /// Accept remote connections without tokens or without TLS: `i-understand`
     #[arg(long, env = "NEEDLE_INSECURE_LISTEN", value_name = "PHRASE")]
     pub(crate) insecure_listen: Option<String>,
@@ -169,6 +183,16 @@ pub(crate) struct Settings {
     /// requires no token. Programs can send records under any host name. Example:
     /// `["needle.example"]`.
     pub(crate) allowed_hosts: Vec<String>,
+    /// The address under which people reach the UI. Links in alerts and for assistants begin with
+    /// it. By default that of `http`. Example: `"https://needle.example"`.
+    pub(crate) external_url: Option<String>,
+    /// The file with alert rules. It is reloaded when it changes. Example:
+    /// `"/etc/needle/rules.toml"`.
+    pub(crate) alert_rules: Option<PathBuf>,
+    /// The Alertmanagers that get all alerts. An address may have a user and a password. Example:
+    /// `["http://alertmanager.example:9093"]`.
+    #[serde(deserialize_with = "alerts::one_or_many")]
+    pub(crate) alertmanager: Vec<String>,
     /// The phrase that allows remote connections without tokens or TLS. Use it only behind a proxy
     /// or firewall. Example: `"i-understand"`.
     pub(crate) insecure_listen: Option<String>,
@@ -190,6 +214,9 @@ pub(crate) struct Settings {
     pub(crate) query: QuerySettings,
     /// Page sizes and time limits of the HTTP API.
     pub(crate) web: WebSettings,
+    /// How alert rules are evaluated. Each table `[alerts.webhooks.NAME]` is a receiver of all
+    /// alerts, with a `url`, a `format` (`json` or `slack`) and further `headers`.
+    pub(crate) alerts: AlertSettings,
     /// The memory limit and the sizes that are derived from it.
     #[serde(skip)]
     pub(crate) memory: MemoryPlan,
@@ -216,6 +243,9 @@ impl Default for Settings {
             tls_client_ca: None,
             cors_origins: Vec::new(),
             allowed_hosts: Vec::new(),
+            external_url: None,
+            alert_rules: None,
+            alertmanager: Vec::new(),
             insecure_listen: None,
             log: "info".to_owned(),
             shutdown_timeout_ms: 25_000,
@@ -225,6 +255,7 @@ impl Default for Settings {
             ingest: IngestSettings::default(),
             query: QuerySettings::default(),
             web: WebSettings::default(),
+            alerts: AlertSettings::default(),
             memory: MemoryPlan::default(),
         }
     }
@@ -276,18 +307,23 @@ impl Settings {
                 .count()
                 + 1;
             let written = text.lines().nth(line - 1).unwrap_or_default().trim();
-            // The address of a catalog may have a password.
-            let is_secret =
-                ["catalog", "postgres", "password"].iter().any(|it| written.contains(it));
+            // Addresses may have a password. Those of webhooks and their headers are secrets.
+            let is_secret = ["catalog", "postgres", "password", "alertmanager"]
+                .iter()
+                .any(|it| written.contains(it))
+                || text.lines().take(line).any(|it| it.contains("webhook") && !it.starts_with('#'));
             let written = match written.split_once('=') {
                 Some((key, _)) if is_secret && !key.contains(':') => key.trim_end(),
                 _ if is_secret => "***",
                 _ => written,
             };
-            ConfigError(format!(
-                "{file}, line {line} ({written}): {}",
-                error.message().replace('\n', " ")
-            ))
+            let mut message = error.message().replace('\n', " ");
+            if let (true, Some(start), Some(end)) =
+                (is_secret, message.find("string \""), message.rfind('"'))
+            {
+                message.replace_range(start..=end, "string");
+            }
+            ConfigError(format!("{file}, line {line} ({written}): {message}"))
         })?;
         // Top-level keys must not be set a second time in the table of a crate.
         let table: toml::Table = toml::from_str(text)
@@ -341,6 +377,11 @@ impl Settings {
         if !allowed_hosts.is_empty() {
             self.allowed_hosts = allowed_hosts;
         }
+        self.external_url = flags.external_url.clone().or(self.external_url.take());
+        self.alert_rules = flags.alert_rules.clone().or(self.alert_rules.take());
+        if !flags.alertmanager.is_empty() {
+            self.alertmanager = flags.alertmanager.clone();
+        }
         if let Some(duration) = retention {
             self.retention.set_all(&duration);
         }
@@ -384,6 +425,8 @@ impl Settings {
         self.ingest.check().map_err(|problem| ConfigError(format!("ingest.{problem}")))?;
         self.query.check().map_err(|problem| ConfigError(format!("query.{problem}")))?;
         self.web.check().map_err(|problem| ConfigError(problem.to_string()))?;
+        self.alerts.check().map_err(|problem| ConfigError(format!("alerts.{problem}")))?;
+        self.destinations()?;
         self.origins()?;
         self.hosts()?;
         self.tls()?;
@@ -396,9 +439,11 @@ impl Settings {
         AllowedOrigins::new(&self.cors_origins).map_err(ConfigError)
     }
 
-    /// The additional host names of this server.
+    /// The additional host names of this server, with that of its external address.
     pub(crate) fn hosts(&self) -> Result<AllowedHosts, ConfigError> {
-        AllowedHosts::new(&self.allowed_hosts).map_err(ConfigError)
+        let external = self.given_external_url()?.and_then(|url| Some(url.domain()?.to_owned()));
+        let names = Vec::from_iter(self.allowed_hosts.iter().cloned().chain(external));
+        AllowedHosts::new(&names).map_err(ConfigError)
     }
 
     /// The certificate files, if TLS is configured.

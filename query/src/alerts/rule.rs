@@ -13,6 +13,8 @@ use crate::language::{Query, duration_of};
 const WINDOW_DEFAULT: Duration = Duration::from_secs(300);
 const EVERY_DEFAULT: Duration = Duration::from_secs(30);
 const EVERY_MIN: Duration = Duration::from_secs(1);
+/// An evaluation may wait for others, run into its time limit, and wait for a takeover.
+const LATE_MAX: Duration = Duration::from_secs(300);
 const DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: usize = 1000;
@@ -101,6 +103,14 @@ struct RuleFile {
     rule: Vec<toml::Spanned<RuleText>>,
 }
 
+impl RuleText {
+    /// Whether the evaluation after that at `last` is long overdue at `now`.
+    pub(super) fn is_overdue(&self, last: UnixNanos, now: UnixNanos) -> bool {
+        let every = duration("every", self.every.as_deref()).ok().flatten();
+        now.since(last) > (every.unwrap_or(EVERY_DEFAULT) + LATE_MAX).as_nanos() as i64
+    }
+}
+
 impl Rule {
     /// Reads the rules of a TOML file. The error names the line.
     pub fn of_file(content: &[u8]) -> Result<Vec<Rule>, String> {
@@ -174,11 +184,16 @@ impl Rule {
         })
     }
 
-    /// The time of the first evaluation after `time`. Windows end at multiples of `every`, so all
+    /// The time of the last evaluation up to `time`. Windows end at multiples of `every`, so all
     /// nodes and the preview choose the same ones.
-    pub fn next_after(&self, time: UnixNanos) -> UnixNanos {
+    pub fn last_until(&self, time: UnixNanos) -> UnixNanos {
         let end = time.0.saturating_sub(self.delay_ns) / self.every_ns * self.every_ns;
-        UnixNanos(end.saturating_add(self.every_ns + self.delay_ns))
+        UnixNanos(end + self.delay_ns)
+    }
+
+    /// The time of the first evaluation after `time`.
+    pub fn next_after(&self, time: UnixNanos) -> UnixNanos {
+        UnixNanos(self.last_until(time).0.saturating_add(self.every_ns))
     }
 
     /// The time range of the evaluation at a time.

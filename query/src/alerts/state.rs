@@ -59,7 +59,7 @@ pub struct Alert {
     pub ended: Option<UnixNanos>,
     /// Sample lines and the cause.
     pub evidence: Option<AlertEvidence>,
-    /// The receivers that do not know yet that it fires, or that it has ended.
+    /// The receivers that do not know yet that it fires, its cause, or that it has ended.
     pub unsent: BTreeSet<String>,
     pub(super) page: AlertPage,
     /// The start of the first window.
@@ -106,6 +106,11 @@ impl Alert {
     /// Whether it has fired and not ended.
     pub fn is_firing(&self) -> bool {
         self.fired.is_some() && self.ended.is_none()
+    }
+
+    /// Where the trouble began, if that is known.
+    pub fn cause(&self) -> Option<&AlertCause> {
+        self.evidence.as_ref()?.cause.as_ref()
     }
 
     /// Identifies its labels: 16 hex digits.
@@ -170,7 +175,11 @@ impl RuleState {
             }
             (alert.summary, alert.values, alert.page) =
                 (finding.summary, finding.values, finding.page);
+            let had_cause = alert.cause().is_some();
             alert.evidence = finding.evidence.or(alert.evidence);
+            if alert.is_firing() && !had_cause && alert.cause().is_some() {
+                alert.unsent = receivers.clone();
+            }
             self.alerts.push(alert);
         }
         match problem {
@@ -207,13 +216,13 @@ impl RuleState {
 
     /// Notes that a receiver has got these alerts, unless they have changed meanwhile.
     pub fn delivered(&mut self, receiver: &str, sent: &[Alert]) {
-        let sent: BTreeSet<_> = sent.iter().map(|it| (&it.labels, it.fired, it.ended)).collect();
+        let news = |it: &Alert| (fingerprint(&it.labels), it.fired, it.ended, it.cause().is_some());
+        let sent: BTreeSet<_> = sent.iter().map(news).collect();
         for alert in self.alerts.iter_mut().chain(&mut self.history) {
-            if sent.contains(&(&alert.labels, alert.fired, alert.ended)) {
+            if alert.unsent.contains(receiver) && sent.contains(&news(alert)) {
                 alert.unsent.remove(receiver);
             }
         }
-        self.delivery_errors.remove(receiver);
     }
 
     /// The alerts whose start or end a receiver lacks, in the order in which it should get them.

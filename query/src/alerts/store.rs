@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use needle_storage::model::Tenant;
+use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::{
     Document, DocumentKey, DocumentKind, MemoryMetadata, MetadataError, MetadataStore,
 };
@@ -13,6 +13,7 @@ use twox_hash::XxHash3_64;
 
 use super::rule::{Rule, RuleId, RuleSource, RuleText};
 use super::state::RuleState;
+use crate::plain_text::time_text;
 
 const RULES: &str = "alert-rules";
 const STATES: &str = "alert-states";
@@ -160,7 +161,7 @@ impl AlertStore {
     }
 
     /// The rules of a tenant with their states.
-    pub fn list(&self, tenant: &Tenant) -> Result<RuleList, AlertStoreError> {
+    pub fn list(&self, tenant: &Tenant, now: UnixNanos) -> Result<RuleList, AlertStoreError> {
         let mut stored = StoredRules::default();
         if let Some(document) = self.metadata.get(&rules_key(tenant))? {
             self.add_rules(&document, &mut stored);
@@ -192,6 +193,10 @@ impl AlertStore {
             state: it,
         }));
         rules.sort_by(|a, b| a.rule.name.cmp(&b.rule.name));
+        problems.extend(rules.iter().filter_map(|ListedRule { rule, state, .. }| {
+            let last = state.evaluated.filter(|last| rule.is_overdue(*last, now))?;
+            Some(format!("the rule {:?} was not evaluated since {}", rule.name, time_text(last)))
+        }));
         Ok(RuleList { rules, problems })
     }
 

@@ -1,1 +1,231 @@
+//! Tests rules on stored records, at chosen times.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use needle_storage::model::{Tenant, UnixNanos, Value};
+use needle_test_support::random::Random;
+
+use super::findings::RULE_FAILED;
+use super::*;
+use crate::test_shop::{self as shop, Fate, at_minute};
+use crate::test_store::{Row, SECOND, START, TestStore};
+
+const TIMEOUT: Duration = Duration::from_secs(600);
+const ERRORS: &str = "level:error | count() by service | where count>1";
+
+fn at(second: u64) -> UnixNanos {
+    UnixNanos(START + second * SECOND)
+}
+
+fn error(second: u64, service: &'static str) -> Row {
+    Row {
+        span: false,
+        second,
+        service,
+        severity: 17,
+        text: "payment refused",
+        duration_ns: 0,
+        trace: 1,
+        request: None,
+        attributes: Vec::new(),
+    }
+}
+
+fn rule(query: &str, keys: &str) -> Arc<Rule> {
+    let file = format!("[[rule]]\nname = 'r'\nquery = '{query}'\n{keys}");
+    Arc::new(Rule::of_file(file.as_bytes()).unwrap().remove(0))
+}
+
+fn hook() -> BTreeSet<String> {
+    BTreeSet::from(["hook".to_owned()])
+}
+
+/// Evaluates the rule, and returns the summaries of the alerts that fire.
+fn step(
+    store: &TestStore,
+    rule: &Arc<Rule>,
+    state: &mut RuleState,
+    time: UnixNanos,
+) -> Vec<String> {
+    let engine = store.engine();
+    let evaluation =
+        store.runtime.block_on(engine.evaluate_rule(rule, &state.alerts, time, TIMEOUT));
+    state.advance(rule, evaluation, &hook());
+    state.alerts.iter().filter(|it| it.is_firing()).map(|it| it.summary.clone()).collect()
+}
+
+fn preview(store: &TestStore, rule: &Rule, start: UnixNanos, end: UnixNanos) -> Vec<Alert> {
+    let (mut alerts, mut cursor) = (Vec::new(), None);
+    loop {
+        let request = PreviewRequest { rule: rule.clone(), start, end, cursor, timeout: TIMEOUT };
+        let mut page = store.runtime.block_on(store.engine().preview_rule(request)).unwrap();
+        alerts.append(&mut page.alerts);
+        cursor = page.cursor;
+        if cursor.is_none() {
+            return alerts;
+        }
+    }
+}
+
+#[test]
+fn an_alert_is_pending_then_fires_with_evidence_then_ends() {
+    let store = TestStore::of(&[error(1, "till"), error(2, "till"), error(3, "shelf")]);
+    let rule = rule(ERRORS, "window = '1m'\nfor = '20s'\nlabels = { severity = 'page' }");
+    let mut state = RuleState::new(&rule);
+    assert!(step(&store, &rule, &mut state, at(10)).is_empty());
+    assert_eq!((state.alerts.len(), state.unsent("hook").count()), (1, 0));
+    assert_eq!(step(&store, &rule, &mut state, at(30)), ["service=till: count=2 within 1m"]);
+    let sent: Vec<Alert> = state.unsent("hook").cloned().collect();
+    assert_eq!(
+        serde_json::to_string(&sent[0].labels).unwrap(),
+        r#"{"alertname":"r","service":"till","severity":"page","tenant":"default"}"#
+    );
+    let samples = &sent[0].evidence.as_ref().unwrap().samples;
+    assert_eq!(samples[0], "2026-03-01T03:00:02.000Z till ERROR payment refused");
+    assert!(sent[0].link().contains("q=level%3Aerror+service%3Atill&"), "{}", sent[0].link());
+
+    // The end overtakes the delivery of the start.
+    assert!(step(&store, &rule, &mut state, at(90)).is_empty());
+    state.delivered("hook", &sent);
+    let ended: Vec<Alert> = state.unsent("hook").cloned().collect();
+    assert_eq!((ended[0].fired, ended[0].ended), (Some(at(30)), Some(at(90))));
+    state.delivered("hook", &ended);
+    assert_eq!(state.unsent("hook").count(), 0);
+}
+
+#[test]
+fn absence_and_a_query_for_records_are_rules() {
+    let store = TestStore::of(&[error(1, "till"), error(100, "shelf")]);
+    for (query, expected) in [
+        ("service:till | count() | where count=0", [0, 1]),
+        ("service:till", [1, 0]),
+        ("service:nobody | count() | where count<1", [1, 1]),
+    ] {
+        let rule = rule(query, "window = '1m'");
+        let mut state = RuleState::new(&rule);
+        let firing = [30, 120].map(|second| step(&store, &rule, &mut state, at(second)).len());
+        assert_eq!(firing, expected, "{query}");
+    }
+}
+
+#[test]
+fn a_delay_moves_the_window_back() {
+    let store = TestStore::of(&[error(1, "till"), error(2, "till")]);
+    let rule = rule(ERRORS, "window = '10s'\ndelay = '1m'");
+    let mut state = RuleState::new(&rule);
+    assert_eq!([10, 70].map(|second| step(&store, &rule, &mut state, at(second)).len()), [0, 1]);
+}
+
+#[test]
+fn alerts_beyond_the_limit_are_counted_and_displace_none() {
+    let row = |(second, pod): (u64, i64)| Row {
+        attributes: vec![("k8s.pod", Value::Int(pod))],
+        ..error(second, "till")
+    };
+    let store = TestStore::of(&[(1, 8), (1, 9), (20, 1), (20, 1), (20, 2), (20, 3)].map(row));
+    let rule = rule("| count() by k8s.pod", "limit = 3");
+    let mut state = RuleState::new(&rule);
+    assert_eq!(step(&store, &rule, &mut state, at(10)).len(), 2);
+    let firing = step(&store, &rule, &mut state, at(30));
+    assert_eq!(
+        firing[3],
+        "The rule \"r\" finds 5 alerts, and 2 of them are not sent: its limit is 3."
+    );
+    let pods: BTreeSet<_> = state.alerts[..3].iter().map(|it| &*it.labels["k8s_pod"]).collect();
+    assert_eq!((pods, state.history.len()), (BTreeSet::from(["1", "8", "9"]), 0));
+}
+
+#[test]
+fn a_partial_answer_ends_no_alert_and_becomes_one() {
+    let store = TestStore::of_shards(&[&[error(1, "till"), error(2, "till")]]);
+    let rule = rule("refused | count() by service", "");
+    let mut state = RuleState::new(&rule);
+    assert_eq!(step(&store, &rule, &mut state, at(10)).len(), 1);
+    let store = store.reopened_without_logs_after(0);
+    assert_eq!(step(&store, &rule, &mut state, at(40)).len(), 1, "one failure wakes nobody");
+    assert!(state.problem.is_some());
+    step(&store, &rule, &mut state, at(70));
+    let names: Vec<_> = state.unsent("hook").map(|it| &*it.labels["alertname"]).collect();
+    assert_eq!((names, state.history.len()), (vec![RULE_FAILED, "r"], 0));
+}
+
+#[test]
+fn a_cause_is_one_alert_and_comes_with_the_alerts_of_its_victims() {
+    let fail = |it: &mut Fate| it.of("bank").status = Some(502).filter(|_| it.minute > 110.0);
+    let store = TestStore::of_records(&shop::records(1, &|_| 5.0, &fail));
+    let causes = |rule: Arc<Rule>| {
+        let mut state = RuleState::new(&rule);
+        assert!(step(&store, &rule, &mut state, at_minute(100.0)).is_empty());
+        step(&store, &rule, &mut state, at_minute(115.0));
+        let line = |it: &Alert| format!("{}<{}", it.labels["service"], it.cause().unwrap().service);
+        Vec::from_iter(state.alerts.iter().map(line).collect::<BTreeSet<_>>())
+    };
+    assert_eq!(causes(rule("", "why = true")), ["bank<bank"]);
+    let by_threshold = rule("has:error | count() by service | where count>9", "");
+    assert_eq!(causes(by_threshold), ["bank<bank", "pay<bank", "web<bank"]);
+}
+
+#[test]
+fn the_preview_equals_the_evaluations_one_by_one() {
+    let mut random = Random::of(1, 0);
+    let mut row = |_| error(random.below(600), ["till", "shelf"][random.below(2) as usize]);
+    let rows: Vec<Row> = [error(0, "till")].into_iter().chain((0..40).map(&mut row)).collect();
+    let store = TestStore::of(&rows);
+    for (query, keys) in [
+        (ERRORS, "window = '30s'\nevery = '10s'"),
+        (ERRORS, "window = '25s'\nevery = '10s'\ndelay = '3s'"),
+        (ERRORS, "window = '1m'\nevery = '20s'\nfor = '40s'\ndelay = '7s'\nlimit = 1"),
+        ("service:shelf | count() | where count=0", "window = '20s'\nevery = '10s'"),
+        ("| count() by service | sort count desc, service | limit 1", "window = '1m'"),
+    ] {
+        let rule = rule(query, keys);
+        let (start, end) = (rule.next_after(at(10)), rule.last_until(at(700)));
+        let (mut state, mut time) = (RuleState::new(&rule), start);
+        while time < end {
+            time = rule.next_after(time);
+            let known = findings::known_labels(&state.alerts);
+            let found = store.runtime.block_on(async {
+                evaluate::find(&store.engine(), &rule, known, time, TIMEOUT).await
+            });
+            state.advance(&rule, found.unwrap(), &hook());
+        }
+        let spans = |alerts: Vec<Alert>| {
+            let fired = alerts.into_iter().filter(|it| it.fired.is_some());
+            BTreeSet::from_iter(fired.map(|it| (it.fired, it.ended, it.labels, it.summary)))
+        };
+        let expected = spans([state.history, state.alerts].concat());
+        assert!(expected.len() > 1, "{query} {keys}");
+        assert_eq!(spans(preview(&store, &rule, start, end)), expected, "{query} {keys}");
+    }
+}
+
+#[test]
+fn a_bad_rule_file_is_refused_with_its_line() {
+    let named = |keys: &str| format!("\n[[rule]]\nname = 'r'\n{keys}\n");
+    for (file, expected) in [
+        (named("qeury = 'a'"), "line 4: unknown field `qeury`"),
+        (named(""), "line 2: rule \"r\": it needs a query or why = true"),
+        (named("query = 'a'\nevery = '10ms'"), "must be at least 1s"),
+        (named("query = 'a'\nwindow = 'soon'"), "rule \"r\": window: "),
+        (named("query = 'a | count()'\nwhy = true"), "remove its table"),
+        (named("why = true\nlabels = { 'a.b' = 'c' }"), "refuses the name \"a.b\": use a_b"),
+        (named("why = true").repeat(2), "line 6: two rules are named \"r\""),
+        ("[\0[\0".to_owned(), "perhaps UTF-16"),
+    ] {
+        let problem = Rule::of_file(file.as_bytes()).unwrap_err();
+        assert!(problem.contains(expected), "{problem}");
+    }
+    let from_windows = format!("\u{feff}{}", named("why = true").replace('\n', "\r\n"));
+    assert_eq!(Rule::of_file(from_windows.as_bytes()).unwrap().len(), 1);
+}
+
+#[test]
+fn the_list_names_a_rule_that_nobody_evaluates() {
+    let (store, rule) = (AlertStore::default(), rule("a", ""));
+    store.save_state(&RuleState { evaluated: Some(at(0)), ..RuleState::new(&rule) }).unwrap();
+    let problems = |second| store.list(&Tenant::default(), at(second)).unwrap().problems;
+    assert!(problems(60).is_empty());
+    assert_eq!(problems(400), ["the rule \"r\" was not evaluated since 2026-03-01T03:00:00.000Z"]);
+}

@@ -1,7 +1,5 @@
 //! Tests the causes of generated incidents. The second of two hours is the time range.
 
-mod shop;
-
 use needle_storage::model::{CommonFields, Log, Record, Severity, Tenant, Value};
 use needle_test_support::random::Random;
 
@@ -9,8 +7,8 @@ use super::Budget;
 use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
 use crate::response::{Cause, CauseKind, Verdict, WhyAnswer, WhyRequest};
+use crate::test_shop::{self as shop, Fate, at_minute};
 use crate::test_store::{SECOND, TestStore};
-use shop::{Fate, at_minute};
 
 struct Case {
     store: TestStore,

@@ -15,10 +15,10 @@ use needle_storage::{folder_holder, formats};
 use serde::Serialize;
 
 use self::grpc::Grpc;
-use super::address::{host_of, is_this_machine};
 use super::arguments::ServerArguments;
 use super::client::Client;
 use super::{client_tls, folder_report, matches_of, profile};
+use crate::address::{host_of, is_this_machine};
 use crate::exit::ExitStatus;
 use crate::settings::{EffectiveSetting, ServeFlags, Settings, effective};
 

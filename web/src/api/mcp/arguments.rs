@@ -128,7 +128,12 @@ impl Call {
 
     /// An answer that names the time range, and links to a page of the UI with the query.
     pub(super) fn answer(&self, page: &str) -> Text {
-        let link = page_link(page, self.query.text(), self.start, self.end);
+        self.answer_with(page, self.query.text())
+    }
+
+    /// The same, with another query in the link.
+    pub(super) fn answer_with(&self, page: &str, query: &str) -> Text {
+        let link = page_link(page, query, self.start, self.end);
         let mut text = Text::new(self.web.external_url(), &link);
         let [start, end] = [(self.start, "the first record"), (self.end, "the last record")]
             .map(|(time, open)| time.map_or_else(|| open.to_owned(), needle_query::time_text));

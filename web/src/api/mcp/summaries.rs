@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use needle_query::{
-    Cause, CompareRequest, FieldValuesRequest, FieldsRequest, ServicesRequest, WhyRequest,
+    Cause, CompareRequest, FieldValuesRequest, FieldsRequest, ServicesRequest, WhyRequest, encoded,
     human_duration, time_text,
 };
 
@@ -124,7 +124,11 @@ pub(super) async fn compare(call: Call) -> Result<String, ApiError> {
     let (query, start, end, limit) = (call.query.clone(), call.start, call.end, call.limit);
     let request = CompareRequest { query, baseline, start, end, limit };
     let answer = call.web.within(None, call.engine().compare(&call.tenant, request)).await?;
-    let mut text = call.answer("/explore?view=compare");
+    // The page compares the records of its query that match `pick` with the rest of them.
+    let picked = call.query.text();
+    let both = call.text("baseline").map(|baseline| format!("({picked}) OR ({baseline})"));
+    let page = format!("/explore?view=compare&pick={}", encoded(picked));
+    let mut text = call.answer_with(&page, &both.unwrap_or_default());
     let (selected, others) = (answer.selected_total, answer.baseline_total);
     text.line(&format!("{selected} matching records against {others} others"));
     text.row(["field", "value", "share of matching", "share of others"]);

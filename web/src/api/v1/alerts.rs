@@ -172,7 +172,7 @@ pub(crate) async fn history(
 
 pub(super) async fn rules_of(web: &Web, tenant: Tenant) -> Result<query::RuleList, ApiError> {
     let store = web.alerts().clone();
-    Ok(blocking(move || store.list(&tenant)).await?)
+    Ok(blocking(move || store.list(&tenant, query::now())).await?)
 }
 
 /// The problems of the rules, and one for each receiver that gets no alerts.

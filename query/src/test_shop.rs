@@ -14,43 +14,43 @@ use crate::test_store::{SECOND, START};
 const MILLISECOND: f64 = 1e6;
 const SERVICES: [&str; 4] = ["web", "cart", "pay", "bank"];
 
-pub(super) fn at_minute(minute: f64) -> UnixNanos {
+pub(crate) fn at_minute(minute: f64) -> UnixNanos {
     UnixNanos(START + (minute * 60.0 * SECOND as f64) as u64)
 }
 
 /// What happens to a request. A test changes it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Fate {
-    pub(super) minute: f64,
+pub(crate) struct Fate {
+    pub(crate) minute: f64,
     /// From 0 to 1, for a fault that hits some requests.
-    pub(super) lot: f64,
-    pub(super) route: &'static str,
-    pub(super) customer: u64,
+    pub(crate) lot: f64,
+    pub(crate) route: &'static str,
+    pub(crate) customer: u64,
     services: [Behavior; 4],
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Behavior {
-    pub(super) own_ms: f64,
+pub(crate) struct Behavior {
+    pub(crate) own_ms: f64,
     /// The time of a call to it outside of its span.
-    pub(super) way_ms: f64,
-    pub(super) status: Option<i64>,
-    pub(super) is_down: bool,
-    pub(super) pod: u64,
-    pub(super) version: &'static str,
+    pub(crate) way_ms: f64,
+    pub(crate) status: Option<i64>,
+    pub(crate) is_down: bool,
+    pub(crate) pod: u64,
+    pub(crate) version: &'static str,
     /// The name of its inner span, if it has one.
-    pub(super) step: Option<&'static str>,
-    pub(super) queries: u32,
+    pub(crate) step: Option<&'static str>,
+    pub(crate) queries: u32,
 }
 
 impl Fate {
-    pub(super) fn of(&mut self, service: &str) -> &mut Behavior {
+    pub(crate) fn of(&mut self, service: &str) -> &mut Behavior {
         &mut self.services[SERVICES.iter().position(|it| *it == service).expect("a service")]
     }
 }
 
 /// `per_minute` gives the rate of requests at a minute.
-pub(super) fn records(
+pub(crate) fn records(
     seed: u64,
     per_minute: &dyn Fn(f64) -> f64,
     change: &dyn Fn(&mut Fate),

@@ -1,0 +1,140 @@
+//! `needle alerts`: lists the alerts, their history and their rules, and tries a rule file.
+
+mod alert;
+mod preview;
+mod rules;
+
+use clap::{Args, Subcommand};
+use jiff::Zoned;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
+use super::client::Client;
+use super::details::wrap_columns;
+use super::output::{commas, plural};
+use super::rows;
+use crate::exit::ExitStatus;
+use alert::Alert;
+
+/// List the alerts that fire, with their cause and sample lines
+///
+/// The exit code is 0 if an alert fires, and 1 if none does.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+#[command(after_long_help = "Examples:
+  needle alerts
+  needle alerts rules
+  needle alerts history --since 1d")]
+pub(crate) struct AlertsCommand {
+    #[command(subcommand)]
+    action: Option<Action>,
+    /// Also list the alerts that have not lasted for the time `for` of their rule yet.
+    #[arg(long)]
+    pending: bool,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    server: ServerArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    Rules(rules::RulesCommand),
+    History(HistoryCommand),
+    Test(preview::TestCommand),
+}
+
+/// List the alerts that have ended, the last one first
+#[derive(Debug, Args)]
+struct HistoryCommand {
+    /// Maximum number of alerts.
+    #[arg(short = 'n', long, default_value_t = 200, value_name = "N")]
+    limit: u64,
+    #[command(flatten)]
+    time: TimeArguments,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    server: ServerArguments,
+}
+
+#[derive(Debug, Deserialize)]
+struct Alerts {
+    alerts: Vec<Box<RawValue>>,
+    rules: u64,
+    problems: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct History {
+    alerts: Vec<Box<RawValue>>,
+    total: u64,
+}
+
+const NO_RULES: &str = "there are no rules: start the server with --alert-rules FILE, or make one \
+                        on the page Alerts";
+
+/// Runs the command.
+pub(crate) fn run(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
+    match &command.action {
+        None => list(command),
+        Some(Action::Rules(command)) => rules::run(command),
+        Some(Action::History(command)) => history(command),
+        Some(Action::Test(command)) => preview::run(command),
+    }
+}
+
+fn list(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
+    let (output, client) = (&command.output, Client::new(&command.server)?);
+    let answer: Alerts = client.fetch("/api/v1/alerts", &[])?;
+    let mut alerts = rows::parse::<Alert>(&answer.alerts)?;
+    let firing = alerts.iter().filter(|(_, alert)| alert.is_firing()).count();
+    let pending = (alerts.len() - firing) as u64;
+    alerts.retain(|(_, alert)| command.pending || alert.is_firing());
+    let now = now(output);
+    rows::print_whole(output, &alerts, |alerts, paint| {
+        let all = alerts.iter().map(|(_, it)| it.lines(client.url(), &now, paint, wrap_columns()));
+        all.collect::<Vec<_>>().join(&String::new())
+    })?;
+    match (firing, answer.rules) {
+        (0, 0) => output.note(NO_RULES),
+        (0, rules) => output.note(&format!("no alert fires ({})", plural(rules, "rule"))),
+        _ => {}
+    }
+    if pending > 0 && !command.pending {
+        output.note(&format!("{} (--pending lists them)", plural(pending, "pending alert")));
+    }
+    output.notes(&answer.problems);
+    Ok(found(firing > 0))
+}
+
+fn history(command: &HistoryCommand) -> anyhow::Result<ExitStatus> {
+    let (output, now) = (&command.output, now(&command.output));
+    let mut parameters = command.time.range(&now)?.parameters();
+    parameters.push(("limit", command.limit.to_string()));
+    let answer: History =
+        Client::new(&command.server)?.fetch("/api/v1/alerts/history", &parameters)?;
+    let alerts = rows::parse::<Alert>(&answer.alerts)?;
+    rows::print(output, &alerts, |alerts, _| alert::table(alerts, &now))?;
+    match answer.total {
+        0 => output.note("no alert has ended in this time"),
+        total if total > command.limit => {
+            output.note(&format!(
+                "{} of {} (--limit)",
+                commas(command.limit),
+                plural(total, "alert")
+            ));
+        }
+        _ => {}
+    }
+    Ok(found(answer.total > 0))
+}
+
+fn now(output: &OutputArguments) -> Zoned {
+    Zoned::now().with_time_zone(output.timezone.clone())
+}
+
+fn found(is_found: bool) -> ExitStatus {
+    if is_found { ExitStatus::Found } else { ExitStatus::Nothing }
+}

@@ -1,0 +1,100 @@
+//! Sends requests to an Alertmanager or a webhook.
+
+use std::error::Error;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use needle_query::{Alert, RuleState, one_line};
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::redirect::Policy;
+use reqwest::{Client, Response, StatusCode};
+use serde_json::Value;
+use tokio::sync::Semaphore;
+
+use crate::address::is_this_machine;
+use crate::settings::{Destination, MessageFormat};
+
+/// Alertmanager keeps alerts only in memory. It gets those that fire at least this often.
+pub(super) const REPEAT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const REQUESTS_MAX: usize = 4;
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
+const ANSWER_BYTES_MAX: usize = 300;
+
+pub(super) struct Receiver {
+    pub(super) destination: Destination,
+    client: Client,
+    requests: Semaphore,
+}
+
+/// Why a request has failed.
+#[derive(Debug, Default)]
+pub(super) struct Failure {
+    /// Readers of all tenants see it.
+    pub(super) reason: String,
+    /// The start of the answer. It may repeat the address, so it is only for the server log.
+    pub(super) answer: String,
+    pub(super) retry_after: Option<Duration>,
+    /// Whether the receiver may take other messages than this one.
+    pub(super) is_about_content: bool,
+}
+
+impl Receiver {
+    pub(super) fn new(destination: Destination) -> anyhow::Result<Receiver> {
+        let mut client = Client::builder()
+            .user_agent(concat!("needle/", env!("CARGO_PKG_VERSION")))
+            .default_headers(destination.headers.clone())
+            .timeout(TIMEOUT)
+            // After 301 to 303, reqwest would send a GET, and its success would lose the alert.
+            .redirect(Policy::none());
+        if is_this_machine(&destination.url.origin().ascii_serialization()) {
+            client = client.no_proxy();
+        }
+        let client =
+            client.build().with_context(|| format!("no client for {}", destination.name))?;
+        Ok(Receiver { destination, client, requests: Semaphore::new(REQUESTS_MAX) })
+    }
+
+    /// The alerts that it should get now.
+    pub(super) fn due(&self, state: &RuleState) -> Vec<Alert> {
+        let Destination { name, format, .. } = &self.destination;
+        let is_repeated = |alert: &&Alert| {
+            *format == MessageFormat::Alertmanager
+                && alert.is_firing()
+                && !alert.unsent.contains(name)
+        };
+        state.unsent(name).chain(state.alerts.iter().filter(is_repeated)).cloned().collect()
+    }
+
+    pub(super) async fn send(&self, body: &Value) -> Result<(), Failure> {
+        let _turn = self.requests.acquire().await;
+        let request = self.client.post(self.destination.url.clone());
+        match request.header(CONTENT_TYPE, "application/json").body(body.to_string()).send().await {
+            Ok(response) if response.status().is_success() => Ok(()),
+            Ok(response) => Err(refusal(response).await),
+            Err(error) => {
+                let error = error.without_url();
+                let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
+                let reason = causes.last().map(ToString::to_string).unwrap_or_default();
+                Err(Failure { reason, ..Failure::default() })
+            }
+        }
+    }
+}
+
+async fn refusal(mut response: Response) -> Failure {
+    let status = response.status();
+    let seconds = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
+    let start = response.chunk().await.ok().flatten().unwrap_or_default();
+    Failure {
+        reason: format!("it answers {status}"),
+        answer: one_line(String::from_utf8_lossy(&start).trim(), ANSWER_BYTES_MAX),
+        retry_after: seconds.map(|seconds| Duration::from_secs(seconds).min(RETRY_AFTER_MAX)),
+        is_about_content: matches!(
+            status,
+            StatusCode::BAD_REQUEST
+                | StatusCode::PAYLOAD_TOO_LARGE
+                | StatusCode::UNPROCESSABLE_ENTITY
+        ),
+    }
+}

@@ -1,0 +1,242 @@
+//! Runs one rule: evaluates it, saves its state, and delivers its alerts. These are separate loops,
+//! so a full disk or a dead receiver holds up nothing else.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use needle_query::model::UnixNanos;
+use needle_query::{AlertStore, QueryEngine, Rule, RuleState, now};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::message::Writer;
+use super::metrics::AlertMetrics;
+use super::receiver::{Failure, REPEAT, Receiver};
+
+/// After a failure, the next evaluation is at the latest so much later.
+const RETRY_NS: u64 = 15_000_000_000;
+/// The system clock may be set, so a wait for a time of it is checked this often.
+const CLOCK_CHECK: Duration = Duration::from_secs(10);
+/// An alert is saved before it is sent, unless that takes longer than this.
+const SAVE_WAIT: Duration = Duration::from_secs(2);
+const SAVE_RETRY: Duration = Duration::from_secs(5);
+/// The pause after a failed delivery doubles from this up to [`REPEAT`].
+const PAUSE_FIRST: Duration = Duration::from_secs(1);
+
+/// What the tasks of all rules use.
+pub(super) struct Shared {
+    pub(super) engine: QueryEngine,
+    pub(super) store: AlertStore,
+    pub(super) receivers: Vec<Receiver>,
+    pub(super) receiver_names: BTreeSet<String>,
+    pub(super) external_url: String,
+    pub(super) timeout: Duration,
+    pub(super) evaluations: Semaphore,
+    pub(super) saves: Semaphore,
+    /// The time after which another node may have the lease, unless this one checks it again.
+    pub(super) lease_end: watch::Sender<Option<Instant>>,
+    /// The tasks then save their states and end.
+    pub(super) shutdown: CancellationToken,
+    pub(super) metrics: AlertMetrics,
+}
+
+struct RuleTask {
+    shared: Arc<Shared>,
+    /// Its name in the server log.
+    name: String,
+    state: watch::Sender<RuleState>,
+    /// The time of the last evaluation for which a save has ended.
+    saved: watch::Sender<Option<UnixNanos>>,
+    /// Changes when there may be something to deliver.
+    news: watch::Sender<()>,
+}
+
+/// Runs until the shutdown, or until the rule is `None` and all receivers know that its alerts have
+/// ended.
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    state: RuleState,
+    rule: watch::Receiver<Option<Arc<Rule>>>,
+) {
+    let task = RuleTask {
+        shared,
+        name: format!("rule {:?} of tenant {}", state.id.name, state.id.tenant.as_str()),
+        state: watch::Sender::new(state),
+        saved: watch::Sender::new(None),
+        news: watch::Sender::new(()),
+    };
+    let done = task.shared.shutdown.child_token();
+    let deliveries = task.shared.receivers.iter().map(|to| task.deliver(to, task.news.subscribe()));
+    let deliveries = done.run_until_cancelled(futures::future::join_all(deliveries));
+    let following = async {
+        let is_removed = done.run_until_cancelled(task.follow(rule)).await.is_some();
+        done.cancel();
+        is_removed
+    };
+    let ((), is_removed, _) =
+        tokio::join!(task.save_changes(task.state.subscribe(), &done), following, deliveries);
+    if is_removed {
+        let (store, id) = (task.shared.store.clone(), task.state.borrow().id.clone());
+        if let Err(error) = super::blocking(move || store.remove_state(&id)).await {
+            tracing::warn!("{}: {error}", task.name);
+        }
+    }
+}
+
+impl RuleTask {
+    /// Evaluates each version of the rule. Ends when there is none, and nothing to send.
+    async fn follow(&self, mut versions: watch::Receiver<Option<Arc<Rule>>>) {
+        loop {
+            let rule = versions.borrow_and_update().clone();
+            let work = async {
+                match &rule {
+                    Some(rule) => self.evaluate_on_schedule(rule).await,
+                    None => self.end_alerts().await,
+                }
+            };
+            tokio::select! {
+                () = work => return,
+                Ok(()) = versions.changed() => {}
+            }
+        }
+    }
+
+    /// Never ends. It begins at once, and skips the times that pass during an evaluation.
+    async fn evaluate_on_schedule(&self, rule: &Arc<Rule>) {
+        let mut due = now();
+        loop {
+            let turn = self.shared.evaluations.acquire().await;
+            self.lease_is_checked().await;
+            let time = due.max(rule.last_until(now())).min(now());
+            let alerts = self.state.borrow().alerts.clone();
+            let Shared { engine, timeout, metrics, receiver_names, .. } = &*self.shared;
+            let evaluation = engine.evaluate_rule(rule, &alerts, time, *timeout).await;
+            drop(turn);
+            metrics.count_evaluation(!evaluation.has_failed());
+            let retry = evaluation.has_failed().then_some(UnixNanos(now().0 + RETRY_NS));
+            due = retry.into_iter().fold(rule.next_after(time), UnixNanos::min);
+            self.change(|state| {
+                let before = state.problem.take();
+                state.advance(rule, evaluation, receiver_names);
+                if let (None, Some(problem)) = (before, &state.problem) {
+                    tracing::warn!("{} cannot be evaluated: {problem}", self.name);
+                }
+            })
+            .await;
+            while let left @ 1.. = due.0.saturating_sub(now().0) {
+                sleep(Duration::from_nanos(left).min(CLOCK_CHECK)).await;
+                due = due.min(rule.next_after(now()));
+            }
+        }
+    }
+
+    async fn end_alerts(&self) {
+        let is_sent = |state: &RuleState| state.history.iter().all(|it| it.unsent.is_empty());
+        let mut states = self.state.subscribe();
+        // Each round also drops the ends that were offered for too long.
+        loop {
+            self.change(|state| state.remove(now(), &self.shared.receiver_names)).await;
+            if timeout(REPEAT, states.wait_for(is_sent)).await.is_ok() {
+                return;
+            }
+        }
+    }
+
+    /// Changes the state, and starts the deliveries when it is saved.
+    async fn change(&self, change: impl FnOnce(&mut RuleState)) {
+        self.lease_is_checked().await;
+        self.state.send_modify(|state| {
+            change(state);
+            state.trim(now(), &self.shared.receiver_names);
+        });
+        let (time, mut saved) = (self.state.borrow().evaluated, self.saved.subscribe());
+        drop(timeout(SAVE_WAIT, saved.wait_for(|saved| *saved == time)).await);
+        self.news.send_replace(());
+    }
+
+    /// A process that was paused must not act before it knows whether another has taken over.
+    async fn lease_is_checked(&self) {
+        let mut ends = self.shared.lease_end.subscribe();
+        drop(ends.wait_for(|end| end.is_none_or(|end| Instant::now() < end)).await);
+    }
+
+    async fn save_changes(&self, mut states: watch::Receiver<RuleState>, done: &CancellationToken) {
+        let mut is_failing = false;
+        loop {
+            tokio::select! {
+                biased;
+                _ = states.changed() => {}
+                () = done.cancelled() => return,
+                () = sleep(SAVE_RETRY), if is_failing => {}
+            }
+            let _turn = self.shared.saves.acquire().await;
+            let (store, state) = (self.shared.store.clone(), states.borrow_and_update().clone());
+            let time = state.evaluated;
+            let saved = super::blocking(move || store.save_state(&state)).await;
+            if let (Err(error), false) = (&saved, is_failing) {
+                tracing::warn!("the alerts of {} are only in memory: {error}", self.name);
+            }
+            is_failing = saved.is_err();
+            self.saved.send_replace(time);
+        }
+    }
+
+    async fn deliver(&self, receiver: &Receiver, mut news: watch::Receiver<()>) {
+        // A state that was just loaded may be days old.
+        let _ = news.changed().await;
+        let (name, mut pause) = (&receiver.destination.name, PAUSE_FIRST);
+        loop {
+            news.mark_unchanged();
+            let failure = self.send_due(receiver).await.err();
+            self.state.send_if_modified(|state| {
+                let before = state.delivery_errors.remove(name);
+                let reason = failure.as_ref().map(|failure| failure.reason.clone());
+                state.delivery_errors.extend(reason.clone().map(|reason| (name.clone(), reason)));
+                before != reason
+            });
+            let Some(Failure { reason, answer, retry_after, is_about_content }) = failure else {
+                pause = PAUSE_FIRST;
+                let _ = timeout(REPEAT, news.changed()).await;
+                continue;
+            };
+            if pause == PAUSE_FIRST {
+                tracing::warn!(
+                    "cannot send the alerts of {} to {name}: {reason} {answer}",
+                    self.name
+                );
+            }
+            tokio::select! {
+                () = sleep(retry_after.unwrap_or(pause).max(PAUSE_FIRST)) => {}
+                _ = news.changed(), if is_about_content => {}
+            }
+            pause = (pause * 2).min(REPEAT);
+        }
+    }
+
+    async fn send_due(&self, receiver: &Receiver) -> Result<(), Failure> {
+        let (name, format) = (&receiver.destination.name, receiver.destination.format);
+        let (rule, due) = {
+            let state = self.state.borrow();
+            (state.rule.clone(), receiver.due(&state))
+        };
+        let external_url = &self.shared.external_url;
+        let writer = Writer { rule: &rule, receiver: name, external_url, now: now() };
+        let mut outcome = Ok(());
+        for (body, alerts) in writer.messages(format, &due) {
+            self.lease_is_checked().await;
+            let sent = receiver.send(&body).await;
+            self.shared.metrics.count_notification(sent.is_ok());
+            match sent {
+                Ok(()) if alerts.iter().any(|alert| alert.unsent.contains(name)) => {
+                    self.state.send_modify(|state| state.delivered(name, alerts));
+                }
+                Ok(()) => {}
+                Err(failure) if failure.is_about_content => outcome = Err(failure),
+                Err(failure) => return Err(failure),
+            }
+        }
+        outcome
+    }
+}
