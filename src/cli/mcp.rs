@@ -1,4 +1,4 @@
-//! `needle mcp`: passes messages of the Model Context Protocol between stdio and `/mcp` of a server.
+//! `needle mcp`: passes the Model Context Protocol between stdio and `/mcp` of a server.
 //!
 //! On stdio, each line is one JSON-RPC message (the specification, "Transports"). Over HTTP, some
 //! fields of a message are repeated in headers.

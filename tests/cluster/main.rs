@@ -6,6 +6,7 @@
 
 mod access;
 mod addresses;
+mod alerts;
 mod answers;
 mod backlog;
 mod campaign;
@@ -37,4 +38,4 @@ mod sessions;
 mod start;
 mod tokens_required;
 
-use needle_test_support::{harness, random, tools};
+use needle_test_support::{harness, random, tools, webhook};

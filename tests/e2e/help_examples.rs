@@ -140,8 +140,8 @@ fn every_example_of_the_help_runs() {
         // Deleting comes last, so that the others have something to find.
         for example in examples(&command) {
             let output = run_example(&example, folder.path(), &server);
-            // These few records have no trouble, and `needle why` then exits with 1.
-            let code = i32::from(command == "why");
+            // These few records have no trouble, and the server has no alert rules.
+            let code = i32::from(command == "why" || command == "alerts");
             assert_eq!(output.status.code(), Some(code), "{command}: {example}\n{output:?}");
             count += 1;
         }

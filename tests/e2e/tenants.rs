@@ -6,7 +6,7 @@ use std::io::Read as _;
 use serde_json::{Value, json};
 
 use crate::guard::token;
-use crate::harness::{Answer, Server, post};
+use crate::harness::{Answer, Server, poll, post};
 use crate::otlp::configured;
 use crate::search::START;
 
@@ -122,11 +122,13 @@ fn no_response_of_any_route_contains_a_record_of_the_other_tenant() {
     send_records(&server, &callers);
     for caller in &callers {
         saves_a_search(&server, caller);
+        saves_a_rule(&server, caller);
     }
     for caller in &callers {
         calls_every_route(&server, caller);
         searches_its_own(&server, caller);
         reads_its_own(&server, caller);
+        alerts_and_assists_with_its_own(&server, caller);
         tails_its_own(&server, caller);
     }
     deletes_its_own(&server, &callers[0], &callers[1]);
@@ -161,6 +163,34 @@ fn saves_a_search(server: &Server, caller: &Caller) {
         .unwrap();
 }
 
+fn saves_a_rule(server: &Server, caller: &Caller) {
+    ureq::put(format!("{}/api/v1/alerts/rules/mine", server.url()))
+        .header("authorization", format!("Bearer {}", caller.token))
+        .send_json(json!({"name": "mine", "query": "now | count() by service", "every": "1s"}))
+        .unwrap();
+    let line = json!({"msg": "now", "service": format!("{}-svc-0", caller.mark)});
+    caller.fetch(server, "POST", "/api/v1/logs", Some(&line)).expect(200);
+    poll("its alert", || caller.sees(server, "/api/v1/alerts")["alerts"].get(0).cloned());
+}
+
+/// Checks the preview of a rule, and the tools for assistants.
+fn alerts_and_assists_with_its_own(server: &Server, caller: &Caller) {
+    let rule = json!({"name": "past", "query": "level:error | count() by service"});
+    let body = json!({"rule": rule, "end": (START + 60_000_000_000).to_string()});
+    let mut texts =
+        vec![caller.fetch(server, "POST", "/api/v1/alerts/preview", Some(&body)).text()];
+    for (tool, arguments) in [
+        ("search", json!({"since": "all"})),
+        ("services", json!({"since": "all"})),
+        ("journey", json!({"id": "shared-3"})),
+    ] {
+        texts.push(crate::mcp::call(server, &caller.token, tool, arguments).0);
+    }
+    for text in texts {
+        assert!(text.contains(caller.mark) && !text.contains(caller.foreign), "{text}");
+    }
+}
+
 /// Calls each route that the router describes. A new route fails until it answers here.
 fn calls_every_route(server: &Server, caller: &Caller) {
     for (method, path) in crate::routes::described() {
@@ -168,7 +198,8 @@ fn calls_every_route(server: &Server, caller: &Caller) {
             // The other steps of the test call these.
             ("GET", "/api/v1/tail")
             | ("POST", "/api/v1/logs" | "/api/v1/sql" | "/api/v1/admin/flush")
-            | ("PUT", "/api/v1/saved-searches/{name}")
+            | ("POST", "/api/v1/alerts/preview" | "/mcp")
+            | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
             | ("DELETE", "/api/v1/records") => continue,
             (_, "/api/v1/aggregate") => "?q=*%7Ccount()%20by%20service",
             (_, "/api/v1/compare") => "?q=level%3Aerror",

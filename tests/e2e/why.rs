@@ -7,7 +7,7 @@ use crate::harness::{Server, stdout_of};
 const START: &str = "2026-01-05T10:10:00Z";
 
 /// Twenty minutes with a request every two seconds. From minute 15 on, pod `b` of `stock` fails.
-fn incident() -> Server {
+pub(crate) fn incident() -> Server {
     let server = Server::start();
     let lines = (0..600).flat_map(|n: u32| {
         let line = |ms: u32, service: &str, level: &str, message: &str, pod: &str| {

@@ -16,6 +16,7 @@ pub mod senders;
 pub mod text_lines;
 pub mod tools;
 pub mod unsynced;
+pub mod webhook;
 pub mod workload;
 
 use std::path::PathBuf;

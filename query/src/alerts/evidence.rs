@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use needle_storage::model::{Record, UnixNanos};
+use needle_storage::model::{Record, Severity, UnixNanos};
 
-use super::evaluate::{causes, within};
+use super::alert::{Alert, AlertCause, AlertEvidence, AlertPage};
 use super::findings::{Evaluation, Finding, range_of};
+use super::queries::{causes, within};
 use super::rule::Rule;
-use super::state::{Alert, AlertCause, AlertEvidence, AlertPage};
 use crate::engine::QueryEngine;
 use crate::language::Query;
 use crate::plain_text::{journey_id, one_line, record_line, record_message};
@@ -58,7 +58,7 @@ pub(super) async fn add(
         let example = cause.and_then(|cause| cause.evidence.first()?.journeys.first().cloned());
         finding.evidence = Some(AlertEvidence {
             time,
-            journey: samples.iter().find_map(journey_id).or(example),
+            journey: example.or_else(|| samples.iter().find_map(journey_id)),
             samples: samples.iter().map(|record| record_line(record, SAMPLE_BYTES_MAX)).collect(),
             cause: cause.map(in_short),
         });
@@ -80,7 +80,7 @@ fn is_due(finding: &Finding, alerts: &[Alert], time: UnixNanos) -> bool {
     is_wanted && time.since(evidence.time) >= evidence.time.since(fired).max(MINUTE_NS)
 }
 
-/// Errors come first, then slow spans, then the newest. Different messages come before repeats.
+/// Errors come first, then warnings, then slow spans. Different messages come before repeats.
 async fn samples(
     engine: &QueryEngine,
     rule: &Rule,
@@ -96,8 +96,8 @@ async fn samples(
         within(timeout, engine.with_timeout(timeout).search(&rule.id.tenant, request)).await;
     let mut records = answer.map(|answer| answer.records).unwrap_or_default();
     records.sort_by_key(|record| match record {
-        Record::Span(span) => Reverse((record.is_error(), span.duration_ns)),
-        Record::Log(_) => Reverse((record.is_error(), i64::MAX * i64::from(record.is_error()))),
+        Record::Span(span) => Reverse((record.is_error(), false, span.duration_ns)),
+        Record::Log(log) => Reverse((record.is_error(), log.severity >= Severity::WARN, 0)),
     });
     let mut seen = std::collections::HashSet::new();
     let (first, repeated): (Vec<_>, Vec<_>) = records.into_iter().partition(|record| {

@@ -6,9 +6,9 @@ use std::ops::Range;
 use needle_storage::model::UnixNanos;
 use twox_hash::XxHash3_64;
 
+use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
 use super::rule::{Labels, Rule, label_name};
-use super::state::{Alert, AlertEvidence, AlertPage};
-use crate::language::ColumnRole;
+use crate::language::{ColumnRole, condition_text};
 use crate::plain_text::{cell_text, one_line};
 use crate::response::{Cause, Completeness, CompletenessState};
 use crate::table::{Cell, TableColumnSummary};
@@ -142,7 +142,7 @@ impl<'a> Collector<'a> {
         for cause in causes {
             self.add(names.iter().zip([&cause.service.clone()]), |labels| Finding {
                 values: Labels::from([("requests".to_owned(), cause.requests.to_string())]),
-                records: Some(cause.query.clone()).filter(|query| !query.is_empty()),
+                records: records_of(&cause),
                 cause: Some(cause.clone()),
                 ..Finding::new(
                     rule,
@@ -215,17 +215,21 @@ pub(super) fn known_labels(alerts: &[Alert]) -> BTreeSet<Labels> {
     counted.map(|alert| alert.labels.clone()).collect()
 }
 
-/// Identifies labels.
-pub(super) fn fingerprint(labels: &Labels) -> u64 {
-    // No UTF-8 text has this byte.
-    let parts = labels.iter().flat_map(|(name, value)| [name.as_bytes(), value.as_bytes()]);
-    XxHash3_64::oneshot(&parts.collect::<Vec<_>>().join(&0xff))
-}
-
 /// The time range of the evidence of a finding.
 pub(super) fn range_of(rule: &Rule, time: UnixNanos, length_min_ns: u64) -> Range<UnixNanos> {
     let end = rule.window_at(time).end;
     UnixNanos(end.0.saturating_sub(rule.window_ns.max(length_min_ns)))..end
+}
+
+/// The records of the guilty service in the example journeys. The query of a cause also selects its
+/// usual errors.
+fn records_of(cause: &Cause) -> Option<String> {
+    let journeys = cause.evidence.first().into_iter().flat_map(|first| &first.journeys);
+    let ids = Vec::from_iter(journeys.map(|id| condition_text("id", id))).join(" OR ");
+    match ids.is_empty() {
+        true => Some(cause.query.clone()).filter(|query| !query.is_empty()),
+        false => Some(format!("{} ({ids})", condition_text("service", &cause.service))),
+    }
 }
 
 fn of_row(

@@ -17,18 +17,21 @@
 //! [`preview`] takes steps 2 and 4 on stored records. The time is always an argument. The program
 //! has the schedule, and sends the alerts.
 
+mod alert;
 mod evaluate;
 mod evidence;
 mod findings;
 mod preview;
+mod queries;
 mod rule;
 mod state;
 mod store;
 #[cfg(test)]
 mod tests;
 
+pub use alert::{Alert, AlertCause, AlertEvidence};
 pub use findings::Evaluation;
 pub use preview::{Preview, PreviewRequest};
 pub use rule::{Labels, Rule, RuleId, RuleSource, RuleText};
-pub use state::{Alert, AlertCause, AlertEvidence, RuleState};
+pub use state::RuleState;
 pub use store::{AlertStore, AlertStoreError, ListedRule, RuleList, StoredRules};

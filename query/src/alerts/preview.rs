@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use needle_storage::model::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use super::evaluate::{blocking, find, table};
+use super::alert::Alert;
+use super::evaluate::find;
 use super::findings::{Collector, Evaluation, known_labels};
+use super::queries::{blocking, table};
 use super::rule::Rule;
-use super::state::{Alert, RuleState};
+use super::state::RuleState;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
 use crate::human_duration::human_duration;

@@ -29,12 +29,12 @@ mod slices;
 #[cfg(test)]
 mod tests;
 
-use needle_storage::ReadError;
+use needle_storage::{Coverage, ReadError};
 
 use crate::response::{CompletenessState, Verdict, WhyAnswer};
 use crate::search::completeness;
 pub(crate) use causes::Periods;
-use causes::{Comparison, REQUESTS_MIN, Timeline};
+use causes::{Comparison, Finding, REQUESTS_MIN, Symptom, Timeline};
 pub(crate) use periods::periods;
 pub(crate) use read::{Budget, Source};
 pub(crate) use scope::without_outcomes;
@@ -52,7 +52,12 @@ pub(crate) fn why(
     let read::Sample { timeline, mut coverage, is_cut } = read::sample(source, periods)?;
     let comparisons = timeline.comparisons();
     let mut answer = WhyAnswer::default();
-    for suspect in &causes::suspects(&timeline, &comparisons) {
+    let mut findings = Vec::new();
+    for finding in causes::findings(&timeline, &comparisons) {
+        let is_refuted = is_refuted(source, &timeline, &finding, &mut coverage)?;
+        findings.extend((!is_refuted).then_some(finding));
+    }
+    for suspect in &causes::suspects(&timeline, findings) {
         let examples = fields::examples(source.reader, &timeline, suspect, &mut coverage)?;
         let mut cause = describe::cause(&timeline, suspect, &examples, scope);
         if answer.causes.len() < CAUSES_WITH_FIELDS {
@@ -72,6 +77,25 @@ pub(crate) fn why(
             .push("the query timed out before it had read its sample".into());
     }
     Ok(with_verdict(answer, &timeline, comparisons.first()))
+}
+
+/// Whether a service that is silent in the slices has records between them, as a job has that runs
+/// in bursts. The ends of the silence are uncertain, so only its middle half counts.
+fn is_refuted(
+    source: &Source<'_, impl crate::bulk::BulkReader>,
+    timeline: &Timeline,
+    finding: &Finding,
+    coverage: &mut Coverage,
+) -> Result<bool, ReadError> {
+    let Symptom::Silent { for_ns } = finding.symptom else { return Ok(false) };
+    let at = |quarters: i64| {
+        timeline.time(finding.rise.began).saturating_add_signed(for_ns / 4 * quarters)
+    };
+    if timeline.read_ns(at(3)) - timeline.read_ns(at(1)) >= at(3).since(at(1)) {
+        return Ok(false);
+    }
+    let of_service = (&source.predicate, timeline.names.text(finding.service));
+    slices::Counter { reader: source.reader, coverage }.has_records(of_service, &(at(1).0..at(3).0))
 }
 
 fn with_verdict(

@@ -112,13 +112,13 @@ impl<R: BulkReader> Collector<'_, R> {
             let (first, matches) = self.counter().first_matches(predicate, slice)?;
             (seeds.predicate, self.matches) = (first, self.matches + matches);
         }
+        let earliest =
+            if matches!(predicate, Predicate::All) { slice.start } else { UnixNanos::MIN };
         let mut take = |mut journeys: Vec<BulkJourney>| {
             let members = || journeys.iter().flat_map(|journey| &journey.members);
             self.records += members().count() as u64;
             self.matches += members().filter(|it| it.is_seed && weight <= 1.0).count() as u64;
-            if matches!(predicate, Predicate::All) {
-                journeys.retain(|it| it.members.iter().all(|member| member.time >= slice.start));
-            }
+            journeys.retain(|it| it.members.iter().all(|member| member.time >= earliest));
             let details = self.details(&journeys)?;
             for journey in &journeys {
                 let is_match = |id| details.get(id).is_some_and(|details| details.is_match);
@@ -129,7 +129,8 @@ impl<R: BulkReader> Collector<'_, R> {
             }
             Ok::<(), ReadError>(())
         };
-        let coverage = bulk::journeys(*reader, &seeds, Detail::OwnTree(*now), &mut take)?;
+        let detail = (Detail::OwnTree(*now), &Predicate::All);
+        let coverage = bulk::journeys_from(*reader, (&seeds, earliest), detail, &mut take)?;
         self.coverage.include(coverage);
         Ok(())
     }

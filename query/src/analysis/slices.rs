@@ -1,12 +1,12 @@
 //! Chooses slices of time whose requests stand for a period. Shards are sorted by time, so a slice
 //! costs its own size, and a sample by ids would read everything.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
 use needle_storage::model::{UnixNanos, column};
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use crate::bulk::BulkReader;
@@ -14,6 +14,8 @@ use crate::bulk::BulkReader;
 const SECOND_NS: u64 = 1_000_000_000;
 /// Testing a record costs one of so many parts of stitching it.
 const TESTED_PER_STITCHED: u64 = 64;
+/// A record of a slice costs so many of a whole period, because its ids are looked up.
+const SLICED_COST: u64 = 2;
 /// An id is looked for in the time of so many slices before its own.
 const SLICES_BEFORE: i64 = 12;
 const LOOK_BACK_MAX_NS: i64 = 10_000_000_000;
@@ -45,6 +47,17 @@ impl<R: BulkReader> Counter<'_, R> {
         Ok(count)
     }
 
+    /// Whether a service has matches in a time.
+    pub(super) fn has_records(
+        &mut self,
+        (predicate, service): (&Predicate, &str),
+        time: &Range<u64>,
+    ) -> Result<bool, ReadError> {
+        let test = FieldTest::Compare(Comparison::Equal, Literal::of(service));
+        let both = vec![predicate.clone(), Predicate::Field { field: Field::Service, test }];
+        Ok(self.count(&Predicate::And(both), time)? > 0)
+    }
+
     /// Selects the first match of each id that begins in a slice, and counts all its matches. Most
     /// requests with a record in a short slice have begun earlier, and need not be stitched.
     pub(super) fn first_matches(
@@ -65,17 +78,19 @@ impl<R: BulkReader> Counter<'_, R> {
         let hasher = ahash::RandomState::new();
         let coverage = self.reader.scan(&scan, &mut |view, rows| {
             for row in rows.iter().map(|row| *row as usize) {
-                let by_request = || view.request_id(row).map(|id| hasher.hash_one(id));
-                let id = view.trace_id(row).map(|id| hasher.hash_one(id)).or_else(by_request);
-                let (Some(id), own) = (id, (view.time(row), view.record_id(row))) else { continue };
-                matches += u64::from(slice.contains(&own.0));
-                let known = first.entry(id).or_insert(own);
-                *known = own.min(*known);
+                let trace = view.trace_id(row).map(|id| hasher.hash_one(id));
+                let request = view.request_id(row).map(|id| hasher.hash_one(id));
+                let own = (view.time(row), view.record_id(row));
+                matches += u64::from(slice.contains(&own.0) && trace.or(request).is_some());
+                for id in trace.into_iter().chain(request) {
+                    let known = first.entry(id).or_insert(own);
+                    *known = own.min(*known);
+                }
             }
         })?;
         self.coverage.add_failures(coverage.failures);
         let begun = first.into_values().filter(|(time, _)| slice.contains(time));
-        let records = begun.map(|(time, record_id)| (record_id, time)).collect();
+        let records = BTreeSet::from_iter(begun).into_iter().map(|(time, id)| (id, time)).collect();
         Ok((Predicate::Among(Arc::new(records)), matches))
     }
 }
@@ -89,7 +104,7 @@ impl Slicer {
     ) -> Result<Slicer, ReadError> {
         let records = counter.count(&Predicate::All, &(period.start.0..period.end.0))?;
         let buckets = if records <= records_max { 1 } else { buckets };
-        Ok(Slicer { period, buckets, records_max: (records_max / buckets).max(1) })
+        Ok(Slicer { period, buckets, records_max: (records_max / SLICED_COST / buckets).max(1) })
     }
 
     /// The slice of a bucket, and how many times as long the bucket is. The journey of a match has

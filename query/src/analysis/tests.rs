@@ -239,6 +239,31 @@ fn a_sample_gives_the_same_cause_in_every_state_of_the_store() {
 }
 
 #[test]
+fn a_job_that_runs_between_the_slices_is_not_silent() {
+    let mut records = shop::records(1, &|_| 20.0, &|_| {});
+    // It runs all the time at first, and then once in five minutes.
+    let minutes = (0..12_000).map(|at| f64::from(at) / 200.0);
+    let minutes = minutes.chain((12..24).map(|at| f64::from(at) * 5.0));
+    records.extend(minutes.map(|minute| {
+        let (time, service) = (at_minute(minute), "job".to_owned());
+        let common = CommonFields { time, service, ..CommonFields::default() };
+        Record::Log(Log { common, ..Log::default() })
+    }));
+    assert_eq!(named(&Case::with(&records).ask(second_hour(), 5_000)), []);
+}
+
+/// In the traces of `make bench`, services call each other at random, and 3 % of the spans fail.
+#[test]
+fn many_rare_errors_and_steps_give_no_cause() {
+    for seed in 0..4 {
+        let mut random = Random::of(seed, 2);
+        let requests = (0..2_400).flat_map(|number| shop::random_request(number, &mut random));
+        let answer = Case::with(&Vec::from_iter(requests)).why();
+        assert_eq!(answer.verdict, Verdict::Quiet, "{seed}: {:#?}", answer.causes);
+    }
+}
+
+#[test]
 fn the_query_selects_requests_and_not_their_outcome() {
     let case = Case::of(failing("pay", 500, |it| it.minute > 90.0 && it.customer == 3));
     let why = |text| {

@@ -74,6 +74,18 @@ pub(crate) fn journeys_with<E: From<ReadError>>(
     (detail, trees_with): (Detail, &Predicate),
     visit: &mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
 ) -> Result<Coverage, E> {
+    journeys_from(reader, (seeds, UnixNanos::MIN), (detail, trees_with), visit)
+}
+
+/// The same, but a journey with a record before `earliest` may be left out.
+pub(crate) fn journeys_from<E: From<ReadError>>(
+    reader: &impl BulkReader,
+    (seeds, earliest): (&Seeds, UnixNanos),
+    (detail, trees_with): (Detail, &Predicate),
+    visit: &mut dyn FnMut(Vec<BulkJourney>) -> Result<(), E>,
+) -> Result<Coverage, E> {
+    let is_wanted =
+        |group: &Group<'_>| !group.is_plain || group.records().all(|it| it.time >= earliest);
     let read = Reading::new(reader);
     let mut periods = Periods::new(&read, seeds, detail == Detail::Extent);
     let mut verdicts = Verdicts::default();
@@ -86,7 +98,7 @@ pub(crate) fn journeys_with<E: From<ReadError>>(
     while let Some(graph) = periods.next()? {
         groups::judge(&read, &graph, &mut verdicts)?;
         let groups = Groups::of(graph, &verdicts);
-        for chunk in chunks::of(groups.iter()) {
+        for chunk in chunks::of(groups.iter().filter(is_wanted)) {
             let mut take = |journey| output.push(&read, journey);
             resolve(&read, &chunk, (&periods.seeds, &verdicts), (detail, trees_with), &mut take)?;
             output.flush(&read)?;

@@ -25,7 +25,7 @@ pub(crate) struct Suspect {
 }
 
 /// The strongest first.
-pub(super) fn suspects(timeline: &Timeline, mut findings: Vec<Finding>) -> Vec<Suspect> {
+pub(crate) fn suspects(timeline: &Timeline, mut findings: Vec<Finding>) -> Vec<Suspect> {
     let text = |name| timeline.names.text(name);
     findings.sort_by_cached_key(|it| {
         let order = (std::cmp::Reverse(it.score.to_bits()), text(it.service), text(it.operation));

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::finding::{Finding, Symptom, best_of};
 use super::names::Name;
 use super::request::FailureKind;
-use super::rise::{Floor, Marks, Trials, add_point};
+use super::rise::{Floor, Marks, Trials, add_point, among};
 use super::timeline::{Comparison, Point, REQUESTS_MIN, Timeline};
 
 const ERRORS: Floor = Floor::of(0.005, 0.003);
@@ -20,6 +20,9 @@ const LOGS_WITHOUT_IDS: Floor = Floor::of(0.0, 0.0);
 const FEW_SERIES: usize = 40;
 /// Of an error that the baseline lacks.
 const NEW_ERROR_SEVERITY: f64 = 2.0;
+/// If the baseline has many errors only once, it lacks many by chance (Good, Biometrika 40 (1953),
+/// 237-264). With so many, half of the added severity is left.
+const SINGLE_ERRORS_HALF: f64 = 10.0;
 
 /// The visits of a service or of one of its operations, and those with each symptom.
 #[derive(Default)]
@@ -44,11 +47,15 @@ enum Scope {
 pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
     let (mut findings, outcomes) = (Vec::new(), outcomes(timeline));
     let series = outcomes.values().map(|of_scope| of_scope.marks.len()).sum();
+    let all = outcomes.values().flat_map(|of_scope| of_scope.marks.values());
+    let baseline = comparisons.first().map_or(0..0, |first| first.baseline.clone());
+    let singles = all.filter(|marks| among(marks, &baseline).len() == 1).count() as f64;
+    let of_new = 1.0 + (NEW_ERROR_SEVERITY - 1.0) / (1.0 + (singles / SINGLE_ERRORS_HALF).powi(2));
     for ((service, scope), Outcomes { trials, marks }) in &outcomes {
         for (mark, marks) in marks {
             let marks = Marks { timeline, marks, trials: Trials::Of(trials) };
             findings.extend(best_of(comparisons, |it| {
-                test(marks, it, (*service, *scope), (*mark, series))
+                test(marks, it, (*service, *scope), (*mark, series, of_new))
             }));
         }
     }
@@ -91,7 +98,7 @@ fn test(
     mut marks: Marks<'_>,
     comparison: &Comparison,
     (service, scope): (Name, Scope),
-    (mark, series): (Mark, usize),
+    (mark, series, severity_of_new): (Mark, usize, f64),
 ) -> Option<Finding> {
     let usual = marks.share(&comparison.baseline);
     let (symptom, mut floor) = match mark {
@@ -111,7 +118,7 @@ fn test(
         (marks.trials, floor.rise_in_range) = (Trials::Time, 0.0);
     }
     let is_new = usual.marks == 0.0 && matches!(mark, Mark::Failure(_, Some(_)));
-    let weight = if is_new { NEW_ERROR_SEVERITY } else { 1.0 };
+    let weight = if is_new { severity_of_new } else { 1.0 };
     let rise = marks.rise(comparison, floor.among(series, FEW_SERIES), weight)?;
     let operation = if let Scope::Operation(operation) = scope { operation } else { Name::NONE };
     Some(Finding::of((service, operation), symptom, (marks, rise), weight))

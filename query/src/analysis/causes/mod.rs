@@ -11,7 +11,7 @@ mod steps;
 mod timeline;
 mod traffic;
 
-pub(crate) use blame::{Suspect, callers};
+pub(crate) use blame::{Suspect, callers, suspects};
 pub(crate) use finding::{Finding, Measure, Symptom};
 pub(crate) use names::{Name, Names};
 pub(crate) use request::{
@@ -19,11 +19,11 @@ pub(crate) use request::{
 };
 pub(crate) use timeline::{Comparison, Periods, Point, REQUESTS_MIN, Timeline};
 
-/// The services in which something has changed, the strongest first.
-pub(crate) fn suspects(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Suspect> {
+/// What has changed in the services.
+pub(crate) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
     let mut findings = slow::findings(timeline, comparisons);
     findings.extend(errors::findings(timeline, comparisons));
     findings.extend(comparisons.first().into_iter().flat_map(|it| steps::findings(timeline, it)));
     findings.extend(traffic::findings(timeline, comparisons.first()));
-    blame::suspects(timeline, findings)
+    findings
 }

@@ -15,6 +15,8 @@ use super::rise::{Floor, Marks, Trials, add_point, among};
 use super::timeline::{Comparison, Point, Timeline};
 
 const BROKEN: Floor = Floor::of(0.05, 0.02);
+/// If more rules than this are broken, each needs more evidence.
+const FEW_RULES: usize = 20;
 /// A broken rule is more severe if it has held in so many requests.
 const FIRM_RULE_REQUESTS: f64 = 50.0;
 const FIRM_RULE_SEVERITY: f64 = 1.5;
@@ -54,12 +56,18 @@ pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Find
             visits.points.push(Point { request, visit, value });
         }
     }
-    let find = |(key, mut visits): (_, Visits<'_>)| {
+    let mut judged = Vec::new();
+    for (key, mut visits) in operations {
         // A baseline may be later than the range.
         visits.points.sort_by_key(|point| point.request);
-        visits.test(timeline, comparison, key)
-    };
-    operations.into_iter().filter_map(find).collect()
+        let usual = visits.usual(timeline, among(&visits.points, &comparison.baseline));
+        judged.push((visits.broken(&usual, comparison), usual, key, visits));
+    }
+    let floor = BROKEN.among(judged.iter().map(|(broken, ..)| broken.len()).sum(), FEW_RULES);
+    let tested = judged.iter().filter_map(|(broken, usual, key, visits)| {
+        visits.test((timeline, comparison), *key, (usual, broken), floor)
+    });
+    tested.collect()
 }
 
 impl Visits<'_> {
@@ -90,13 +98,8 @@ impl Visits<'_> {
         usual
     }
 
-    fn test(
-        &self,
-        timeline: &Timeline,
-        comparison: &Comparison,
-        key: (Name, Name),
-    ) -> Option<Finding> {
-        let usual = self.usual(timeline, among(&self.points, &comparison.baseline));
+    /// The rules that the judged visits break, the most frequent first.
+    fn broken(&self, usual: &Usual, comparison: &Comparison) -> Vec<(Step, Step)> {
         let mut broken: IndexMap<(Step, Step), usize, ahash::RandomState> = IndexMap::default();
         for (list, count) in self.counted(among(&self.points, &comparison.judged)) {
             usual
@@ -104,6 +107,16 @@ impl Visits<'_> {
                 .for_each(|rule| *broken.entry(rule).or_default() += count);
         }
         broken.sort_by(|_, one, _, other| other.cmp(one));
+        broken.into_keys().collect()
+    }
+
+    fn test(
+        &self,
+        (timeline, comparison): (&Timeline, &Comparison),
+        key: (Name, Name),
+        (usual, broken): (&Usual, &[(Step, Step)]),
+        floor: Floor,
+    ) -> Option<Finding> {
         let test_rule = |&(step, missing): &(Step, Step)| {
             let has = |wanted| Vec::from_iter(self.lists.keys().map(|list| list.contains(&wanted)));
             let (has_step, has_missing) = (has(step), has(missing));
@@ -117,7 +130,7 @@ impl Visits<'_> {
             let marks = Marks { timeline, marks: &marks, trials: Trials::Of(&trials) };
             let is_firm = marks.share(&comparison.baseline).trials >= FIRM_RULE_REQUESTS;
             let rise =
-                marks.rise(comparison, BROKEN, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
+                marks.rise(comparison, floor, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
             let example = timeline.visit(&rise.hurt[rise.hurt.len() / 2]);
             let after_callee = usual.callee_before(example, (step, missing));
             let is_unanswered =
@@ -125,7 +138,7 @@ impl Visits<'_> {
             let symptom = Symptom::MissingStep { step: missing, after_callee, is_unanswered };
             Some(Finding::of(key, symptom, (marks, rise), 1.0))
         };
-        let found = broken.keys().take(TESTED_RULES).filter_map(test_rule);
+        let found = broken.iter().take(TESTED_RULES).filter_map(test_rule);
         found.reduce(|best, next| if next.score > best.score { next } else { best })
     }
 }
