@@ -138,6 +138,7 @@ pub(crate) struct AlertPreviewAnswer {
 #[utoipa::path(
     get,
     path = "/api/v1/alerts/rules",
+    operation_id = "list_alert_rules",
     tag = "alerts",
     responses(
         (status = 200, description = "Rules", body = AlertRulesAnswer),
@@ -176,6 +177,7 @@ pub(crate) async fn list(
 #[utoipa::path(
     put,
     path = "/api/v1/alerts/rules/{name}",
+    operation_id = "save_alert_rule",
     tag = "alerts",
     params(("name" = String, Path, description = "The name of the rule")),
     request_body = AlertRule,
@@ -208,6 +210,7 @@ pub(crate) async fn save(
 #[utoipa::path(
     delete,
     path = "/api/v1/alerts/rules/{name}",
+    operation_id = "remove_alert_rule",
     tag = "alerts",
     params(("name" = String, Path, description = "The name of the rule")),
     responses(
