@@ -129,12 +129,15 @@ export async function send<M extends Exclude<Method, "get">, P extends PathWith<
   path: P,
   parameters: ParametersOf<M, P>,
   body?: BodyOf<M, P>,
+  signal?: AbortSignal,
 ): Promise<AnswerOf<M, P>> {
   const response = await fetch(fill(path, parameters), {
     method: method.toUpperCase(),
     headers: body === undefined ? {} : { "content-type": "application/json" },
     body: body === undefined ? null : JSON.stringify(body),
-  }).catch(() => {
+    signal: signal ?? null,
+  }).catch((cause: unknown) => {
+    if (signal?.aborted) throw cause;
     throw new ApiError(0, `Can't reach needle at ${location.host}.`);
   });
   const text = await response.text();

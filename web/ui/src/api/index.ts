@@ -1,5 +1,6 @@
 // The HTTP API as the browser sees it: its types, and one function for each route.
 
+export * from "./alerts";
 export * from "./http";
 export * from "./journeys";
 export * from "./query";
