@@ -129,6 +129,13 @@ const sqlRoute = createRoute({
   validateSearch: (search: Search) => pick(search, ["tz", "sql"]),
 });
 
+const alertsRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/alerts",
+  component: lazyRouteComponent(() => import("./alerts/AlertsPage"), "AlertsPage"),
+  validateSearch: (search: Search) => pick(search, ["tz", "find", "rule", "new", "q", "why"]),
+});
+
 const statusRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/status",
@@ -146,6 +153,7 @@ export const router = createRouter({
     journeyRoute,
     liveRoute,
     sqlRoute,
+    alertsRoute,
     statusRoute,
   ]),
   defaultPreload: "intent",

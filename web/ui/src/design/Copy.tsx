@@ -54,6 +54,24 @@ export function CopyButton({ text, label }: { text: string; label: string }) {
   );
 }
 
+/** A button with its label, for a text that is not on the page. `text` is null if there is none. */
+export function CopyAction({ text, label }: { text: () => string | null; label: string }) {
+  const [done, copy] = useCopied();
+  return (
+    <button
+      type="button"
+      className="button"
+      onClick={() => {
+        const made = text();
+        if (made !== null) copy(made);
+      }}
+    >
+      <Icon name={done === null ? "copy" : "check"} />
+      <span aria-live="polite">{done === null ? label : "Copied"}</span>
+    </button>
+  );
+}
+
 export interface CopyChoice {
   label: string;
   text: string;

@@ -33,6 +33,7 @@ const PATHS = {
   filter: "M2 3h12L9.5 8.5V13l-3-1.5v-3z",
   columns: "M2.5 2.5h11v11h-11zM6.3 2.5v11M9.9 2.5v11",
   compare: "M4.5 2.5v11M11.5 2.5v11M4.5 5.5h-3M4.5 10h-2M11.5 5.5h3M11.5 10h2",
+  bell: "M2.5 11.5h11L12 9.5V6a4 4 0 0 0-8 0v3.5zM6.5 14h3",
   marker: "M3.5 14V2h8.5l-2 3 2 3H3.5",
 } as const;
 

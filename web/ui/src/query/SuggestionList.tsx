@@ -13,7 +13,9 @@ function reveal(option: HTMLElement | null): void {
   option?.scrollIntoView({ block: "nearest" });
 }
 
-export function SuggestionList({ suggestions, chosen, take }: Completion) {
+/** `enter` is what the key Enter does. */
+export function SuggestionList(props: Completion & { enter?: string }) {
+  const { suggestions, chosen, take, enter = "search" } = props;
   if (suggestions.length === 0) return null;
   return (
     <div className="pop absolute inset-x-0 top-full z-50 mt-1 max-w-xl p-1">
@@ -43,7 +45,7 @@ export function SuggestionList({ suggestions, chosen, take }: Completion) {
         ))}
       </div>
       <p aria-hidden="true" className="px-2 pt-1 pb-0.5 text-xs text-faint max-sm:hidden">
-        ↑↓ select · Tab insert · Enter search
+        ↑↓ select · Tab insert · Enter {enter}
       </p>
     </div>
   );

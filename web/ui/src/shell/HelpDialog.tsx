@@ -11,6 +11,7 @@ const KEYS: readonly [string, readonly [string, string][]][] = [
     [
       ["/", "search"],
       ["l", "live"],
+      ["!", "alerts"],
       ["Esc", "back, close"],
       ["?", "this page"],
     ],

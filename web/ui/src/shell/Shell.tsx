@@ -20,6 +20,7 @@ const PAGES = [
   { to: "/overview", name: "Overview" },
   { to: "/explore", name: "Explore" },
   { to: "/services", name: "Services" },
+  { to: "/alerts", name: "Alerts" },
   { to: "/live", name: "Live" },
   { to: "/sql", name: "SQL" },
 ] as const;
@@ -41,6 +42,7 @@ function Frame() {
     "?": () => setHelp(true),
     "/": () => document.getElementById("query")?.focus(),
     l: () => void navigate({ to: "/live", search: {} }),
+    "!": () => void navigate({ to: "/alerts", search: {} }),
   });
   return (
     <div className="flex h-full flex-col">
@@ -95,7 +97,7 @@ function PageLink({ to, name }: (typeof PAGES)[number]) {
   return (
     <Link
       to={to}
-      search={to === "/sql" ? {} : to === "/live" ? { ...(search.q && { q: search.q }) } : search}
+      search={hasRange(to) ? search : to === "/live" && search.q ? { q: search.q } : {}}
       className="shell-page"
       activeOptions={{ includeSearch: false }}
       onClick={() => {
