@@ -2,6 +2,7 @@
 
 import { useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useCallback, useMemo, useState } from "react";
+import { CreateAlert } from "../alerts/CreateAlert";
 import { CompareView } from "../compare/CompareView";
 import { DataLine } from "../components/Data";
 import { Icon } from "../design/Icon";
@@ -106,6 +107,7 @@ export function ExplorePage() {
           {view === "records" && (
             <ColumnsMenu columns={columns} wrap={address.wrap === "1"} go={go} />
           )}
+          <CreateAlert q={q} />
           <DownloadMenu view={view} />
         </div>
       </div>

@@ -3,12 +3,13 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
+import { CreateAlert } from "../alerts/CreateAlert";
 import { journeys, patterns, why, type ApiError, type Times, type WhyAnswer } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
-import { narrowable } from "../query/edit";
+import { narrowable, recordsPart } from "../query/edit";
 import { patternQuery } from "../query/pattern";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
@@ -65,6 +66,7 @@ function Causes() {
           {query.isPending ? `Looking for causes in ${when}…` : titleOf(answer, when)}
         </h1>
         {answer?.causes.length === 0 && <p className="text-sm text-muted">{answer.summary}</p>}
+        <CreateAlert q={recordsPart(described)} why className="ml-auto self-center" />
       </header>
       {query.error && <Failure error={query.error} retry={() => void query.refetch()} />}
       <div className="incidents" aria-busy={query.isPending}>
