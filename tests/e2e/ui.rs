@@ -67,6 +67,13 @@ fn queries_with_steps_are_typed_shown_and_narrowed() {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn a_rule_is_made_from_a_query_and_fires() {
+    let server = Server::start();
+    run_in_browser("alerts", &[("NEEDLE_URL", &server.url())]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn the_incidents_of_the_demo_are_found_without_typing() {
     let any_port = "127.0.0.1:0";
     let arguments = ["demo", "--http", any_port, "--otlp-http", any_port, "--otlp-grpc", any_port];

@@ -15,6 +15,8 @@ const REQUEST = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
 /** Valid values of the parameters that a route requires, by name. */
 const REQUIRED = { id: TRACE, name: "service", prefix: TRACE.slice(0, 8), q: "level:error" };
 
+const RULE = { name: "errors", query: "level:error | count() by service", labels: { a: "b" } };
+
 /** The calls of a route beside the plain one. Each has the status that it must get. */
 const CALLS = {
   "get /api/v1/search": [
@@ -41,6 +43,19 @@ const CALLS = {
   "get /api/v1/journey/{id}/skeleton": [{ path: { id: "no-such-id-1234" }, status: 404 }],
   "get /api/v1/tail": [{ query: { backfill: 100 } }],
   "put /api/v1/saved-searches/{name}": [{ body: { query: "a", link: "/explore?q=a" } }],
+  "put /api/v1/alerts/rules/{name}": [
+    { path: RULE, body: { ...RULE, every: "1s" } },
+    { path: RULE, body: { ...RULE, query: "(" }, status: 400 },
+  ],
+  "post /api/v1/alerts/preview": [
+    { body: { rule: RULE, start: new Date(Date.now() - 600_000).toISOString() } },
+    { body: { rule: RULE, cursor: "none" }, status: 400 },
+  ],
+  "post /mcp": [
+    { body: { jsonrpc: "2.0", id: 1, method: "tools/list" } },
+    { body: { jsonrpc: "2.0", method: "notifications/initialized" }, status: 202 },
+    { body: {}, headers: { accept: "application/json" }, status: 406 },
+  ],
   "post /api/v1/session": [
     { body: { token: ADMIN_TOKEN } },
     { body: { token: INGEST_TOKEN }, status: 403 },
@@ -122,7 +137,10 @@ function request({ method, path, parameters = [] }, call) {
   const query = Object.fromEntries(required.map(({ name }) => [name, REQUIRED[name]]));
   url.search = new URLSearchParams({ ...query, ...call.query });
   const headers = {
-    origin: NEEDLE_URL,
+    // No page is a client of /mcp.
+    ...(path === "/mcp"
+      ? { accept: "application/json, text/event-stream" }
+      : { origin: NEEDLE_URL }),
     ...(token && { authorization: `Bearer ${token}` }),
     ...(body !== undefined && { "content-type": "application/json" }),
     ...call.headers,
@@ -151,6 +169,12 @@ async function check(operation, call) {
   const schema = operation.responses[response.status]?.content?.[type]?.schema;
   const isStream = type === "text/event-stream";
   const text = isStream ? "" : await response.text();
+  // The description leaves the bodies of /mcp to its protocol.
+  if (operation.path === "/mcp" && !schema?.$ref) {
+    assert.ok(operation.responses[response.status], `${what} is not described: ${text}`);
+    if (response.status === 200) assert.ok(JSON.parse(text).result, `${what} ${text}`);
+    return response.status;
+  }
   assert.ok(schema, `${what} as ${type} is not described: ${text}`);
   const values = isStream
     ? await eventsOf(response)
@@ -161,14 +185,14 @@ async function check(operation, call) {
 }
 
 /** The calls whose status is known for every route. */
-function wrongCalls({ security, parameters = [], requestBody }) {
+function wrongCalls({ path, security, parameters = [], requestBody }) {
   const scope = security?.[0].token[0];
   const hasQuery = scope !== "ingest" && parameters.some((one) => one.in === "query");
   return [
     scope && { token: "", status: 401 },
     scope && scope !== "ingest" && { token: INGEST_TOKEN, status: 403 },
     hasQuery && { query: { unknown: 1 }, status: 400 },
-    requestBody && { status: 400 },
+    requestBody && { status: path === "/mcp" ? 415 : 400 },
   ].filter(Boolean);
 }
 

@@ -30,6 +30,8 @@ const PAGES = {
   journey: [`/journey/${id}`, "treegrid"],
   log: [`/journey/${id}?view=log`, "table"],
   "journey-compare": [`/journey/${id}?view=compare`, "main"],
+  alerts: ["/alerts", "heading"],
+  "alert-rule": [`/alerts?new=1&q=${error}`, "form"],
   live: ["/live", "main"],
   sql: ["/sql?sql=SELECT%20service%2C%20count(*)%20FROM%20spans%20GROUP%20BY%20service", "table"],
   status: ["/status", "heading"],
