@@ -152,6 +152,10 @@ impl Rule {
                 "a rule is named {name:?}: give it 1 to {NAME_CHARACTERS_MAX} visible characters"
             ));
         }
+        // Clients resolve these in a path (RFC 3986, section 5.2.4).
+        if name == "." || name == ".." {
+            return Err(format!("a rule is named {name:?}: use another name"));
+        }
         Rule::checked(text, source).map_err(|problem| format!("rule {name:?}: {problem}"))
     }
 

@@ -18,7 +18,7 @@ use crate::stitch::NodeRecords;
 use crate::totals::HAS_DURATION;
 
 /// The slices of the range, of the period before it, and of each older one.
-const SLICES: [u64; 3] = [60, 20, 4];
+const SLICES: [u64; 3] = [30, 10, 2];
 /// Their shares of the budget.
 const BUDGET_PARTS: [u64; 3] = [1, 2, 12];
 /// Exporters send a span some seconds after its end, and log shippers may take longer.

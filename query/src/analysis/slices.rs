@@ -15,7 +15,7 @@ const SECOND_NS: u64 = 1_000_000_000;
 /// Testing a record costs one of so many parts of stitching it.
 const TESTED_PER_STITCHED: u64 = 64;
 /// A record of a slice costs so many of a whole period, because its ids are looked up.
-const SLICED_COST: u64 = 2;
+const SLICED_COST: u64 = 3;
 /// An id is looked for in the time of so many slices before its own.
 const SLICES_BEFORE: i64 = 12;
 const LOOK_BACK_MAX_NS: i64 = 10_000_000_000;

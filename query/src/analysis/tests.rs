@@ -1,5 +1,7 @@
 //! Tests the causes of generated incidents. The second of two hours is the time range.
 
+mod many_services;
+
 use needle_storage::model::{CommonFields, Log, Record, Severity, Tenant, Value};
 use needle_test_support::random::Random;
 
@@ -250,17 +252,6 @@ fn a_job_that_runs_between_the_slices_is_not_silent() {
         Record::Log(Log { common, ..Log::default() })
     }));
     assert_eq!(named(&Case::with(&records).ask(second_hour(), 5_000)), []);
-}
-
-/// In the traces of `make bench`, services call each other at random, and 3 % of the spans fail.
-#[test]
-fn many_rare_errors_and_steps_give_no_cause() {
-    for seed in 0..4 {
-        let mut random = Random::of(seed, 2);
-        let requests = (0..2_400).flat_map(|number| shop::random_request(number, &mut random));
-        let answer = Case::with(&Vec::from_iter(requests)).why();
-        assert_eq!(answer.verdict, Verdict::Quiet, "{seed}: {:#?}", answer.causes);
-    }
 }
 
 #[test]

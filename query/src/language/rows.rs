@@ -5,7 +5,6 @@ use needle_sql::steps::{Aggregation, Expression, Step};
 
 use super::describe::{ColumnRole, roles};
 use super::habits::{listed, quoted_text};
-use super::is_field_name;
 use super::query::Query;
 
 impl Query {
@@ -38,7 +37,8 @@ impl Query {
                 _ if self.set_names().is_none_or(|set| set.contains(column)) => column,
                 _ => return None,
             };
-            is_field_name(field).then(|| match value {
+            let field = listed(field);
+            Some(match value {
                 Some(value) => format!("{field}:{}", listed(value)),
                 None => format!("NOT {field}:*"),
             })
@@ -97,6 +97,7 @@ mod tests {
             ("a | count() by pod", &[("pod", None)], Some("a NOT pod:*")),
             ("a | count() by pod", &[("pod", Some("x* or"))], Some("a pod:\"x* or\"")),
             ("a | count()", &[], Some("a")),
+            ("a | count() by \"x y\"", &[("x y", Some("1"))], Some("a \"x y\":1")),
             (
                 "a | parse 'of <table> ' | count() by table",
                 &[("table", Some("t"))],

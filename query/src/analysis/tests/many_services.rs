@@ -1,0 +1,122 @@
+//! Tests shapes that the shop lacks: many services, random calls, and handler spans.
+
+use needle_storage::model::{CommonFields, Record, Span, SpanId, SpanKind, StatusCode, TraceId};
+use needle_test_support::random::Random;
+
+use super::{Case, named};
+use crate::response::{CauseKind, Verdict};
+use crate::test_shop::at_minute;
+
+/// Collects the spans of requests.
+#[derive(Default)]
+struct Spans {
+    records: Vec<Record>,
+    minute: f64,
+    requests: u128,
+}
+
+impl Spans {
+    /// Two hours with so many requests a minute, which `request` fills.
+    fn of(per_minute: u32, mut request: impl FnMut(&mut Spans)) -> Case {
+        let mut spans = Spans::default();
+        for number in 0..120 * per_minute {
+            spans.minute = f64::from(number) / f64::from(per_minute);
+            spans.requests += 1;
+            request(&mut spans);
+        }
+        Case::with(&spans.records)
+    }
+
+    /// Adds a span from and to some milliseconds of the request.
+    fn add(
+        &mut self,
+        parent: Option<SpanId>,
+        (service, name, kind): (&str, &str, SpanKind),
+        [from_ms, to_ms]: [i64; 2],
+        has_failed: bool,
+    ) -> Option<SpanId> {
+        let trace = self.requests.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+        let span_id = Some(SpanId((self.records.len() as u64 + 1).to_be_bytes()));
+        let common = CommonFields {
+            time: at_minute(self.minute).saturating_add_signed(from_ms * 1_000_000),
+            service: service.to_owned(),
+            trace_id: Some(TraceId(trace.to_be_bytes())),
+            span_id,
+            ..CommonFields::default()
+        };
+        self.records.push(Record::Span(Box::new(Span {
+            common,
+            name: name.to_owned(),
+            kind,
+            parent_span_id: parent,
+            duration_ns: (to_ms - from_ms) * 1_000_000,
+            status: if has_failed { StatusCode::ERROR } else { StatusCode::default() },
+            ..Span::default()
+        })));
+        span_id
+    }
+}
+
+/// Twenty services with five requests a minute each. `share` says how many of them fail.
+fn independent(seed: u64, share: impl Fn(u128, f64) -> f64) -> Case {
+    let mut random = Random::of(seed, 0);
+    Spans::of(100, |spans| {
+        let number = spans.requests % 20;
+        let has_failed = random.happens(share(number, spans.minute));
+        let span = (&*format!("s{number}"), "GET /", SpanKind::SERVER);
+        spans.add(None, span, [0, 20 + random.below(40) as i64], has_failed);
+    })
+}
+
+#[test]
+fn twenty_unchanging_services_give_no_cause() {
+    for seed in 0..3 {
+        assert_eq!(independent(seed, |_, _| 0.01).why().verdict, Verdict::Quiet, "{seed}");
+    }
+}
+
+#[test]
+fn nine_incidents_are_nine_causes_with_the_worst_first() {
+    let share = |service, minute| match service {
+        0..8 if minute > 90.0 => 0.3,
+        8 if minute > 90.0 => 1.0,
+        _ => 0.01,
+    };
+    let answer = independent(1, share).why();
+    assert_eq!((answer.causes.len(), named(&answer)[0]), (9, ("s8", CauseKind::Errors)));
+}
+
+#[test]
+fn a_handler_span_beside_its_call_only_waits() {
+    let case = Spans::of(5, |spans| {
+        let end_ms = if spans.minute > 90.0 { 900 } else { 40 };
+        let root = spans.add(None, ("gateway", "GET /", SpanKind::SERVER), [0, end_ms + 6], false);
+        spans.add(root, ("gateway", "handle", SpanKind::INTERNAL), [1, end_ms + 4], false);
+        let call = spans.add(root, ("gateway", "GET", SpanKind::CLIENT), [2, end_ms + 2], false);
+        spans.add(call, ("stock", "GET /", SpanKind::SERVER), [3, end_ms], false);
+    });
+    case.check("stock", CauseKind::Slow, 90.0);
+}
+
+/// Each of many operations has few requests, so the baseline lacks many errors and steps by chance.
+#[test]
+fn random_calls_and_rare_errors_give_no_cause() {
+    for seed in 0..3 {
+        let mut random = Random::of(seed, 0);
+        let case = Spans::of(8, |spans| {
+            let mut parent = None;
+            for depth in 0..12 {
+                let [service, route] = [30, 12].map(|count| random.below(count).to_string());
+                let (span, time) = ((&*service, &*route, SpanKind::SERVER), [depth, 50 - depth]);
+                parent = spans.add(parent, span, time, random.happens(0.03));
+                for step in ["load", "check", "save"] {
+                    if random.happens(0.6) {
+                        spans.add(parent, (&service, step, SpanKind::INTERNAL), [depth; 2], false);
+                    }
+                }
+            }
+        });
+        let answer = case.why();
+        assert_eq!(answer.verdict, Verdict::Quiet, "{seed}: {:#?}", answer.causes);
+    }
+}
