@@ -1,7 +1,7 @@
 //! Derives other queries from one that makes a table: for the records of a row, and for the same
 //! table in many windows of time.
 
-use needle_sql::steps::{Aggregation, Expression, Step};
+use needle_sql::steps::{Aggregation, Expression, Function, Step};
 
 use super::describe::{ColumnRole, roles};
 use super::habits::{listed, quoted_text};
@@ -31,10 +31,15 @@ impl Query {
             _ => return None,
         };
         let condition = |(column, value): &(&str, Option<&str>)| {
+            let is_set = |name: &str| self.set_names().is_none_or(|set| set.contains(&name));
             let field = match &outputs.iter().find(|output| output.name == *column)?.value {
                 Expression::Stored(field) => field.name.as_str(),
-                Expression::Call(..) if self.set_names().is_some() => return None,
-                _ if self.set_names().is_none_or(|set| set.contains(column)) => column,
+                Expression::Column(_) if is_set(column) => column,
+                // A name that a step may set, with the stored field as its fallback.
+                Expression::Call(Function::Coalesce, places) => match places.last()? {
+                    Expression::Stored(field) if is_set(&field.name) => field.name.as_str(),
+                    _ => return None,
+                },
                 _ => return None,
             };
             let field = listed(field);
