@@ -25,6 +25,7 @@ pub(crate) struct McpCommand {
 
 /// Error codes of JSON-RPC 2.0, section 5.1.
 const PARSE_ERROR: i64 = -32700;
+const INVALID_REQUEST: i64 = -32600;
 const INTERNAL_ERROR: i64 = -32603;
 /// Further requests wait until one of these has its answer.
 const REQUESTS_MAX: usize = 32;
@@ -40,7 +41,12 @@ pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
         for line in std::io::stdin().lock().split(b'\n') {
             let line = line.context("cannot read stdin")?;
             let message = match serde_json::from_slice::<Value>(&line) {
-                Ok(message) => message,
+                Ok(message) if message.get("jsonrpc").is_some() => message,
+                Ok(_) => {
+                    let problem = "a line must be one JSON-RPC object";
+                    print(&failure(&Value::Null, INVALID_REQUEST, problem));
+                    continue;
+                }
                 Err(_) if line.trim_ascii().is_empty() => continue,
                 Err(error) => {
                     print(&failure(&Value::Null, PARSE_ERROR, &error.to_string()));

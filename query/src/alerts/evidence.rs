@@ -27,6 +27,7 @@ const CAUSE_RANGE_MIN_NS: u64 = 5 * MINUTE_NS as u64;
 /// A threshold may be crossed before there is enough evidence for a cause. So the search is
 /// repeated at growing intervals, until the alert is this old.
 const CAUSE_SEARCH_NS: i64 = 15 * MINUTE_NS;
+const CAUSE_RETRY_MIN_NS: i64 = MINUTE_NS / 4;
 
 pub(super) async fn add(
     engine: &QueryEngine,
@@ -38,10 +39,15 @@ pub(super) async fn add(
     let (time, deadline) = (evaluation.time, Instant::now() + timeout.min(WAIT_MAX));
     let left = || deadline.saturating_duration_since(Instant::now());
     let mut found = Vec::new();
-    for finding in evaluation.findings.iter_mut().filter(|it| is_due(it, alerts, time)) {
-        // The next evaluation goes on with the others.
-        if left().is_zero() {
-            break;
+    for finding in &mut evaluation.findings {
+        let alert = alerts.iter().find(|alert| alert.labels == finding.labels);
+        // After the deadline, the next evaluation goes on with the others.
+        if !is_due(finding, alert, time) || left().is_zero() {
+            // A rule with `why` has a new cause at no cost.
+            let both = alert.and_then(|it| it.evidence.clone()).zip(finding.cause.as_ref());
+            finding.evidence =
+                both.map(|(old, cause)| AlertEvidence { cause: Some(in_short(cause)), ..old });
+            continue;
         }
         let samples = samples(engine, rule, finding, time, left()).await;
         found.push((finding, samples));
@@ -65,8 +71,7 @@ pub(super) async fn add(
     }
 }
 
-fn is_due(finding: &Finding, alerts: &[Alert], time: UnixNanos) -> bool {
-    let alert = alerts.iter().find(|alert| alert.labels == finding.labels);
+fn is_due(finding: &Finding, alert: Option<&Alert>, time: UnixNanos) -> bool {
     let age_ns = alert.map_or(0, |alert| time.since(alert.since).max(0));
     if finding.page == AlertPage::Rules || (age_ns as u64) < finding.for_ns {
         return false;
@@ -74,10 +79,9 @@ fn is_due(finding: &Finding, alerts: &[Alert], time: UnixNanos) -> bool {
     let Some((fired, evidence)) = alert.and_then(|it| it.fired.zip(it.evidence.as_ref())) else {
         return true;
     };
-    // The cause of a rule with `why` costs nothing more.
     let is_wanted = finding.cause.is_some()
         || (evidence.cause.is_none() && time.since(fired) <= CAUSE_SEARCH_NS);
-    is_wanted && time.since(evidence.time) >= evidence.time.since(fired).max(MINUTE_NS)
+    is_wanted && time.since(evidence.time) >= evidence.time.since(fired).max(CAUSE_RETRY_MIN_NS)
 }
 
 /// Errors come first, then warnings, then slow spans. Different messages come before repeats.
@@ -88,13 +92,21 @@ async fn samples(
     time: UnixNanos,
     timeout: Duration,
 ) -> Vec<Record> {
-    let Some(Ok(query)) = finding.records.as_deref().map(Query::parse) else { return Vec::new() };
+    let Some(text) = finding.records.as_deref() else { return Vec::new() };
+    let order = rule.query.order_of_examples();
+    let sorted = order.and_then(|order| Query::parse(&format!("{text} {order}")).ok());
+    let is_sorted = sorted.is_some();
+    let Ok(query) = sorted.map_or_else(|| Query::parse(text), Ok) else { return Vec::new() };
     let window = rule.window_at(time);
     let (start, end) = (Some(window.start), Some(window.end));
     let request = SearchRequest { query, start, end, limit: CANDIDATES, ..Default::default() };
     let answer =
         within(timeout, engine.with_timeout(timeout).search(&rule.id.tenant, request)).await;
     let mut records = answer.map(|answer| answer.records).unwrap_or_default();
+    if is_sorted {
+        records.truncate(SAMPLES);
+        return records;
+    }
     records.sort_by_key(|record| match record {
         Record::Span(span) => Reverse((record.is_error(), false, span.duration_ns)),
         Record::Log(log) => Reverse((record.is_error(), log.severity >= Severity::WARN, 0)),

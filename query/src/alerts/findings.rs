@@ -7,16 +7,14 @@ use needle_storage::model::UnixNanos;
 use twox_hash::XxHash3_64;
 
 use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
-use super::rule::{Labels, Rule, label_name};
+use super::rule::{ALERTS_CUT, Labels, RULE_FAILED, Rule, label_name};
 use crate::language::{ColumnRole, condition_text};
 use crate::plain_text::{cell_text, one_line};
-use crate::response::{Cause, Completeness, CompletenessState};
+use crate::response::{Cause, CauseKind, Completeness, CompletenessState};
 use crate::table::{Cell, TableColumnSummary};
 
-/// The name of the alert about a rule that fails.
-pub(super) const RULE_FAILED: &str = "NeedleRuleFailed";
-/// The name of the alert about the findings that exceed the limit of a rule.
-const ALERTS_CUT: &str = "NeedleAlertsCut";
+/// Stands for an empty text.
+const EMPTY: &str = "\"\"";
 const VALUE_BYTES_MAX: usize = 200;
 const SUMMARY_BYTES_MAX: usize = 1000;
 /// A longer query would make a link that chat programs cut.
@@ -52,7 +50,7 @@ impl Evaluation {
     /// The evaluation of a rule whose query has no answer.
     pub(super) fn failed(rule: &Rule, time: UnixNanos, problem: &str) -> Evaluation {
         let problem = one_line(problem, SUMMARY_BYTES_MAX);
-        let summary = format!("The rule {:?} cannot be evaluated: {problem}", rule.id.name);
+        let summary = format!("The rule {:?} may miss alerts: {problem}", rule.id.name);
         // It fires at the second failure in a row. One restart of a node wakes nobody.
         let findings = vec![Finding { for_ns: 1, ..Finding::about(rule, RULE_FAILED, summary) }];
         Evaluation { time, findings, problem: Some(problem), notes: Vec::new() }
@@ -75,6 +73,16 @@ impl Finding {
             records: None,
             cause: None,
             evidence: None,
+        }
+    }
+
+    /// Whether it says that something is missing. It then has no records.
+    fn is_absence(&self) -> bool {
+        match &self.cause {
+            Some(cause) => cause.kind == CauseKind::Changed,
+            None => {
+                !self.values.is_empty() && self.values.values().all(|it| it.is_empty() || it == "0")
+            }
         }
     }
 
@@ -122,7 +130,14 @@ impl<'a> Collector<'a> {
             let cells = row.as_ref();
             let text = |at: &usize| cell_text(&cells[*at], &columns[*at]);
             let texts: Vec<String> = groups.iter().map(text).collect();
-            self.add(names.iter().zip(&texts), |labels| {
+            // An empty value and no value are different groups.
+            let label = |(at, text): (&usize, &String)| match cells[*at] {
+                Cell::Null => String::new(),
+                _ if text.is_empty() => EMPTY.to_owned(),
+                _ => text.clone(),
+            };
+            let shown: Vec<String> = groups.iter().zip(&texts).map(label).collect();
+            self.add(names.iter().zip(&shown), |labels| {
                 let named = |at: &usize| (columns[*at].name.as_str(), text(at));
                 let values: Vec<(&str, String)> = values.iter().map(named).collect();
                 let groups = groups.iter().zip(&texts).map(|(at, text)| {
@@ -200,6 +215,8 @@ impl<'a> Collector<'a> {
         if !is_partial {
             return Evaluation { time, findings, problem: None, notes };
         }
+        // What is missing may be in the part that was not read.
+        findings.retain(|finding| !finding.is_absence());
         for finding in &mut findings {
             finding.summary += " (from a partial answer)";
         }
@@ -242,7 +259,9 @@ fn of_row(
         "" => format!("no {name}"),
         _ => format!("{name}={}", one_line(value, VALUE_BYTES_MAX)),
     };
-    let about = Vec::from_iter(groups.iter().map(|(name, it)| pair(name, it.unwrap_or_default())));
+    let about = Vec::from_iter(groups.iter().map(|(name, value)| {
+        pair(name, value.map_or("", |value| if value.is_empty() { EMPTY } else { value }))
+    }));
     let measured = Vec::from_iter(values.iter().map(|(name, value)| pair(name, value)));
     let mut parts = vec![about.join(", "), measured.join(", ")];
     parts.retain(|part| !part.is_empty());
@@ -254,7 +273,9 @@ fn of_row(
         .clone()
         .map_or_else(|| AlertPage::Table(rule.text.query.clone()), AlertPage::Records);
     let values = values.iter().map(|(name, it)| (label_name(name), one_line(it, VALUE_BYTES_MAX)));
-    Finding { values: values.collect(), records, ..Finding::new(rule, labels, &summary, page) }
+    let finding =
+        Finding { values: values.collect(), ..Finding::new(rule, labels, &summary, page) };
+    Finding { records: records.filter(|_| !finding.is_absence()), ..finding }
 }
 
 /// A label for each column. One whose name is taken gets the prefix `group_`.

@@ -21,6 +21,10 @@ const LIMIT_MAX: usize = 1000;
 const NAME_CHARACTERS_MAX: usize = 100;
 /// Of all labels and annotations of a rule. Each alert repeats them.
 const PAIRS_BYTES_MAX: usize = 4096;
+/// The name of the alert about a rule that fails.
+pub(super) const RULE_FAILED: &str = "NeedleRuleFailed";
+/// The name of the alert about the findings that exceed the limit of a rule.
+pub(super) const ALERTS_CUT: &str = "NeedleAlertsCut";
 /// The labels that needle sets.
 const OWN_LABELS: [&str; 2] = ["alertname", "tenant"];
 
@@ -152,8 +156,8 @@ impl Rule {
                 "a rule is named {name:?}: give it 1 to {NAME_CHARACTERS_MAX} visible characters"
             ));
         }
-        // Clients resolve these in a path (RFC 3986, section 5.2.4).
-        if name == "." || name == ".." {
+        // Clients resolve the dots in a path (RFC 3986, section 5.2.4).
+        if [".", "..", RULE_FAILED, ALERTS_CUT].contains(&name.as_str()) {
             return Err(format!("a rule is named {name:?}: use another name"));
         }
         Rule::checked(text, source).map_err(|problem| format!("rule {name:?}: {problem}"))
@@ -198,6 +202,13 @@ impl Rule {
     /// The time of the first evaluation after `time`.
     pub fn next_after(&self, time: UnixNanos) -> UnixNanos {
         UnixNanos(self.last_until(time).0.saturating_add(self.every_ns))
+    }
+
+    /// A remark on what is probably not meant.
+    pub fn warning(&self) -> Option<String> {
+        let gap =
+            "its window is shorter than every, so it never sees the records between two windows";
+        (self.window_ns < self.every_ns).then(|| gap.to_owned())
     }
 
     /// The time range of the evaluation at a time.

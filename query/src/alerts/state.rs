@@ -85,6 +85,7 @@ impl RuleState {
         }
         (self.rule, self.source, self.is_removed) = (rule.text.clone(), rule.source, false);
         (self.evaluated, self.problem, self.notes) = (Some(time), problem, notes);
+        self.notes.extend(rule.warning());
     }
 
     /// Ends all alerts, because the rule no longer exists.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use needle_storage::model::{Tenant, UnixNanos, Value};
 use needle_test_support::random::Random;
 
-use super::findings::RULE_FAILED;
+use super::rule::RULE_FAILED;
 use super::*;
 use crate::test_shop::{self as shop, Fate, at_minute};
 use crate::test_store::{Row, SECOND, START, TestStore};
@@ -149,6 +149,36 @@ fn a_partial_answer_ends_no_alert_and_becomes_one() {
     step(&store, &rule, &mut state, at(70));
     let names: Vec<_> = state.unsent("hook").map(|it| &*it.labels["alertname"]).collect();
     assert_eq!((names, state.history.len()), (vec![RULE_FAILED, "r"], 0));
+}
+
+#[test]
+fn a_partial_answer_proves_no_absence() {
+    let store = TestStore::of_shards(&[&[error(1, "till")]]).reopened_without_logs_after(0);
+    let rule = rule("refused | count() | where count=0", "");
+    let mut state = RuleState::new(&rule);
+    let firing = [10, 40].map(|second| step(&store, &rule, &mut state, at(second)).len());
+    assert_eq!((firing, &*state.alerts[0].labels["alertname"]), ([0, 1], RULE_FAILED));
+}
+
+#[test]
+fn the_samples_of_a_percentile_are_the_largest_and_an_empty_group_is_one_of_its_own() {
+    let row = |second: u64| {
+        let mut attributes = vec![("ms", Value::Int(1000 - second as i64))];
+        attributes.extend((second == 200).then(|| ("zone", Value::String(String::new()))));
+        Row { attributes, ..error(second, "till") }
+    };
+    let store = TestStore::of(&Vec::from_iter((1..=200).map(row)));
+    let rule = rule("| p95(ms) as p by zone | where p>500", "");
+    let mut state = RuleState::new(&rule);
+    step(&store, &rule, &mut state, at(250));
+    let first_samples = state.alerts.iter().map(|alert| {
+        (
+            alert.labels.get("zone").cloned(),
+            alert.evidence.as_ref().unwrap().samples[0][14..19].into(),
+        )
+    });
+    let expected = [(None, "00:01".to_owned()), (Some("\"\"".to_owned()), "03:20".to_owned())];
+    assert_eq!(BTreeSet::from_iter(first_samples), BTreeSet::from(expected));
 }
 
 #[test]

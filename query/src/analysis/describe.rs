@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::causes::{
-    FailureKind, Finding, Measure, Name, Point, Suspect, Symptom, Timeline, callers,
+    FailureKind, Finding, Measure, Name, Point, Suspect, Symptom, Timeline, Visit,
 };
 use super::fields::{Examples, failure_of};
 use super::{queries, sentences};
@@ -11,6 +11,8 @@ use crate::language::Query;
 use crate::response::{AffectedService, Cause, CauseKind, Evidence};
 
 const EVIDENCE_MAX: usize = 8;
+/// A finding with this share of the best score also counts for the beginning of its cause.
+const STRONG_SHARE: f64 = 0.125;
 const EXAMPLE_JOURNEYS: usize = 3;
 /// The parts of the time range in which hurt requests are counted.
 const TREND_BUCKETS: usize = 30;
@@ -43,6 +45,7 @@ pub(super) fn cause(
         evidence[EVIDENCE_MAX - 1].summary += &format!(" {more} weaker findings are not listed.");
     }
     let ends: Option<Vec<u32>> = findings.iter().map(|finding| finding.rise.ended).collect();
+    let strong = findings.iter().filter(|it| !it.is_hint && it.score >= STRONG_SHARE * first.score);
     Cause {
         service: text(suspect.service),
         operation: Some(first.operation)
@@ -52,7 +55,7 @@ pub(super) fn cause(
         score: (suspect.score * 10.0).round() / 10.0,
         confidence: confidence(suspect, first),
         summary,
-        began: timeline.time(first.rise.began),
+        began: timeline.time(strong.fold(first.rise.began, |began, it| began.min(it.rise.began))),
         ended: ends.and_then(|ends| ends.into_iter().max()).map(|last| timeline.time(last)),
         baseline: timeline.period_of(&first.rise.baseline),
         requests: missing.fold(hurt.values().map(|(weight, _)| weight).sum(), f64::max).round()
@@ -143,8 +146,13 @@ fn affected(timeline: &Timeline, suspect: &Suspect, hurt: &Hurt) -> Vec<Affected
         first.spared.iter().filter(|_| hurt.is_empty()).map(|it| (per_example, *it));
     for (weight, point) in hurt.values().copied().chain(before_silence) {
         let visits = &timeline.requests[point.request as usize].visits;
+        // The sender of a message does not wait for its consumer.
+        let waiting = |at: &u32| {
+            let Visit { caller, call, .. } = visits[*at as usize];
+            caller.filter(|_| call.is_none_or(|call| !call.is_message))
+        };
         let above =
-            callers(visits, point.visit).chain([point.visit]).map(|at| &visits[at as usize]);
+            std::iter::successors(Some(point.visit), waiting).map(|at| &visits[at as usize]);
         let mut names: Vec<Name> =
             above.filter(|it| it.has_failed || !is_error).map(|it| it.service).collect();
         names.sort_unstable();

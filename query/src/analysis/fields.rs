@@ -56,15 +56,16 @@ pub(super) fn telling(
     coverage: &mut Coverage,
 ) -> Result<Vec<CauseField>, ReadError> {
     let finding = &suspect.findings[0];
-    let sides = [&finding.rise.hurt, &finding.spared];
-    if sides.iter().any(|points| points.is_empty()) {
-        return Ok(Vec::new());
-    }
+    let is_unanswered = finding.rise.hurt.iter().any(|point| timeline.visit(point).is_unanswered);
     let visits = |point: &Point| &timeline.requests[point.request as usize].visits;
     let of_suspect = |point: &Point| {
         if let Symptom::Slow { measure: Measure::OutsideCall(name), .. } = finding.symptom {
             let calls = timeline.visit(point).outside_calls.iter().filter(|it| it.name == name);
             return calls.max_by_key(|call| call.duration_ns).map(|call| call.record);
+        }
+        // Only the caller has a record on both sides.
+        if is_unanswered {
+            return timeline.visit(point).call.map(|call| call.record);
         }
         let others = visits(point).iter().filter(|visit| visit.service == suspect.service);
         let own = Some(timeline.visit(point)).filter(|visit| visit.service == suspect.service);
@@ -73,7 +74,17 @@ pub(super) fn telling(
     let of_entry =
         |point: &Point| Some(visits(point)[0].record).filter(|it| Some(*it) != of_suspect(point));
     let mut fields: Vec<CauseField> = Vec::new();
-    for record_of in [&of_suspect as &dyn Fn(&Point) -> Option<RecordKey>, &of_entry] {
+    let is_compared: fn(&str) -> bool = |key| !is_outcome_key(key);
+    // After a release, the spared requests of the same time have the new version too.
+    for (record_of, others, is_compared) in [
+        (&of_suspect as &dyn Fn(&Point) -> Option<RecordKey>, &finding.spared, is_compared),
+        (&of_entry, &finding.spared, is_compared),
+        (&of_suspect, &finding.earlier, is_release_key),
+    ] {
+        let sides = [&finding.rise.hurt, others];
+        if sides.iter().any(|points| points.is_empty()) {
+            continue;
+        }
         let [selected, baseline] = sides.map(|points| {
             let some = points.iter().step_by(points.len().div_ceil(COMPARED_MAX));
             Predicate::Among(Arc::new(some.filter_map(record_of).collect()))
@@ -81,7 +92,7 @@ pub(super) fn telling(
         let sets = RecordSets { selected, baseline: Some(baseline), start: None, end: None };
         let compared = reader.snapshot().compare(&sets, &|| reader.is_cancelled())?;
         coverage.add_failures(compared.coverage.failures.clone());
-        for difference in differences_in_attributes(&compared, &|key| !is_outcome_key(key)) {
+        for difference in differences_in_attributes(&compared, &is_compared) {
             let is_known = fields.iter().any(|known| known.field == difference.field);
             let values =
                 difference.values.into_iter().filter(|it| !is_known && it.score >= DIFFERENCE_MIN);
@@ -99,4 +110,10 @@ pub(super) fn telling(
     fields.sort_by(|one, other| lead(other).total_cmp(&lead(one)));
     fields.truncate(FIELDS_MAX);
     Ok(fields)
+}
+
+/// Whether an attribute names a release, such as `service.version` or `container.image.tag`.
+fn is_release_key(key: &str) -> bool {
+    let words = ["version", "release", "revision", "commit", "image", "build"];
+    key.to_ascii_lowercase().split(['.', '_', '-']).any(|word| words.contains(&word))
 }

@@ -11,7 +11,8 @@
 //!
 //! 1. [`periods`] chooses the times to read, and [`slices`] a sample of them if they are large.
 //! 2. [`read`] stitches their requests, and adds what the [`details`] of their records say.
-//! 3. [`causes`] tests durations, errors, steps and traffic, and blames services.
+//! 3. [`causes`] tests durations, errors, steps and traffic, and blames services. The store
+//!    confirms each [`silence`].
 //! 4. [`describe`] words each cause, and [`fields`] finds what sets its requests apart.
 //!
 //! The answer depends on the records and the times alone: no seed, and no order of a hash table.
@@ -25,16 +26,18 @@ mod queries;
 mod read;
 mod scope;
 mod sentences;
+mod silence;
 mod slices;
 #[cfg(test)]
 mod tests;
 
-use needle_storage::{Coverage, ReadError};
+use needle_storage::ReadError;
+use needle_storage::predicate::Predicate;
 
 use crate::response::{CompletenessState, Verdict, WhyAnswer};
 use crate::search::completeness;
 pub(crate) use causes::Periods;
-use causes::{Comparison, Finding, REQUESTS_MIN, Symptom, Timeline};
+use causes::{Comparison, REQUESTS_MIN, Timeline};
 pub(crate) use periods::periods;
 pub(crate) use read::{Budget, Source};
 pub(crate) use scope::without_outcomes;
@@ -54,8 +57,7 @@ pub(crate) fn why(
     let mut answer = WhyAnswer::default();
     let mut findings = Vec::new();
     for finding in causes::findings(&timeline, &comparisons) {
-        let is_refuted = is_refuted(source, &timeline, &finding, &mut coverage)?;
-        findings.extend((!is_refuted).then_some(finding));
+        findings.extend(silence::checked(source, &timeline, finding, &mut coverage)?);
     }
     for suspect in &causes::suspects(&timeline, findings) {
         let examples = fields::examples(source.reader, &timeline, suspect, &mut coverage)?;
@@ -76,26 +78,16 @@ pub(crate) fn why(
             .reasons
             .push("the query timed out before it had read its sample".into());
     }
-    Ok(with_verdict(answer, &timeline, comparisons.first()))
-}
-
-/// Whether a service that is silent in the slices has records between them, as a job has that runs
-/// in bursts. The ends of the silence are uncertain, so only its middle half counts.
-fn is_refuted(
-    source: &Source<'_, impl crate::bulk::BulkReader>,
-    timeline: &Timeline,
-    finding: &Finding,
-    coverage: &mut Coverage,
-) -> Result<bool, ReadError> {
-    let Symptom::Silent { for_ns } = finding.symptom else { return Ok(false) };
-    let at = |quarters: i64| {
-        timeline.time(finding.rise.began).saturating_add_signed(for_ns / 4 * quarters)
-    };
-    if timeline.read_ns(at(3)) - timeline.read_ns(at(1)) >= at(3).since(at(1)) {
-        return Ok(false);
+    let mut first = comparisons.first();
+    let has_no_earlier = timeline.within(&timeline.periods.range).start == 0;
+    let is_query_new = has_no_earlier
+        && !matches!(source.predicate, Predicate::All)
+        && !timeline.periods.is_baseline_given
+        && !timeline.periods.others.is_empty();
+    if is_query_new && answer.causes.is_empty() && first.take().is_some() {
+        answer.notes.push(sentences::NEW_QUERY.to_owned());
     }
-    let of_service = (&source.predicate, timeline.names.text(finding.service));
-    slices::Counter { reader: source.reader, coverage }.has_records(of_service, &(at(1).0..at(3).0))
+    Ok(with_verdict(answer, &timeline, first))
 }
 
 fn with_verdict(
@@ -117,8 +109,10 @@ fn with_verdict(
         _ => Verdict::TooLittleData,
     };
     answer.summary = sentences::verdict(&answer);
-    answer.notes.extend(sentences::sample(&answer));
+    let of_baseline = || sentences::sample_of_baseline(timeline, first?);
+    answer.notes.extend(sentences::sample(&answer).or_else(of_baseline));
     if let Some(first) = first.filter(|_| answer.causes.is_empty()) {
+        answer.notes.extend(sentences::lasting_errors(timeline, first));
         answer.notes.extend(sentences::rare_errors(timeline, first));
     }
     answer.range = range;

@@ -22,6 +22,11 @@ pub(super) fn evidence(
     // The scope selects requests, and may be false of the records of this service.
     let points = if finding.rise.hurt.is_empty() { &finding.spared } else { &finding.rise.hurt };
     let scope = scope.filter(|_| points.iter().all(|point| timeline.visit(point).is_match));
+    let is_of_visit = |example: &Record| {
+        points.iter().any(|point| timeline.visit(point).record.0 == example.common().record_id)
+    };
+    let is_repeated = |scope: &&Query| conditions.iter().any(|it| it == scope.text().trim());
+    let scope = scope.filter(|scope| example.is_none_or(is_of_visit) && !is_repeated(scope));
     scope.map_or_else(|| conditions.join(" "), |scope| scope.text_with(&conditions))
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use needle_storage::model::Record;
 
 use super::causes::{
-    Comparison, FailureKind, Finding, Measure, Name, Step, Suspect, Symptom, Timeline,
+    Comparison, FailureKind, Finding, Measure, Name, REQUESTS_MIN, Step, Suspect, Symptom, Timeline,
 };
 use crate::first_error;
 use crate::human_duration::human_duration;
@@ -16,6 +16,11 @@ const QUOTED_CHARS_MAX: usize = 160;
 /// With fewer requests, only large changes show.
 const FEW_REQUESTS: u64 = 100;
 const RARE_ERRORS_MAX: usize = 3;
+/// A service that always fails so often gets a note.
+const LASTING_ERRORS_MIN: f64 = 0.2;
+
+pub(super) const NEW_QUERY: &str = "the query matches nothing before the time range, so its first \
+    requests may have the trouble too: ask without it, or with service:NAME";
 
 pub(super) fn cause(
     timeline: &Timeline,
@@ -44,6 +49,7 @@ pub(super) fn cause(
             };
             format!("{service} probably {what}. {first}")
         }
+        _ if suspect.findings[0].rise.recurs => format!("{first} It comes in bursts."),
         _ => first.to_owned(),
     }
 }
@@ -99,11 +105,10 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
                 after.unwrap_or_default()
             )
         }
-        Symptom::Silent { for_ns } if rise.ended.is_some() => {
-            format!("{service} sent nothing for {}.", human_duration(for_ns))
-        }
-        Symptom::Silent { for_ns } => {
-            format!("{service} has sent nothing for {}.", human_duration(for_ns))
+        Symptom::Silent { for_ns, has_other_records } => {
+            let sent = if rise.ended.is_some() { "sent" } else { "has sent" };
+            let which = if has_other_records { " that matches the query" } else { "" };
+            format!("{service} {sent} nothing{which} for {}.", human_duration(for_ns))
         }
         Symptom::Surge { factor } => {
             format!("{service} gets {factor:.0} times its usual requests.")
@@ -181,6 +186,35 @@ pub(super) fn sample(answer: &WhyAnswer) -> Option<String> {
              are estimates: a shorter time range or a query such as service:NAME shows rarer faults"
         )
     })
+}
+
+pub(super) fn sample_of_baseline(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
+    let is_sampled = |request| timeline.requests[request as usize].weight > 1.0;
+    comparison.baseline.clone().any(is_sampled).then(|| {
+        "a sample of the baseline was read, which may lack a service with few requests: \
+         service:NAME shows its faults"
+            .to_owned()
+    })
+}
+
+/// Names the services that fail often. They are no cause, because they do so in the baseline too.
+pub(super) fn lasting_errors(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
+    let [judged, baseline] = [&comparison.judged, &comparison.baseline].map(|requests| {
+        let mut counts: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
+        for visit in requests.clone().flat_map(|at| &timeline.requests[at as usize].visits) {
+            let (failed, all) = counts.entry(service_name(timeline, visit.service)).or_default();
+            *failed += f64::from(visit.failures.iter().any(|it| it.kind != FailureKind::Rejected));
+            *all += 1.0;
+        }
+        counts.retain(|_, (_, all)| *all >= f64::from(REQUESTS_MIN));
+        BTreeMap::from_iter(counts.into_iter().map(|(name, (failed, all))| (name, failed / all)))
+    });
+    let named = judged.iter().filter_map(|(name, now)| {
+        let usual = baseline.get(name).filter(|_| *now >= LASTING_ERRORS_MIN)?;
+        Some(format!("{name} in {} of its requests (baseline {})", percent(*now), percent(*usual)))
+    });
+    let named = Vec::from_iter(named).join(", ");
+    (!named.is_empty()).then(|| format!("errors that the baseline has too are no cause: {named}"))
 }
 
 /// Names the first errors that the baseline lacks. They are too rare for a cause.

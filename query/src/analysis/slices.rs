@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use needle_storage::model::{UnixNanos, column};
-use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
+use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use crate::bulk::BulkReader;
@@ -39,23 +39,16 @@ pub(super) struct Counter<'a, R> {
 }
 
 impl<R: BulkReader> Counter<'_, R> {
-    fn count(&mut self, predicate: &Predicate, time: &Range<u64>) -> Result<u64, ReadError> {
+    pub(super) fn count(
+        &mut self,
+        predicate: &Predicate,
+        time: &Range<u64>,
+    ) -> Result<u64, ReadError> {
         let (start, end) = (Some(UnixNanos(time.start)), Some(UnixNanos(time.end)));
         let cancelled = || self.reader.is_cancelled();
         let (count, coverage) = self.reader.snapshot().count(predicate, start, end, &cancelled)?;
         self.coverage.add_failures(coverage.failures);
         Ok(count)
-    }
-
-    /// Whether a service has matches in a time.
-    pub(super) fn has_records(
-        &mut self,
-        (predicate, service): (&Predicate, &str),
-        time: &Range<u64>,
-    ) -> Result<bool, ReadError> {
-        let test = FieldTest::Compare(Comparison::Equal, Literal::of(service));
-        let both = vec![predicate.clone(), Predicate::Field { field: Field::Service, test }];
-        Ok(self.count(&Predicate::And(both), time)? > 0)
     }
 
     /// Selects the first match of each id that begins in a slice, and counts all its matches. Most

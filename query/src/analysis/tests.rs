@@ -117,6 +117,64 @@ fn a_trouble_that_is_over_has_an_end_and_counts_its_requests() {
 }
 
 #[test]
+fn a_trouble_that_comes_back_is_not_over() {
+    for is_hit in
+        [(|it| (70.0..76.0).contains(&it.minute) || it.minute > 118.0) as fn(&Fate) -> bool, |it| {
+            it.minute > 70.0 && it.minute % 10.0 < 1.0
+        }]
+    {
+        let case = Case::at_rate(10.0, failing("bank", 502, is_hit));
+        let cause = case.check("bank", CauseKind::Errors, 70.0);
+        assert_eq!(cause.requests, case.store.count("service:bank level:error").count);
+        assert!(cause.summary.ends_with("It comes in bursts."), "{}", cause.summary);
+        let is_lasting = cause.trend[cause.trend.len() - 1] > 0;
+        assert!(!is_lasting || cause.ended.is_none(), "{cause:#?}");
+    }
+}
+
+#[test]
+fn a_slow_release_is_found_under_new_names() {
+    let release = |added_ms: f64| {
+        Case::of(move |fate| {
+            if fate.minute > 90.0 {
+                (fate.route, fate.of("cart").version) = ("POST /v2", "2.0");
+                fate.of("cart").own_ms += added_ms;
+            }
+        })
+    };
+    release(3_000.0).check("cart", CauseKind::Slow, 90.0);
+    assert_eq!(release(0.0).why().verdict, Verdict::Quiet);
+}
+
+#[test]
+fn errors_that_were_always_there_get_a_note() {
+    let answer = Case::of(failing("cart", 500, |_| true)).why();
+    assert!(answer.causes.is_empty(), "{answer:#?}");
+    assert!(answer.notes[0].ends_with("cart in 100 % of its requests (baseline 100 %)"));
+}
+
+#[test]
+fn the_end_of_the_selected_requests_is_no_silence_of_their_other_services() {
+    let case = Case::of(|fate| {
+        fate.of("pay").is_down = fate.minute > 100.0;
+        fate.of("cart").version = if fate.minute > 90.0 { "2.0" } else { "0.9" };
+    });
+    let why = |text| {
+        let request = WhyRequest { query: Query::parse(text).unwrap(), ..second_hour() };
+        case.ask(request, WHY_RECORDS_MAX)
+    };
+    assert_eq!(named(&why("service:pay")), [("pay", CauseKind::Changed)]);
+    let replaced = why("version:0.9");
+    assert_eq!(named(&replaced), [("cart", CauseKind::Changed)]);
+    assert!(replaced.causes[0].summary.contains("nothing that matches the query"));
+    let new = Case::of(failing("bank", 502, |it| it.minute > 90.0));
+    let request = WhyRequest { query: Query::parse("refused").unwrap(), ..second_hour() };
+    let answer = new.ask(request, WHY_RECORDS_MAX);
+    assert_eq!(answer.verdict, Verdict::TooLittleData);
+    assert!(answer.notes[0].contains("matches nothing before"), "{answer:#?}");
+}
+
+#[test]
 fn time_is_blamed_on_the_service_or_the_way_that_takes_it() {
     let after = |change: fn(&mut Fate)| {
         Case::of(move |fate| {
@@ -162,6 +220,15 @@ fn the_fields_name_a_bad_instance_a_bad_release_and_a_customer() {
         }
     });
     assert_eq!(fields(&release.check("pay", CauseKind::Errors, 90.0)), ["service.version=2.0"]);
+    let in_part = Case::of(|fate| {
+        if fate.minute > 90.0 {
+            let status = Some(500).filter(|_| fate.lot < 0.3);
+            (fate.of("pay").version, fate.of("pay").status) = ("2.0", status);
+        }
+    });
+    assert_eq!(fields(&in_part.check("pay", CauseKind::Errors, 90.0)), ["service.version=2.0"]);
+    let dead = Case::at_rate(10.0, |fate| fate.of("cart").is_down = fate.minute > 100.0);
+    assert_eq!(fields(&dead.why().causes[0]), [""; 0]);
     let customer = Case::of(failing("pay", 500, |it| it.minute > 60.0 && it.customer == 3));
     assert_eq!(fields(&customer.why().causes[0]), ["customer=c3"]);
 }

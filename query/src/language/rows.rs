@@ -1,7 +1,7 @@
 //! Derives other queries from one that makes a table: for the records of a row, and for the same
 //! table in many windows of time.
 
-use needle_sql::steps::{Aggregation, Expression, Function, Step};
+use needle_sql::steps::{AggregateFunction, Aggregation, Expression, Function, Step};
 
 use super::describe::{ColumnRole, roles};
 use super::habits::{listed, quoted_text};
@@ -31,6 +31,9 @@ impl Query {
             _ => return None,
         };
         let condition = |(column, value): &(&str, Option<&str>)| {
+            if self.table_steps()[1..].iter().any(|step| computes(step, column)) {
+                return None;
+            }
             let is_set = |name: &str| self.set_names().is_none_or(|set| set.contains(&name));
             let field = match &outputs.iter().find(|output| output.name == *column)?.value {
                 Expression::Stored(field) => field.name.as_str(),
@@ -42,7 +45,10 @@ impl Query {
                 },
                 _ => return None,
             };
-            let field = listed(field);
+            let field = match field.starts_with(char::is_alphabetic) {
+                true => listed(field),
+                false => quoted_text(field),
+            };
             Some(match value {
                 Some(value) => format!("{field}:{}", listed(value)),
                 None => format!("NOT {field}:*"),
@@ -53,6 +59,25 @@ impl Query {
         Some(match records.has_steps() && !conditions.is_empty() {
             true => format!("{} | where {}", self.records_text(), conditions.join(" ")),
             false => records.text_with(&conditions),
+        })
+    }
+
+    /// The step that puts the records first which matter most for the table: those with the largest
+    /// values, if it computes a mean, a sum, a percentile or a maximum.
+    pub(crate) fn order_of_examples(&self) -> Option<String> {
+        let Step::Aggregate(aggregation) = self.table_steps().first()? else { return None };
+        aggregation.calls.iter().find_map(|(_, call)| {
+            let direction = match call.function {
+                AggregateFunction::Least => "asc",
+                AggregateFunction::Sum
+                | AggregateFunction::Average
+                | AggregateFunction::Greatest
+                | AggregateFunction::Percentile(_) => "desc",
+                _ => return None,
+            };
+            let Expression::Stored(field) = call.argument.as_ref()? else { return None };
+            let name = listed(&field.name);
+            Some(format!("| where {name}:* | sort {name} {direction}"))
         })
     }
 
@@ -88,6 +113,18 @@ impl Query {
     }
 }
 
+/// Whether a step on a table gives a column other values than it had.
+fn computes(step: &Step, column: &str) -> bool {
+    let outputs = match step {
+        Step::Set(output) | Step::Expand(output) => return output.name == column,
+        Step::Parse { .. } => return true,
+        Step::Fields(outputs) => outputs.as_slice(),
+        Step::Aggregate(aggregation) => aggregation.groups.as_slice(),
+        _ => return false,
+    };
+    outputs.iter().any(|it| it.name == column && !matches!(it.value, Expression::Column(_)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -102,6 +139,8 @@ mod tests {
             ("a | count() by pod", &[("pod", None)], Some("a NOT pod:*")),
             ("a | count() by pod", &[("pod", Some("x* or"))], Some("a pod:\"x* or\"")),
             ("a | count()", &[], Some("a")),
+            ("a | count() by \"1x\"", &[("1x", Some("v"))], Some("a \"1x\":v")),
+            ("a | count() by service | set service = concat(service, '!')", &service, None),
             ("a | count() by \"x y\"", &[("x y", Some("1"))], Some("a \"x y\":1")),
             (
                 "a | parse 'of <table> ' | count() by table",

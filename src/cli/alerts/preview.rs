@@ -97,6 +97,9 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
 
 fn chosen_rules(command: &TestCommand) -> anyhow::Result<Vec<RuleText>> {
     let rules = RuleFile::rules_of(&command.file).map_err(anyhow::Error::msg)?;
+    for (name, warning) in rules.iter().filter_map(|it| Some((&it.id.name, it.warning()?))) {
+        command.output.notes(&[format!("rule {name:?}: {warning}")]);
+    }
     let mut rules = Vec::from_iter(rules.into_iter().map(|rule| rule.text));
     if let Some(name) = command.rule.iter().find(|name| rules.iter().all(|it| it.name != **name)) {
         anyhow::bail!("{} has no rule {name:?}", command.file.display());

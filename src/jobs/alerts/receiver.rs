@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use needle_query::{Alert, RuleState, one_line};
+use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
 use serde_json::Value;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use crate::address::is_this_machine;
 use crate::settings::{Destination, MessageFormat};
@@ -25,6 +27,8 @@ pub(super) struct Receiver {
     pub(super) destination: Destination,
     client: Client,
     requests: Semaphore,
+    /// The end of the pause that it has asked for. It holds for the alerts of all rules.
+    paused_until: Mutex<Instant>,
 }
 
 /// Why a request has failed.
@@ -34,7 +38,6 @@ pub(super) struct Failure {
     pub(super) reason: String,
     /// The start of the answer. It may repeat the address, so it is only for the server log.
     pub(super) answer: String,
-    pub(super) retry_after: Option<Duration>,
     /// Whether the receiver may take other messages than this one.
     pub(super) is_about_content: bool,
 }
@@ -52,7 +55,12 @@ impl Receiver {
         }
         let client =
             client.build().with_context(|| format!("no client for {}", destination.name))?;
-        Ok(Receiver { destination, client, requests: Semaphore::new(REQUESTS_MAX) })
+        Ok(Receiver {
+            destination,
+            client,
+            requests: Semaphore::new(REQUESTS_MAX),
+            paused_until: Mutex::new(Instant::now()),
+        })
     }
 
     /// The alerts that it should get now.
@@ -66,12 +74,26 @@ impl Receiver {
         state.unsent(name).chain(state.alerts.iter().filter(is_repeated)).cloned().collect()
     }
 
+    fn pause(&self) -> Option<Instant> {
+        Some(*self.paused_until.lock()).filter(|until| *until > Instant::now())
+    }
+
     pub(super) async fn send(&self, body: &Value) -> Result<(), Failure> {
         let _turn = self.requests.acquire().await;
+        while let Some(until) = self.pause() {
+            tokio::time::sleep_until(until).await;
+        }
         let request = self.client.post(self.destination.url.clone());
         match request.header(CONTENT_TYPE, "application/json").body(body.to_string()).send().await {
             Ok(response) if response.status().is_success() => Ok(()),
-            Ok(response) => Err(refusal(response).await),
+            Ok(response) => {
+                let header = response.headers().get(RETRY_AFTER);
+                if let Some(seconds) = header.and_then(|it| it.to_str().ok()?.parse().ok()) {
+                    let pause = Duration::from_secs(seconds).min(RETRY_AFTER_MAX);
+                    *self.paused_until.lock() = Instant::now() + pause;
+                }
+                Err(refusal(response).await)
+            }
             Err(error) => {
                 let error = error.without_url();
                 let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
@@ -84,12 +106,10 @@ impl Receiver {
 
 async fn refusal(mut response: Response) -> Failure {
     let status = response.status();
-    let seconds = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
     let start = response.chunk().await.ok().flatten().unwrap_or_default();
     Failure {
         reason: format!("it answers {status}"),
         answer: one_line(String::from_utf8_lossy(&start).trim(), ANSWER_BYTES_MAX),
-        retry_after: seconds.map(|seconds| Duration::from_secs(seconds).min(RETRY_AFTER_MAX)),
         is_about_content: matches!(
             status,
             StatusCode::BAD_REQUEST

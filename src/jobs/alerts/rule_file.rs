@@ -46,6 +46,12 @@ impl RuleFile {
             if self.last_read != before || self.last_read == *applied {
                 return None;
             }
+            // A generator that fails leaves an empty file.
+            if self.last_read.as_ref().is_ok_and(|content| content.trim_ascii().is_empty()) {
+                self.applied = Some(self.last_read.clone());
+                let problem = "the file is empty: to remove all rules, leave a comment in it";
+                return Some(Err(format!("{}: {problem}", self.path.display())));
+            }
         }
         self.applied = Some(self.last_read.clone());
         Some(self.rules())
@@ -82,9 +88,7 @@ mod tests {
             file.change().map(|rules| rules.map(|rules| rules.len()).ok())
         };
         assert_eq!([rule, "", rule, rule].map(&mut after), [Some(Some(1)), None, None, None]);
-        assert_eq!(
-            ["[", "[", "[", "", ""].map(after),
-            [None, Some(None), None, None, Some(Some(0))]
-        );
+        assert_eq!(["[", "[", "["].map(&mut after), [None, Some(None), None]);
+        assert_eq!(["", "", "#", "#"].map(after), [None, Some(None), None, Some(Some(0))]);
     }
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use needle_query::model::UnixNanos;
-use needle_query::{AlertStore, QueryEngine, Rule, RuleState, now};
+use needle_query::{AlertStore, QueryEngine, Rule, RuleSource, RuleState, now};
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::message::Writer;
@@ -22,6 +22,8 @@ const CLOCK_CHECK: Duration = Duration::from_secs(10);
 /// An alert is saved before it is sent, unless that takes longer than this.
 const SAVE_WAIT: Duration = Duration::from_secs(2);
 const SAVE_RETRY: Duration = Duration::from_secs(5);
+/// A rule that returns to the file within this time has its history again.
+const REMOVED_KEPT: Duration = Duration::from_secs(24 * 3600);
 /// The pause after a failed delivery doubles from this up to [`REPEAT`].
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 
@@ -41,6 +43,9 @@ pub(super) struct Shared {
     pub(super) shutdown: CancellationToken,
     pub(super) metrics: AlertMetrics,
 }
+
+/// The fingerprints and the ends of alerts.
+type Refused = BTreeSet<(String, Option<UnixNanos>)>;
 
 struct RuleTask {
     shared: Arc<Shared>,
@@ -139,8 +144,13 @@ impl RuleTask {
         loop {
             self.change(|state| state.remove(now(), &self.shared.receiver_names)).await;
             if timeout(REPEAT, states.wait_for(is_sent)).await.is_ok() {
-                return;
+                break;
             }
+        }
+        let RuleState { source, evaluated, .. } = *self.state.borrow();
+        if let Some(last) = evaluated.filter(|_| source == RuleSource::File) {
+            let passed = Duration::from_nanos(now().0.saturating_sub(last.0));
+            sleep(REMOVED_KEPT.saturating_sub(passed)).await;
         }
     }
 
@@ -187,16 +197,18 @@ impl RuleTask {
         // A state that was just loaded may be days old.
         let _ = news.changed().await;
         let (name, mut pause) = (&receiver.destination.name, PAUSE_FIRST);
+        let mut refused = Refused::new();
         loop {
             news.mark_unchanged();
-            let failure = self.send_due(receiver).await.err();
+            refused.clear();
+            let failure = self.send_due(receiver, &mut refused).await.err();
             self.state.send_if_modified(|state| {
                 let before = state.delivery_errors.remove(name);
                 let reason = failure.as_ref().map(|failure| failure.reason.clone());
                 state.delivery_errors.extend(reason.clone().map(|reason| (name.clone(), reason)));
                 before != reason
             });
-            let Some(Failure { reason, answer, retry_after, is_about_content }) = failure else {
+            let Some(Failure { reason, answer, mut is_about_content }) = failure else {
                 pause = PAUSE_FIRST;
                 let _ = timeout(REPEAT, news.changed()).await;
                 continue;
@@ -207,20 +219,25 @@ impl RuleTask {
                     self.name
                 );
             }
-            tokio::select! {
-                () = sleep(retry_after.unwrap_or(pause).max(PAUSE_FIRST)) => {}
-                _ = news.changed(), if is_about_content => {}
+            // New alerts do not wait behind a message that the receiver refuses.
+            let end = tokio::time::Instant::now() + pause;
+            while is_about_content && timeout_at(end, news.changed()).await.is_ok() {
+                let sent = self.send_due(receiver, &mut refused).await;
+                is_about_content = sent.err().is_none_or(|failure| failure.is_about_content);
             }
+            sleep_until(end).await;
             pause = (pause * 2).min(REPEAT);
         }
     }
 
-    async fn send_due(&self, receiver: &Receiver) -> Result<(), Failure> {
+    /// Leaves out the `refused` alerts, and adds those that the receiver refuses now.
+    async fn send_due(&self, receiver: &Receiver, refused: &mut Refused) -> Result<(), Failure> {
         let (name, format) = (&receiver.destination.name, receiver.destination.format);
-        let (rule, due) = {
+        let (rule, mut due) = {
             let state = self.state.borrow();
             (state.rule.clone(), receiver.due(&state))
         };
+        due.retain(|alert| !refused.contains(&(alert.fingerprint(), alert.ended)));
         let external_url = &self.shared.external_url;
         let writer = Writer { rule: &rule, receiver: name, external_url, now: now() };
         let mut outcome = Ok(());
@@ -233,7 +250,10 @@ impl RuleTask {
                     self.state.send_modify(|state| state.delivered(name, alerts));
                 }
                 Ok(()) => {}
-                Err(failure) if failure.is_about_content => outcome = Err(failure),
+                Err(failure) if failure.is_about_content => {
+                    refused.extend(alerts.iter().map(|alert| (alert.fingerprint(), alert.ended)));
+                    outcome = Err(failure);
+                }
                 Err(failure) => return Err(failure),
             }
         }

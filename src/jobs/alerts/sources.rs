@@ -159,7 +159,13 @@ impl Sources {
     fn read_file(&mut self) {
         let Some(rules) = self.file.as_mut().and_then(RuleFile::change) else { return };
         match &rules {
-            Ok(rules) => tracing::info!("the rule file has {} alert rules", rules.len()),
+            Ok(rules) => {
+                let tenants = BTreeSet::from_iter(rules.iter().map(|it| it.id.tenant.as_str()));
+                tracing::info!(
+                    "the rule file has {} rules, for the tenants {tenants:?}",
+                    rules.len()
+                );
+            }
             Err(problem) => tracing::warn!("the last valid alert rules stay in use: {problem}"),
         }
         self.shared.metrics.rule_file_valid.set(i64::from(rules.is_ok()));

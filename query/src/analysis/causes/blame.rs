@@ -226,7 +226,7 @@ fn follows(finding: &Finding, other: &Finding, is_other_below: bool) -> bool {
 }
 
 /// The visits above one, the nearest first.
-pub(crate) fn callers(visits: &[Visit], visit: u32) -> impl Iterator<Item = u32> {
+fn callers(visits: &[Visit], visit: u32) -> impl Iterator<Item = u32> {
     let caller = |visit: &u32| visits[*visit as usize].caller;
     std::iter::successors(caller(&visit), caller)
 }

@@ -18,6 +18,8 @@ pub(crate) struct Finding {
     pub(crate) is_hint: bool,
     /// Requests without the symptom: of the same time if there are enough, else of the baseline.
     pub(crate) spared: Vec<Point>,
+    /// Those of the baseline.
+    pub(crate) earlier: Vec<Point>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,8 +32,8 @@ pub(crate) enum Symptom {
     Unanswered,
     /// Visits lack a step that they always had. If it is a callee, they may still call it.
     MissingStep { step: Step, after_callee: Name, is_unanswered: bool },
-    /// The service has sent nothing for so long.
-    Silent { for_ns: i64 },
+    /// The service has sent nothing for so long, or only records that do not match the query.
+    Silent { for_ns: i64, has_other_records: bool },
     /// The service gets so many times its usual requests.
     Surge { factor: f64 },
 }
@@ -68,9 +70,10 @@ impl Finding {
             among(trials, &requests).iter().copied().filter(|it| !has_mark(it)).collect()
         };
         let last = rise.hurt.last().map_or(0, |last| last.request);
-        let mut spared = spared_among(rise.began..last);
+        let (mut spared, earlier) =
+            (spared_among(rise.began..last), spared_among(rise.baseline.clone()));
         if spared.len() < SPARED_MIN.max(rise.hurt.len() / 4) {
-            spared = spared_among(rise.baseline.clone());
+            spared = earlier.clone();
         }
         Finding {
             service,
@@ -80,6 +83,7 @@ impl Finding {
             rise,
             is_hint: false,
             spared,
+            earlier,
         }
     }
 

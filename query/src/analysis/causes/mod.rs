@@ -11,7 +11,7 @@ mod steps;
 mod timeline;
 mod traffic;
 
-pub(crate) use blame::{Suspect, callers, suspects};
+pub(crate) use blame::{Suspect, suspects};
 pub(crate) use finding::{Finding, Measure, Symptom};
 pub(crate) use names::{Name, Names};
 pub(crate) use request::{

@@ -12,6 +12,8 @@ pub(crate) const EVIDENCE_MIN: f64 = 8.0;
 /// A part of the range is the best of many. It needs this much more, and the logarithm of the
 /// number of such parts that fit into the range.
 const EVIDENCE_OF_PART: f64 = 1.5;
+/// A further burst of a trouble needs this much.
+const BURST_EVIDENCE_MIN: f64 = 12.0;
 const MARKS_MIN: usize = 2;
 /// A symptom is frequent if its share rises by this much, in so large a part of the range.
 const FREQUENT_RISE: f64 = 0.03;
@@ -121,6 +123,8 @@ pub(crate) struct Rise {
     pub(crate) baseline: Range<u32>,
     /// Whether its shares are of [`Trials::Time`].
     pub(crate) is_by_time: bool,
+    /// Whether it comes in several bursts. `during` is then the share of the strongest.
+    pub(crate) recurs: bool,
 }
 
 impl Rise {
@@ -199,12 +203,10 @@ impl Marks<'_> {
             !floor.must_last || counted * self.lasting_share(among(marks, part)) >= least
         })?;
         let during = self.share(&part);
-        let (began, ended) = self.extent(comparison, &part, (usual, during));
-        let lasted = began.min(part.start).max(judged.start)
-            ..ended.map_or(judged.end, |it| it + 1).max(part.end);
-        let hurt = among(self.marks, &lasted).to_vec();
+        let Extent { began, ended, hurt, recurs } =
+            Extent::of(self, comparison, &part, (usual, during));
         let (baseline, is_by_time) = (baseline.clone(), matches!(self.trials, Trials::Time));
-        Some(Rise { evidence, usual, during, hurt, began, ended, baseline, is_by_time })
+        Some(Rise { evidence, usual, during, hurt, began, ended, baseline, is_by_time, recurs })
     }
 
     /// How much of the evidence of some marks counts, if those of one moment count as one.
@@ -217,33 +219,88 @@ impl Marks<'_> {
         let moments: f64 = moments.map(|same| f64::from(request(&same[0]).weight)).sum();
         if last.time.since(first.time) < LASTING_NS { 0.0 } else { moments / marks.len() as f64 }
     }
+}
 
-    /// The first and the last mark of the stretch that the higher share explains best, by a
-    /// cumulative sum (Page, Biometrika 41 (1954), 100-115). It has no end if it may still last.
-    fn extent(
-        &self,
+/// When a trouble lasted.
+struct Extent {
+    began: u32,
+    /// `None` if it may still last.
+    ended: Option<u32>,
+    hurt: Vec<Point>,
+    recurs: bool,
+}
+
+/// Finds the stretches of requests that a higher share explains better than the usual one, by a
+/// cumulative sum (Page, Biometrika 41 (1954), 100-115).
+struct Stretches<'a> {
+    marks: &'a Marks<'a>,
+    /// The evidence of a request with the mark, and against one without.
+    gain: f64,
+    loss: f64,
+}
+
+impl Extent {
+    /// `part` has the strongest evidence.
+    fn of(
+        marks: &Marks<'_>,
         comparison: &Comparison,
         part: &Range<u32>,
         (usual, during): (Share, Share),
-    ) -> (u32, Option<u32>) {
+    ) -> Extent {
         let high = during.value().min(0.9).max((during.value() + usual.value()) / 2.0).min(0.999);
         let low = ((usual.marks + 0.5) / (usual.trials + 1.0)).min(high * 0.99);
         let (gain, loss) = ((high / low).ln(), ((1.0 - low) / (1.0 - high)).ln());
-        let lost_in = |requests: Range<u32>| loss * self.share(&requests).trials;
-        let (mut best, mut sum, mut first, mut next) = ((0.0, part.start, part.end - 1), 0.0, 0, 0);
-        for mark in among(self.marks, &(comparison.earliest..comparison.judged.end)) {
-            sum -= lost_in(next..mark.request);
+        let (stretches, judged) = (Stretches { marks, gain, loss }, &comparison.judged);
+        let best = stretches.best(comparison, part);
+        let main = best.start.min(part.start).max(judged.start)..best.end.max(part.end);
+        let mut all = stretches.bursts(judged.start..main.start);
+        let began = all.first().map_or(best.start, |first| first.start);
+        all.push(main.clone());
+        all.extend(stretches.bursts(main.end..judged.end));
+        let end = all.last().filter(|last| **last != main).map_or(best.end, |last| last.end);
+        let after = marks.share(&(end..judged.end));
+        let pauses = all.windows(2).map(|two| marks.share(&(two[0].end..two[1].start)).trials);
+        let is_over = loss * (after.trials - after.marks) - gain * after.marks > EVIDENCE_MIN
+            && after.trials > pauses.fold(0.0, f64::max);
+        if let Some(last) = all.last_mut().filter(|_| !is_over) {
+            last.end = judged.end;
+        }
+        let hurt = all.iter().flat_map(|stretch| among(marks.marks, stretch)).copied().collect();
+        Extent { began, ended: is_over.then_some(end - 1), hurt, recurs: all.len() > 1 }
+    }
+}
+
+impl Stretches<'_> {
+    /// The one with the most evidence among those that reach `part`.
+    fn best(&self, comparison: &Comparison, part: &Range<u32>) -> Range<u32> {
+        let (mut best, mut sum, mut first, mut next) = ((0.0, part.clone()), 0.0, 0, 0);
+        for mark in among(self.marks.marks, &(comparison.earliest..comparison.judged.end)) {
+            sum -= self.loss * self.marks.share(&(next..mark.request)).trials;
             if sum <= 0.0 {
                 (sum, first) = (0.0, mark.request);
             }
-            (sum, next) = (sum + gain, mark.request + 1);
+            (sum, next) = (sum + self.gain, mark.request + 1);
             if sum > best.0 && mark.request >= part.start {
-                best = (sum, first, mark.request);
+                best = (sum, first..next);
             }
         }
-        let (_, first, last) = best;
-        let after = self.share(&(last + 1..comparison.judged.end));
-        let is_over = loss * (after.trials - after.marks) - gain * after.marks > EVIDENCE_MIN;
-        (first, is_over.then_some(last))
+        best.1
+    }
+
+    /// Those among some requests that are certain by themselves.
+    fn bursts(&self, requests: Range<u32>) -> Vec<Range<u32>> {
+        let (mut peaks, mut sum, mut next) = (Vec::<(f64, Range<u32>)>::new(), 0.0, requests.start);
+        for mark in among(self.marks.marks, &requests) {
+            sum -= self.loss * self.marks.share(&(next..mark.request)).trials;
+            if peaks.last().is_none_or(|(peak, _)| sum <= (peak - EVIDENCE_MIN).max(0.0)) {
+                sum = 0.0;
+                peaks.push((0.0, mark.request..mark.request));
+            }
+            (sum, next) = (sum + self.gain, mark.request + 1);
+            if let Some((peak, stretch)) = peaks.last_mut().filter(|(peak, _)| sum > *peak) {
+                (*peak, stretch.end) = (sum, next);
+            }
+        }
+        peaks.into_iter().filter(|(peak, _)| *peak >= BURST_EVIDENCE_MIN).map(|it| it.1).collect()
     }
 }

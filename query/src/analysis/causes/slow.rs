@@ -25,13 +25,18 @@ const HARM_MIN: f64 = 0.05;
 /// The severity of a delay is the root of its harm, up to this.
 const SEVERITY_MAX: f64 = 2.5;
 
+/// New operations have replaced the old ones if they are this share of the requests. Fewer may be
+/// a new feature that takes longer.
+const RENAMED_SHARE_MIN: f64 = 0.8;
+
 /// More series than this need more evidence.
 const FEW_SERIES: usize = 400;
 
 type Key = (Name, Name, Measure);
+type Series = HashMap<Key, Vec<Point>, ahash::RandomState>;
 
 pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
-    let mut series: HashMap<Key, Vec<Point>, ahash::RandomState> = HashMap::default();
+    let mut series = Series::default();
     for (request, whole) in (0..).zip(&timeline.requests) {
         for (visit, own) in (0..).zip(&whole.visits).filter(|(_, own)| !own.is_unanswered) {
             measure(own, whole, &mut |key, value| {
@@ -42,7 +47,34 @@ pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<F
     let find = |(key, points): (&Key, &Vec<Point>)| {
         best_of(comparisons, |comparison| test(timeline, comparison, (*key, series.len()), points))
     };
-    series.iter().filter_map(find).collect()
+    let mut findings: Vec<Finding> = series.iter().filter_map(find).collect();
+    findings.extend(comparisons.first().into_iter().flat_map(|it| renamed(timeline, it, &series)));
+    findings
+}
+
+/// The services whose operations have new names and are slow. These have no baseline of their own,
+/// so they are compared with all earlier requests of their service.
+fn renamed(timeline: &Timeline, comparison: &Comparison, series: &Series) -> Vec<Finding> {
+    let mut services: HashMap<Name, Vec<Point>, ahash::RandomState> = HashMap::default();
+    for ((service, operation, measure), points) in series {
+        if operation.is_some() && *measure == Measure::OwnTime {
+            services.entry(*service).or_default().extend(points);
+        }
+    }
+    let is_new = |point: &&Point| {
+        let Visit { service, operation, .. } = *timeline.visit(point);
+        among(&series[&(service, operation, Measure::OwnTime)], &comparison.baseline).is_empty()
+    };
+    let find = |(service, mut points): (Name, Vec<Point>)| {
+        points.sort_by_key(|point| (point.request, std::cmp::Reverse(point.value), point.visit));
+        points.dedup_by_key(|point| point.request);
+        let key = (service, Name::NONE, Measure::OwnTime);
+        let found = test(timeline, comparison, (key, series.len()), &points)?;
+        let new = found.rise.hurt.iter().filter(is_new).count() as f64;
+        let share = found.rise.during.value() * new / found.rise.hurt.len() as f64;
+        (!found.is_hint && share >= RENAMED_SHARE_MIN).then_some(found)
+    };
+    services.into_iter().filter_map(find).collect()
 }
 
 fn measure(visit: &Visit, request: &Request, add: &mut dyn FnMut(Key, i64)) {

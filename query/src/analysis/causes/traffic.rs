@@ -80,7 +80,8 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
         baseline: points[0].request..points[last].request + 1,
         ..Rise::default()
     };
-    let symptom = Symptom::Silent { for_ns: times[last + 1].since(times[last]) };
+    let symptom =
+        Symptom::Silent { for_ns: times[last + 1].since(times[last]), has_other_records: false };
     let score =
         evidence.min(rate * read(times[last].max(range.start), times[last + 1]) as f64 * 2.0);
     Some(Finding {
@@ -91,6 +92,7 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
         score,
         is_hint: false,
         spared: before.to_vec(),
+        earlier: Vec::new(),
     })
 }
 
@@ -131,7 +133,7 @@ fn surge(
         ended: is_over.then_some(last.request),
         baseline: comparison.baseline.clone(),
         hurt,
-        is_by_time: false,
+        ..Rise::default()
     };
     let (symptom, spared) = (Symptom::Surge { factor }, among(points, &rise.baseline).to_vec());
     // More requests hurt nobody by themselves.
@@ -143,5 +145,6 @@ fn surge(
         rise,
         is_hint: false,
         spared,
+        earlier: Vec::new(),
     })
 }

@@ -7,7 +7,7 @@ use needle_query::model::{Record, StatusCode};
 use needle_query::{Journey, JourneyRequest, Node, human_duration, journey_link, time_text};
 
 use super::arguments::Call;
-use super::records::with_attributes;
+use super::records::{ORIGIN_KEYS, with_attributes};
 use super::text::{BODY_BYTES_MAX, Text};
 use crate::error::ApiError;
 
@@ -123,6 +123,8 @@ fn node_text(journey: &Journey, node: &Node) -> String {
     }
     text.extend(node.failure.iter().flat_map(|it| &it.message).map(|it| format!(": {it}")));
     let attributes = node.span.iter().flat_map(|span| &span.common.attributes);
+    let resource = node.span.iter().flat_map(|span| span.common.resource.iter());
+    let attributes = attributes.chain(resource.filter(|(key, _)| ORIGIN_KEYS.contains(&&**key)));
     text.extend(attributes.map(|(key, value)| format!(" {key}={}", value.text())));
     let traces = node.exceptions.iter().filter_map(|exception| exception.stacktrace.as_ref());
     text.extend(traces.take(1).map(|trace| format!(" stacktrace={trace}")));

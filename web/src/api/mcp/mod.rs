@@ -15,6 +15,8 @@ mod tools;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
+use axum::http::HeaderValue;
+use axum::http::header::ACCEPT;
 use axum::response::{IntoResponse, Response};
 use needle_query::QueryError;
 use needle_query::model::Tenant;
@@ -54,9 +56,14 @@ const REQUEST_BYTES_MAX: usize = 256 << 10;
 pub(crate) async fn mcp(
     State(web): State<Web>,
     CurrentTenant(tenant): CurrentTenant,
-    request: Request,
+    mut request: Request,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(request.headers())?;
+    // rmcp wants both types by name. `*/*` and no header allow them too (RFC 9110, 12.5.1).
+    if request.headers().get(ACCEPT).is_none_or(|accepted| accepted == "*/*") {
+        let both = HeaderValue::from_static("application/json, text/event-stream");
+        request.headers_mut().insert(ACCEPT, both);
+    }
     // The authentication layer checks `host`. The protocol demands 403 for a foreign `origin`
     // ("Streamable HTTP", "Security"), and no page of this server is a client.
     let config = StreamableHttpServerConfig::default()

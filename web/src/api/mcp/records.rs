@@ -12,6 +12,8 @@ use super::arguments::Call;
 use crate::error::ApiError;
 
 const RECORDS_DEFAULT: usize = 20;
+/// Of the resource. The other keys would fill the answer with repetitions; `fields` lists them.
+pub(super) const ORIGIN_KEYS: [&str; 3] = ["service.version", "k8s.pod.name", "host.name"];
 const ROWS_DEFAULT: usize = 200;
 const PATTERNS_DEFAULT: usize = 30;
 
@@ -34,15 +36,16 @@ pub(super) async fn search(call: Call) -> Result<String, ApiError> {
         text.line(&format!("{time} {service}{id} {}", with_attributes(record)));
     }
     if answer.next_cursor.is_some() {
-        text.remark("truncated: more records match; use a larger limit or an earlier until");
+        text.remark("truncated: more records match; an earlier until shows older ones");
     }
     Ok(text.finish(&answer.notes, &answer.completeness))
 }
 
-/// The message of a record, and its attributes.
+/// The message of a record, its attributes, and where it comes from.
 pub(super) fn with_attributes(record: &Record) -> String {
     let mut line = record_message(record);
-    for (key, value) in &record.common().attributes {
+    let origin = record.common().resource.iter().filter(|(key, _)| ORIGIN_KEYS.contains(&&**key));
+    for (key, value) in record.common().attributes.iter().chain(origin) {
         let value = value.text();
         let _ = match value.contains([' ', '"']) {
             true => write!(line, " {key}={value:?}"),
@@ -87,6 +90,9 @@ pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
         ]);
     }
     text.limited(answer.patterns.len(), answer.total, "patterns");
+    if answer.patterns.iter().any(|pattern| pattern.pattern.ends_with('…')) {
+        text.remark("truncated: patterns that end with …; `search` shows more of their logs");
+    }
     if answer.overflow > 0 {
         text.remark(&format!(
             "truncated: {} logs have no pattern; too many differ",

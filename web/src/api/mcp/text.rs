@@ -56,9 +56,8 @@ impl Text {
     /// Says so if only `shown` of `all` things are in the answer.
     pub(super) fn limited(&mut self, shown: usize, all: usize, things: &str) {
         if all > shown {
-            self.remark(&format!(
-                "truncated: {shown} of {all} {things}; a larger limit shows more"
-            ));
+            let hint = if self.omitted == 0 { "; a larger limit shows more" } else { "" };
+            self.remark(&format!("truncated: {shown} of {all} {things}{hint}"));
         }
     }
 

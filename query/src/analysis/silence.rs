@@ -1,0 +1,40 @@
+//! Checks a silence against the store. A service may only be absent from the requests that were
+//! read: between the slices of a sample, or because the requests of the query have stopped.
+
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
+use needle_storage::{Coverage, ReadError};
+
+use super::causes::{Finding, Symptom, Timeline};
+use super::read::Source;
+use super::slices::Counter;
+use crate::bulk::BulkReader;
+
+/// The finding, unless it is a silence that the store refutes.
+pub(super) fn checked(
+    source: &Source<'_, impl BulkReader>,
+    timeline: &Timeline,
+    mut finding: Finding,
+    coverage: &mut Coverage,
+) -> Result<Option<Finding>, ReadError> {
+    let Symptom::Silent { for_ns, .. } = finding.symptom else { return Ok(Some(finding)) };
+    // The ends of a silence are uncertain, so only its middle half counts.
+    let began = timeline.time(finding.rise.began);
+    let [from, to] = [1, 3].map(|quarters| began.saturating_add_signed(for_ns / 4 * quarters));
+    let is_read = timeline.read_ns(to) - timeline.read_ns(from) >= to.since(from);
+    if is_read && matches!(source.predicate, Predicate::All) {
+        return Ok(Some(finding));
+    }
+    let name = Literal::of(timeline.names.text(finding.service));
+    let own = Predicate::Field {
+        field: Field::Service,
+        test: FieldTest::Compare(Comparison::Equal, name),
+    };
+    let (mut counter, middle) = (Counter { reader: source.reader, coverage }, from.0..to.0);
+    if counter.count(&own, &middle)? == 0 {
+        return Ok(Some(finding));
+    }
+    let is_selected = finding.spared.iter().any(|point| timeline.visit(point).is_match);
+    let matching = Predicate::And(vec![source.predicate.clone(), own]);
+    finding.symptom = Symptom::Silent { for_ns, has_other_records: true };
+    Ok((is_selected && counter.count(&matching, &middle)? == 0).then_some(finding))
+}
