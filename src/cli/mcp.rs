@@ -41,10 +41,10 @@ pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
         for line in std::io::stdin().lock().split(b'\n') {
             let line = line.context("cannot read stdin")?;
             let message = match serde_json::from_slice::<Value>(&line) {
-                Ok(message) if message.get("jsonrpc").is_some() => message,
-                Ok(_) => {
-                    let problem = "a line must be one JSON-RPC object";
-                    print(&failure(&Value::Null, INVALID_REQUEST, problem));
+                Ok(message) if is_message(&message) => message,
+                Ok(other) => {
+                    let problem = "a line must be one object with `jsonrpc` and `method`";
+                    print(&failure(&other["id"], INVALID_REQUEST, problem));
                     continue;
                 }
                 Err(_) if line.trim_ascii().is_empty() => continue,
@@ -68,6 +68,11 @@ pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
         }
         Ok(ExitStatus::Found)
     })
+}
+
+fn is_message(value: &Value) -> bool {
+    let has = |name| value.get(name).is_some();
+    has("jsonrpc") && ["method", "result", "error"].into_iter().any(has)
 }
 
 /// The answer to a request. Other messages have none.

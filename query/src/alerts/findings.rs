@@ -216,7 +216,8 @@ impl<'a> Collector<'a> {
             return Evaluation { time, findings, problem: None, notes };
         }
         // What is missing may be in the part that was not read.
-        findings.retain(|finding| !finding.is_absence());
+        let has_zero = |finding: &Finding| finding.values.values().any(|value| value == "0");
+        findings.retain(|it| !(rule.query.has_upper_bound() || it.is_absence() || has_zero(it)));
         for finding in &mut findings {
             finding.summary += " (from a partial answer)";
         }

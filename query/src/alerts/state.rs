@@ -115,9 +115,15 @@ impl RuleState {
     /// Notes that a receiver has got these alerts, unless they have changed meanwhile.
     pub fn delivered(&mut self, receiver: &str, sent: &[Alert]) {
         let news = |it: &Alert| (fingerprint(&it.labels), it.fired, it.ended, it.cause().is_some());
+        // An end that the receiver has refused must not follow a newer start.
+        let starts: BTreeMap<_, _> = sent.iter().map(|it| (it.labels.clone(), it.fired)).collect();
+        let is_outdated =
+            |it: &Alert| starts.get(&it.labels).is_some_and(|start| it.fired < *start);
         let sent: BTreeSet<_> = sent.iter().map(news).collect();
         for alert in self.alerts.iter_mut().chain(&mut self.history) {
-            if alert.unsent.contains(receiver) && sent.contains(&news(alert)) {
+            if alert.unsent.contains(receiver)
+                && (sent.contains(&news(alert)) || is_outdated(alert))
+            {
                 alert.unsent.remove(receiver);
             }
         }

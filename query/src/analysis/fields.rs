@@ -60,8 +60,9 @@ pub(super) fn telling(
     let visits = |point: &Point| &timeline.requests[point.request as usize].visits;
     let of_suspect = |point: &Point| {
         if let Symptom::Slow { measure: Measure::OutsideCall(name), .. } = finding.symptom {
-            let calls = timeline.visit(point).outside_calls.iter().filter(|it| it.name == name);
-            return calls.max_by_key(|call| call.duration_ns).map(|call| call.record);
+            // A release may have renamed the call.
+            let calls = timeline.visit(point).outside_calls.iter();
+            return calls.max_by_key(|it| (it.name == name, it.duration_ns)).map(|it| it.record);
         }
         // Only the caller has a record on both sides.
         if is_unanswered {

@@ -30,10 +30,12 @@ pub(super) fn checked(
         test: FieldTest::Compare(Comparison::Equal, name),
     };
     let (mut counter, middle) = (Counter { reader: source.reader, coverage }, from.0..to.0);
+    let is_selected = finding.spared.iter().any(|point| timeline.visit(point).is_match);
     if counter.count(&own, &middle)? == 0 {
+        // Of services that fall silent together, the one that the query asks about comes first.
+        finding.score /= if is_selected { 1.0 } else { 2.0 };
         return Ok(Some(finding));
     }
-    let is_selected = finding.spared.iter().any(|point| timeline.visit(point).is_match);
     let matching = Predicate::And(vec![source.predicate.clone(), own]);
     finding.symptom = Symptom::Silent { for_ns, has_other_records: true };
     Ok((is_selected && counter.count(&matching, &middle)? == 0).then_some(finding))

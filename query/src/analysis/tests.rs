@@ -204,6 +204,8 @@ fn silence_and_a_surge_are_causes() {
     }
     let surge = shop::records(1, &|minute| if minute > 110.0 { 100.0 } else { 5.0 }, &|_| {});
     Case::with(&surge).check("web", CauseKind::Changed, 110.0);
+    let long = shop::records(1, &|minute| if minute > 90.0 { 60.0 } else { 4.0 }, &|_| {});
+    Case::with(&long).check("web", CauseKind::Changed, 90.0);
 }
 
 #[test]

@@ -1,7 +1,10 @@
 //! Derives other queries from one that makes a table: for the records of a row, and for the same
 //! table in many windows of time.
 
-use needle_sql::steps::{AggregateFunction, Aggregation, Expression, Function, Step};
+use needle_sql::steps::{
+    AggregateFunction, Aggregation, Condition, Expression, Function, Output, Step,
+};
+use needle_storage::predicate::{Comparison, FieldTest, Predicate};
 
 use super::describe::{ColumnRole, roles};
 use super::habits::{listed, quoted_text};
@@ -21,34 +24,13 @@ impl Query {
     /// The text of the query for the records of the row with these groups, by their column. `None`
     /// if no condition can select them, for example because a function computes a group.
     pub(crate) fn records_of_row(&self, groups: &[(&str, Option<&str>)]) -> Option<String> {
-        let outputs = match self.table_steps().first()? {
-            Step::Aggregate(aggregation) => aggregation.groups.as_slice(),
-            Step::Fields(outputs) => outputs,
-            Step::Journeys(_) => {
-                let (_, id) = groups.iter().find(|(name, _)| *name == "id")?;
-                return Some(format!("id:{}", quoted_text((*id)?)));
-            }
-            _ => return None,
-        };
+        if let Step::Journeys(_) = self.table_steps().first()? {
+            let (_, id) = groups.iter().find(|(name, _)| *name == "id")?;
+            return Some(format!("id:{}", quoted_text((*id)?)));
+        }
         let condition = |(column, value): &(&str, Option<&str>)| {
-            if self.table_steps()[1..].iter().any(|step| computes(step, column)) {
-                return None;
-            }
-            let is_set = |name: &str| self.set_names().is_none_or(|set| set.contains(&name));
-            let field = match &outputs.iter().find(|output| output.name == *column)?.value {
-                Expression::Stored(field) => field.name.as_str(),
-                Expression::Column(_) if is_set(column) => column,
-                // A name that a step may set, with the stored field as its fallback.
-                Expression::Call(Function::Coalesce, places) => match places.last()? {
-                    Expression::Stored(field) if is_set(&field.name) => field.name.as_str(),
-                    _ => return None,
-                },
-                _ => return None,
-            };
-            let field = match field.starts_with(char::is_alphabetic) {
-                true => listed(field),
-                false => quoted_text(field),
-            };
+            let Output { name, value: origin, .. } = self.origin(column)?;
+            let field = self.field_text(origin, name)?;
             Some(match value {
                 Some(value) => format!("{field}:{}", listed(value)),
                 None => format!("NOT {field}:*"),
@@ -75,8 +57,7 @@ impl Query {
                 | AggregateFunction::Percentile(_) => "desc",
                 _ => return None,
             };
-            let Expression::Stored(field) = call.argument.as_ref()? else { return None };
-            let name = listed(&field.name);
+            let name = self.field_text(call.argument.as_ref()?, "")?;
             Some(format!("| where {name}:* | sort {name} {direction}"))
         })
     }
@@ -108,21 +89,77 @@ impl Query {
         Query::parse(&format!("{before} every {every_ns}ns over {window_ns}ns{fill} {after}")).ok()
     }
 
+    /// Whether a row may be in the table because a number is small.
+    pub(crate) fn has_upper_bound(&self) -> bool {
+        let is_bound = |step: &Step| matches!(step, Step::Where(it) if is_upper_bound(it, false));
+        self.table_steps().iter().any(is_bound)
+    }
+
+    /// The column of the first table whose values a column of the result has.
+    fn origin(&self, column: &str) -> Option<&Output> {
+        let steps = self.table_steps();
+        if steps.iter().any(|step| matches!(step, Step::Parse { .. })) {
+            return None;
+        }
+        let all = Vec::from_iter(steps.iter().flat_map(outputs));
+        let mut at = all.iter().rposition(|output| output.name == column)?;
+        while at >= outputs(&steps[0]).len() {
+            let Expression::Column(id) = all[at].value else { return None };
+            at = all[..at].iter().position(|output| output.column == id)?;
+        }
+        Some(all[at])
+    }
+
+    /// The name of the field that a value is, as a query writes it. `name` is that of its column.
+    fn field_text(&self, value: &Expression, name: &str) -> Option<String> {
+        let is_set = |name: &str| self.set_names().is_none_or(|set| set.contains(&name));
+        let field = match value {
+            Expression::Stored(field) => field.name.as_str(),
+            Expression::Column(_) if !name.is_empty() && is_set(name) => name,
+            // A name that a step may set, with the stored field as its fallback.
+            Expression::Call(Function::Coalesce, places) => match places.last()? {
+                Expression::Stored(field) if is_set(&field.name) => field.name.as_str(),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some(if field.starts_with(char::is_alphabetic) {
+            listed(field)
+        } else {
+            quoted_text(field)
+        })
+    }
+
     fn table_steps(&self) -> &[Step] {
         &self.steps[self.steps.iter().position(Step::makes_table).unwrap_or(self.steps.len())..]
     }
 }
 
-/// Whether a step on a table gives a column other values than it had.
-fn computes(step: &Step, column: &str) -> bool {
-    let outputs = match step {
-        Step::Set(output) | Step::Expand(output) => return output.name == column,
-        Step::Parse { .. } => return true,
-        Step::Fields(outputs) => outputs.as_slice(),
-        Step::Aggregate(aggregation) => aggregation.groups.as_slice(),
+/// The columns that a step makes, without those of functions over rows.
+fn outputs(step: &Step) -> &[Output] {
+    match step {
+        Step::Set(output) | Step::Expand(output) => std::slice::from_ref(output),
+        Step::Fields(outputs) => outputs,
+        Step::Aggregate(aggregation) => &aggregation.groups,
+        _ => &[],
+    }
+}
+
+fn is_upper_bound(condition: &Condition, is_negated: bool) -> bool {
+    let comparison = match condition {
+        Condition::And(all) | Condition::Or(all) => {
+            return all.iter().any(|one| is_upper_bound(one, is_negated));
+        }
+        Condition::Not(inner) => return is_upper_bound(inner, !is_negated),
+        Condition::Test(_, Predicate::Field { test: FieldTest::Compare(it, _), .. })
+        | Condition::Compare(_, it, _) => it,
         _ => return false,
     };
-    outputs.iter().any(|it| it.name == column && !matches!(it.value, Expression::Column(_)))
+    match comparison {
+        Comparison::Less | Comparison::LessOrEqual => !is_negated,
+        Comparison::Greater | Comparison::GreaterOrEqual => is_negated,
+        Comparison::Equal => false,
+    }
 }
 
 #[cfg(test)]
@@ -139,6 +176,7 @@ mod tests {
             ("a | count() by pod", &[("pod", None)], Some("a NOT pod:*")),
             ("a | count() by pod", &[("pod", Some("x* or"))], Some("a pod:\"x* or\"")),
             ("a | count()", &[], Some("a")),
+            ("a | count() by host | fields host as service, count", &service, Some("a host:web")),
             ("a | count() by \"1x\"", &[("1x", Some("v"))], Some("a \"1x\":v")),
             ("a | count() by service | set service = concat(service, '!')", &service, None),
             ("a | count() by \"x y\"", &[("x y", Some("1"))], Some("a \"x y\":1")),
@@ -152,6 +190,18 @@ mod tests {
         ] {
             let text = Query::parse(query).unwrap().records_of_row(groups);
             assert_eq!(text.as_deref(), expected, "{query}");
+        }
+    }
+
+    #[test]
+    fn only_a_condition_on_the_table_is_an_upper_bound() {
+        for (query, expected) in [
+            ("ms<5 | count() | where count>3", false),
+            ("| count() by service | where service:a count<100", true),
+            ("| count() | where NOT count>=1", true),
+            ("| count() as a, sum(n) as b | where a<$b", true),
+        ] {
+            assert_eq!(Query::parse(query).unwrap().has_upper_bound(), expected, "{query}");
         }
     }
 }

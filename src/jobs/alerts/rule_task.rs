@@ -241,7 +241,9 @@ impl RuleTask {
         let external_url = &self.shared.external_url;
         let writer = Writer { rule: &rule, receiver: name, external_url, now: now() };
         let mut outcome = Ok(());
-        for (body, alerts) in writer.messages(format, &due) {
+        let mut messages = writer.messages(format, &due);
+        messages.reverse();
+        while let Some((body, alerts)) = messages.pop() {
             self.lease_is_checked().await;
             let sent = receiver.send(&body).await;
             self.shared.metrics.count_notification(sent.is_ok());
@@ -250,6 +252,11 @@ impl RuleTask {
                     self.state.send_modify(|state| state.delivered(name, alerts));
                 }
                 Ok(()) => {}
+                Err(failure) if failure.is_about_content && alerts.len() > 1 => {
+                    messages.extend(
+                        alerts.chunks(1).rev().flat_map(|one| writer.messages(format, one)),
+                    );
+                }
                 Err(failure) if failure.is_about_content => {
                     refused.extend(alerts.iter().map(|alert| (alert.fingerprint(), alert.ended)));
                     outcome = Err(failure);

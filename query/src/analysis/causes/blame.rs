@@ -135,15 +135,14 @@ fn blame_missing_steps(findings: &[Finding], blamed: &mut [Name]) {
         findings.iter().any(|finding| finding.service == callee && is_own(finding))
     };
     for (finding, blamed) in findings.iter().zip(blamed) {
-        let Symptom::MissingStep { step, after_callee, is_unanswered } = finding.symptom else {
+        let Symptom::MissingStep { callee, after_callee, is_unanswered, .. } = finding.symptom
+        else {
             continue;
         };
-        match step {
-            Step::Callee(callee) if is_unanswered || is_gone(callee) => *blamed = callee,
-            _ if after_callee.is_some() && has_several_stops(after_callee) => {
-                *blamed = after_callee;
-            }
-            _ => {}
+        if callee.is_some() && (is_unanswered || is_gone(callee)) {
+            *blamed = callee;
+        } else if after_callee.is_some() && has_several_stops(after_callee) {
+            *blamed = after_callee;
         }
     }
 }

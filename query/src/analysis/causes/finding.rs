@@ -30,8 +30,9 @@ pub(crate) enum Symptom {
     Errors { kind: FailureKind, statement: Option<Name> },
     /// Calls to the service leave no record in it.
     Unanswered,
-    /// Visits lack a step that they always had. If it is a callee, they may still call it.
-    MissingStep { step: Step, after_callee: Name, is_unanswered: bool },
+    /// Visits lack a step that they always had. It may be a `callee`, which they may still call, or
+    /// the call to one.
+    MissingStep { step: Step, callee: Name, after_callee: Name, is_unanswered: bool },
     /// The service has sent nothing for so long, or only records that do not match the query.
     Silent { for_ns: i64, has_other_records: bool },
     /// The service gets so many times its usual requests.

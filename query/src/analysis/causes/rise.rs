@@ -123,7 +123,7 @@ pub(crate) struct Rise {
     pub(crate) baseline: Range<u32>,
     /// Whether its shares are of [`Trials::Time`].
     pub(crate) is_by_time: bool,
-    /// Whether it comes in several bursts. `during` is then the share of the strongest.
+    /// Whether it comes in several bursts.
     pub(crate) recurs: bool,
 }
 
@@ -203,8 +203,9 @@ impl Marks<'_> {
             !floor.must_last || counted * self.lasting_share(among(marks, part)) >= least
         })?;
         let during = self.share(&part);
-        let Extent { began, ended, hurt, recurs } =
+        let Extent { began, ended, hurt, of_bursts } =
             Extent::of(self, comparison, &part, (usual, during));
+        let (during, recurs) = (of_bursts.unwrap_or(during), of_bursts.is_some());
         let (baseline, is_by_time) = (baseline.clone(), matches!(self.trials, Trials::Time));
         Some(Rise { evidence, usual, during, hurt, began, ended, baseline, is_by_time, recurs })
     }
@@ -227,7 +228,8 @@ struct Extent {
     /// `None` if it may still last.
     ended: Option<u32>,
     hurt: Vec<Point>,
-    recurs: bool,
+    /// The share within its bursts, if it has several.
+    of_bursts: Option<Share>,
 }
 
 /// Finds the stretches of requests that a higher share explains better than the usual one, by a
@@ -262,11 +264,20 @@ impl Extent {
         let pauses = all.windows(2).map(|two| marks.share(&(two[0].end..two[1].start)).trials);
         let is_over = loss * (after.trials - after.marks) - gain * after.marks > EVIDENCE_MIN
             && after.trials > pauses.fold(0.0, f64::max);
+        let of_bursts = all.iter().map(|it| marks.share(it)).reduce(|sum, next| Share {
+            marks: sum.marks + next.marks,
+            trials: sum.trials + next.trials,
+        });
         if let Some(last) = all.last_mut().filter(|_| !is_over) {
             last.end = judged.end;
         }
         let hurt = all.iter().flat_map(|stretch| among(marks.marks, stretch)).copied().collect();
-        Extent { began, ended: is_over.then_some(end - 1), hurt, recurs: all.len() > 1 }
+        Extent {
+            began,
+            ended: is_over.then_some(end - 1),
+            hurt,
+            of_bursts: of_bursts.filter(|_| all.len() > 1),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Finds durations, and numbers of calls, that are far above their usual values.
 
-use std::collections::HashMap;
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
 
 use super::finding::{Finding, Measure, Symptom, best_of};
 use super::names::Name;
@@ -25,10 +26,6 @@ const HARM_MIN: f64 = 0.05;
 /// The severity of a delay is the root of its harm, up to this.
 const SEVERITY_MAX: f64 = 2.5;
 
-/// New operations have replaced the old ones if they are this share of the requests. Fewer may be
-/// a new feature that takes longer.
-const RENAMED_SHARE_MIN: f64 = 0.8;
-
 /// More series than this need more evidence.
 const FEW_SERIES: usize = 400;
 
@@ -52,29 +49,58 @@ pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<F
     findings
 }
 
-/// The services whose operations have new names and are slow. These have no baseline of their own,
-/// so they are compared with all earlier requests of their service.
+/// The services that are slow in operations or outside calls with new names. These have no baseline
+/// of their own, so they are compared with all earlier ones of their service.
 fn renamed(timeline: &Timeline, comparison: &Comparison, series: &Series) -> Vec<Finding> {
-    let mut services: HashMap<Name, Vec<Point>, ahash::RandomState> = HashMap::default();
-    for ((service, operation, measure), points) in series {
-        if operation.is_some() && *measure == Measure::OwnTime {
-            services.entry(*service).or_default().extend(points);
-        }
+    let mut pooled = Series::default();
+    for (&(service, operation, measure), points) in series {
+        let measure = match measure {
+            Measure::OwnTime if operation.is_some() => measure,
+            Measure::OutsideCall(_) => Measure::OutsideCall(Name::NONE),
+            _ => continue,
+        };
+        pooled.entry((service, Name::NONE, measure)).or_default().extend(points);
     }
-    let is_new = |point: &&Point| {
-        let Visit { service, operation, .. } = *timeline.visit(point);
-        among(&series[&(service, operation, Measure::OwnTime)], &comparison.baseline).is_empty()
-    };
-    let find = |(service, mut points): (Name, Vec<Point>)| {
-        points.sort_by_key(|point| (point.request, std::cmp::Reverse(point.value), point.visit));
+    let is_new =
+        |key: Key| series.get(&key).is_none_or(|it| among(it, &comparison.baseline).is_empty());
+    let find = |(key, mut points): (Key, Vec<Point>)| {
+        points.sort_by_key(|point| (point.request, Reverse(point.value), point.visit));
         points.dedup_by_key(|point| point.request);
-        let key = (service, Name::NONE, Measure::OwnTime);
-        let found = test(timeline, comparison, (key, series.len()), &points)?;
-        let new = found.rise.hurt.iter().filter(is_new).count() as f64;
-        let share = found.rise.during.value() * new / found.rise.hurt.len() as f64;
-        (!found.is_hint && share >= RENAMED_SHARE_MIN).then_some(found)
+        let mut found = test(timeline, comparison, (key, series.len()), &points)?;
+        let own_key = |point: &Point| {
+            let visit = timeline.visit(point);
+            match visit.outside_calls.iter().max_by_key(|call| call.duration_ns) {
+                Some(call) if key.2 != Measure::OwnTime => {
+                    (key.0, Name::NONE, Measure::OutsideCall(call.name))
+                }
+                _ => (key.0, visit.operation, Measure::OwnTime),
+            }
+        };
+        let hurt = &found.rise.hurt;
+        let most = |test: &dyn Fn(&Point) -> bool| {
+            is_most(hurt.iter().filter(|it| test(it)).count(), hurt.len())
+        };
+        let has_known_entry = |point: &Point| {
+            let entry = &timeline.requests[point.request as usize].visits[0];
+            !is_new((entry.service, entry.operation, Measure::OwnTime))
+        };
+        let instances: HashSet<Name> = hurt.iter().map(|it| timeline.visit(it).instance).collect();
+        let lasted = among(&points, &(hurt.first()?.request..hurt.last()?.request + 1));
+        let served = lasted.iter().filter(|it| instances.contains(&timeline.visit(it).instance));
+        // Otherwise it may be a new feature that takes longer.
+        let replaces = most(&has_known_entry) || is_most(hurt.len(), served.count());
+        let is_cause = !found.is_hint && replaces && most(&|point| is_new(own_key(point)));
+        if let Symptom::Slow { measure, .. } = &mut found.symptom {
+            *measure = own_key(hurt.last()?).2;
+        }
+        is_cause.then_some(found)
     };
-    services.into_iter().filter_map(find).collect()
+    pooled.into_iter().filter_map(find).collect()
+}
+
+/// Whether it is at least four fifths.
+fn is_most(part: usize, all: usize) -> bool {
+    5 * part >= 4 * all
 }
 
 fn measure(visit: &Visit, request: &Request, add: &mut dyn FnMut(Key, i64)) {

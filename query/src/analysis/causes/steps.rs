@@ -27,6 +27,9 @@ const TESTED_RULES: usize = 8;
 /// Later steps of a visit begin no rule.
 const STEPS_MAX: usize = 256;
 
+/// The numbers of requests, and of a visit in each.
+type VisitSet = HashSet<(u32, u32)>;
+
 /// The visits of one operation. The value of a point is the number of its list of steps.
 #[derive(Default)]
 struct Visits<'a> {
@@ -64,8 +67,9 @@ pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Find
         judged.push((visits.broken(&usual, comparison), usual, key, visits));
     }
     let floor = BROKEN.among(judged.iter().map(|(broken, ..)| broken.len()).sum(), FEW_RULES);
+    let releases = callers_of_releases(timeline, comparison);
     let tested = judged.iter().filter_map(|(broken, usual, key, visits)| {
-        visits.test((timeline, comparison), *key, (usual, broken), floor)
+        visits.test((timeline, comparison), *key, (usual, broken, &releases), floor)
     });
     tested.collect()
 }
@@ -114,7 +118,7 @@ impl Visits<'_> {
         &self,
         (timeline, comparison): (&Timeline, &Comparison),
         key: (Name, Name),
-        (usual, broken): (&Usual, &[(Step, Step)]),
+        (usual, broken, releases): (&Usual, &[(Step, Step)], &VisitSet),
         floor: Floor,
     ) -> Option<Finding> {
         let test_rule = |&(step, missing): &(Step, Step)| {
@@ -123,7 +127,10 @@ impl Visits<'_> {
             let (mut trials, mut marks) = (Vec::new(), Vec::new());
             for point in self.points.iter().filter(|point| has_step[point.value as usize]) {
                 add_point(&mut trials, Point { value: 0, ..*point });
-                if !has_missing[point.value as usize] && !usual.is_release(timeline.visit(point)) {
+                let calls_release = releases.contains(&(point.request, point.visit));
+                if !has_missing[point.value as usize]
+                    && !usual.is_release(timeline.visit(point), calls_release)
+                {
                     add_point(&mut marks, Point { value: 0, ..*point });
                 }
             }
@@ -133,9 +140,17 @@ impl Visits<'_> {
                 marks.rise(comparison, floor, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
             let example = timeline.visit(&rise.hurt[rise.hurt.len() / 2]);
             let after_callee = usual.callee_before(example, (step, missing));
-            let is_unanswered =
-                is_unanswered(timeline, among(&trials, &rise.baseline), example, missing);
-            let symptom = Symptom::MissingStep { step: missing, after_callee, is_unanswered };
+            let answers = answers(timeline, among(&trials, &rise.baseline), missing);
+            let callee = match missing {
+                Step::Callee(callee) => callee,
+                _ => answers.first().map_or(Name::NONE, |(callee, _)| *callee),
+            };
+            let is_unanswered = matches!(missing, Step::Callee(_))
+                && answers
+                    .iter()
+                    .any(|(_, call)| example.outside_calls.iter().any(|it| it.name == *call));
+            let symptom =
+                Symptom::MissingStep { step: missing, callee, after_callee, is_unanswered };
             Some(Finding::of(key, symptom, (marks, rise), 1.0))
         };
         let found = broken.iter().take(TESTED_RULES).filter_map(test_rule);
@@ -153,11 +168,12 @@ impl Usual {
         })
     }
 
-    /// Whether a new instance has new steps, which may take the place of the usual ones.
-    fn is_release(&self, visit: &Visit) -> bool {
+    /// Whether a new instance or its caller has new steps, which may replace the usual ones.
+    fn is_release(&self, visit: &Visit, calls_release: bool) -> bool {
         let is_new_instance =
             !visit.instance.is_some() || !self.instances.contains(&visit.instance);
-        is_new_instance && visit.steps.iter().any(|step| !self.rules.contains_key(step))
+        (is_new_instance || calls_release)
+            && visit.steps.iter().any(|step| !self.rules.contains_key(step))
     }
 
     /// The service that a visit has called last before the missing step.
@@ -171,12 +187,27 @@ impl Usual {
     }
 }
 
-/// Whether the missing step is a callee, and a visit has the call that this callee usually answers.
-fn is_unanswered(timeline: &Timeline, baseline: &[Point], visit: &Visit, missing: Step) -> bool {
-    let calls = baseline.iter().flat_map(|point| {
+/// The callees of some visits that are a step or answer it, each with the name of its call.
+fn answers(timeline: &Timeline, points: &[Point], step: Step) -> Vec<(Name, Name)> {
+    let callees = points.iter().flat_map(|point| {
         let all = timeline.requests[point.request as usize].visits.iter();
-        all.filter(|it| it.caller == Some(point.visit) && Step::Callee(it.service) == missing)
+        all.filter(|it| it.caller == Some(point.visit))
     });
-    let mut names = calls.filter_map(|callee| Some(callee.call?.name));
-    names.any(|name| visit.outside_calls.iter().any(|call| call.name == name))
+    let named = callees.filter_map(|callee| Some((callee.service, callee.call?.name)));
+    named
+        .filter(|(callee, call)| [Step::Callee(*callee), Step::Span(*call)].contains(&step))
+        .collect()
+}
+
+/// The visits of the judged requests that have called an instance which the baseline lacks.
+fn callers_of_releases(timeline: &Timeline, comparison: &Comparison) -> VisitSet {
+    let visits = |request: u32| timeline.requests[request as usize].visits.iter();
+    let known: HashSet<Name> =
+        comparison.baseline.clone().flat_map(visits).map(|it| it.instance).collect();
+    let callers = comparison.judged.clone().flat_map(|request| {
+        let new =
+            visits(request).filter(|it| it.instance.is_some() && !known.contains(&it.instance));
+        new.filter_map(move |callee| Some((request, callee.caller?)))
+    });
+    callers.collect()
 }

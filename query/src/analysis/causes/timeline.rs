@@ -99,12 +99,18 @@ impl Timeline {
         })
     }
 
+    /// Whether the requests before the range cover a quarter of its length.
+    fn has_long_past(&self) -> bool {
+        let Range { start, end } = self.periods.range;
+        self.requests.first().is_some_and(|first| start.since(first.time) >= end.since(start) / 4)
+    }
+
     /// The comparisons that have enough requests, that with the newest baseline first.
     pub(crate) fn comparisons(&self) -> Vec<Comparison> {
         let judged = self.within(&self.periods.range);
         let mut baselines = Vec::from_iter(self.periods.others.iter().map(|it| self.within(it)));
         if !self.periods.is_baseline_given {
-            baselines = older_and_older(&baselines, &judged);
+            baselines = older_and_older(&baselines, &judged, self.has_long_past());
         }
         let is_enough = |requests: &Range<u32>| requests.len() as u32 >= REQUESTS_MIN;
         let mut comparisons = Vec::new();
@@ -125,14 +131,20 @@ impl Timeline {
 
 /// Baselines from the periods before the range. The last ones are the first parts of all records,
 /// which are within the range if there is too little before it.
-fn older_and_older(periods: &[Range<u32>], judged: &Range<u32>) -> Vec<Range<u32>> {
+fn older_and_older(
+    periods: &[Range<u32>],
+    judged: &Range<u32>,
+    has_long_past: bool,
+) -> Vec<Range<u32>> {
     let wanted = BASELINE_REQUESTS.min(2 * judged.len() as u32).max(10 * REQUESTS_MIN);
     let mut baselines: Vec<Range<u32>> = Vec::new();
     for (at, period) in periods.iter().enumerate().filter(|(_, period)| !period.is_empty()) {
         let mut starts = periods[at..].iter().map(|older| older.start);
         baselines.push(starts.find(|start| period.end - start >= wanted).unwrap_or(0)..period.end);
     }
-    if judged.start < (judged.len() as u32 / 4).min(wanted) {
+    // In a surge, the range has many times the requests of a long time before it.
+    let enough = if has_long_past { 10 * REQUESTS_MIN } else { wanted };
+    if judged.start < (judged.len() as u32 / 4).min(enough) {
         baselines = Vec::from_iter(Some(0..judged.end / 2));
     }
     let oldest = baselines.last().map_or(0, |oldest| oldest.end);

@@ -1,6 +1,8 @@
 //! Tests shapes that the shop lacks: many services, random calls, and handler spans.
 
-use needle_storage::model::{CommonFields, Record, Span, SpanId, SpanKind, StatusCode, TraceId};
+use needle_storage::model::{
+    CommonFields, Record, Span, SpanId, SpanKind, StatusCode, TraceId, Value,
+};
 use needle_test_support::random::Random;
 
 use super::{Case, named};
@@ -25,6 +27,15 @@ impl Spans {
             request(&mut spans);
         }
         Case::with(&spans.records)
+    }
+
+    /// Of the last span.
+    fn set_version(&mut self, version: &str) {
+        let Some(Record::Span(span)) = self.records.last_mut() else { panic!("no span") };
+        let text = |key: &str, value: &str| (key.to_owned(), Value::String(value.to_owned()));
+        let resource =
+            vec![text("service.name", &span.common.service), text("service.version", version)];
+        span.common.resource = resource.into();
     }
 
     /// Adds a span from and to some milliseconds of the request.
@@ -96,6 +107,44 @@ fn a_handler_span_beside_its_call_only_waits() {
         spans.add(call, ("stock", "GET /", SpanKind::SERVER), [3, end_ms], false);
     });
     case.check("stock", CauseKind::Slow, 90.0);
+}
+
+/// From minute 90 on, version 2 of `cart` gets a share of the requests, with new names.
+fn release(share: f64, query_ms: i64) -> Case {
+    let mut random = Random::of(1, 0);
+    Spans::of(8, |spans| {
+        let is_new = spans.minute > 90.0 && random.happens(share);
+        let (route, query, end) =
+            if is_new { ("GET /v2", "FETCH", query_ms) } else { ("GET /v1", "SELECT", 20) };
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, end + 9], false);
+        let call = spans.add(root, ("web", route, SpanKind::CLIENT), [1, end + 5], false);
+        let served = spans.add(call, ("cart", route, SpanKind::SERVER), [2, end + 3], false);
+        spans.set_version(if is_new { "2" } else { "1" });
+        spans.add(served, ("cart", query, SpanKind::CLIENT), [3, end], false);
+        spans.set_version(if is_new { "2" } else { "1" });
+    })
+}
+
+#[test]
+fn a_release_with_new_names_is_a_cause_only_if_it_is_slow() {
+    for share in [0.4, 1.0] {
+        let cause = release(share, 500).check("cart", CauseKind::Slow, 90.0);
+        assert!(cause.summary.contains("its call \"FETCH\""), "{}", cause.summary);
+        assert_eq!(super::fields(&cause), ["service.version=2"]);
+        assert_eq!(named(&release(share, 20).why()), []);
+    }
+}
+
+#[test]
+fn a_caller_that_stops_calling_a_silent_service_is_no_cause() {
+    let case = Spans::of(8, |spans| {
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, 20], false);
+        if spans.minute < 90.0 {
+            let call = spans.add(root, ("web", "GET", SpanKind::CLIENT), [1, 9], false);
+            spans.add(call, ("cart", "GET /", SpanKind::SERVER), [2, 8], false);
+        }
+    });
+    case.check("cart", CauseKind::Changed, 90.0);
 }
 
 /// Each of many operations has few requests, so the baseline lacks many errors and steps by chance.
