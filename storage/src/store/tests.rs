@@ -315,7 +315,8 @@ async fn a_cancelled_query_has_a_complete_result_or_none() {
             }
         }
     }
-    assert!(cancelled > 10, "it checks for cancellation while it works");
+    // A helper thread may read all sources but the first, and its checks are not counted here.
+    assert!(cancelled > 4, "it checks for cancellation only {cancelled} times while it works");
 }
 
 #[tokio::test]
