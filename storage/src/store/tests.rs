@@ -300,23 +300,23 @@ async fn a_cancelled_query_has_a_complete_result_or_none() {
     };
     let snapshot = store.snapshot(&Tenant::default());
     let whole = snapshot.search(&search, &|| false).unwrap().records;
-    let (mut cancelled, mut patience) = (0, 0);
-    loop {
+    let is_cancelled_after = |patience: u32| {
         let checks = std::cell::Cell::new(0);
         match snapshot.search(&search, &|| checks.replace(checks.get() + 1) >= patience) {
             Err(error) => {
                 assert_eq!(error, crate::read::snapshot::ReadError::Cancelled);
                 assert!(checks.get() <= patience + 20, "it continues after it was cancelled");
-                (cancelled, patience) = (cancelled + 1, patience + 1);
+                true
             }
             Ok(found) => {
                 assert_eq!(found.records, whole);
-                break;
+                false
             }
         }
-    }
-    // A helper thread may read all sources but the first, and its checks are not counted here.
-    assert!(cancelled > 4, "it checks for cancellation only {cancelled} times while it works");
+    };
+    // The checks of a helper thread are not counted, so the round with the least help counts.
+    let rounds = (0..20).map(|_| (0..).take_while(|checks| is_cancelled_after(*checks)).count());
+    assert!(rounds.max() > Some(10), "it checks for cancellation while it works");
 }
 
 #[tokio::test]
