@@ -6,11 +6,13 @@ import {
   createRouter,
   lazyRouteComponent,
   redirect,
+  retainSearchParams,
 } from "@tanstack/react-router";
 import { client } from "./api/client";
 import { describing } from "./query/described";
 import { ALL_TIME, defaultFrom, SCOPE_NAMES, type ScopeSearch } from "./scope/scope";
 import { NotFound } from "./shell/NotFound";
+import { PageFailure, withoutReload } from "./shell/PageFailure";
 import { Shell } from "./shell/Shell";
 
 type Search = Record<string, unknown>;
@@ -38,9 +40,15 @@ function withRange({ search }: { search: ScopeSearch }): void {
   throw redirect({ to: ".", search: { ...search, from: defaultFrom() }, replace: true } as never);
 }
 
+/** A page whose code is loaded when it is first opened. */
+const lazyPage: typeof lazyRouteComponent = (load, name) =>
+  lazyRouteComponent(withoutReload(load), name);
+
 const rootRoute = createRootRoute({
   component: Shell,
   notFoundComponent: NotFound,
+  // The interval is kept also on the way through pages without a scope.
+  search: { middlewares: [retainSearchParams<ScopeSearch>(["refresh"])] },
   // What a page asks for depends on what its query is, so the description comes first.
   beforeLoad: ({ location }) =>
     client.prefetchQuery(describing(pick(location.search as Search, ["q"]).q ?? "")),
@@ -64,7 +72,7 @@ const indexRoute = createRoute({
 const overviewRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/overview",
-  component: lazyRouteComponent(() => import("./overview/OverviewPage"), "OverviewPage"),
+  component: lazyPage(() => import("./overview/OverviewPage"), "OverviewPage"),
   validateSearch: validated(),
   beforeLoad: withRange,
 });
@@ -72,7 +80,7 @@ const overviewRoute = createRoute({
 const exploreRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/explore",
-  component: lazyRouteComponent(() => import("./explore/ExplorePage"), "ExplorePage"),
+  component: lazyPage(() => import("./explore/ExplorePage"), "ExplorePage"),
   validateSearch: validated("view", "sort", "order", "cols", "wrap", "of", "pick"),
   beforeLoad: withRange,
 });
@@ -80,7 +88,7 @@ const exploreRoute = createRoute({
 const servicesRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/services",
-  component: lazyRouteComponent(() => import("./services/ServicesPage"), "ServicesPage"),
+  component: lazyPage(() => import("./services/ServicesPage"), "ServicesPage"),
   validateSearch: validated("view", "sort", "focus", "steps"),
   beforeLoad: withRange,
 });
@@ -88,7 +96,7 @@ const servicesRoute = createRoute({
 const serviceRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/services/$name",
-  component: lazyRouteComponent(() => import("./services/ServicePage"), "ServicePage"),
+  component: lazyPage(() => import("./services/ServicePage"), "ServicePage"),
   validateSearch: validated(),
   beforeLoad: withRange,
 });
@@ -111,35 +119,35 @@ export type JourneyParams = Texts<(typeof JOURNEY_NAMES)[number]>;
 const journeyRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/journey/$id",
-  component: lazyRouteComponent(() => import("./journey/JourneyScreen"), "JourneyScreen"),
+  component: lazyPage(() => import("./journey/JourneyScreen"), "JourneyScreen"),
   validateSearch: (search: Search): JourneyParams => pick(search, JOURNEY_NAMES),
 });
 
 const liveRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/live",
-  component: lazyRouteComponent(() => import("./live/LivePage"), "LivePage"),
+  component: lazyPage(() => import("./live/LivePage"), "LivePage"),
   validateSearch: (search: Search) => pick(search, ["q", "tz"]),
 });
 
 const sqlRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/sql",
-  component: lazyRouteComponent(() => import("./sql/SqlPage"), "SqlPage"),
+  component: lazyPage(() => import("./sql/SqlPage"), "SqlPage"),
   validateSearch: (search: Search) => pick(search, ["tz", "sql"]),
 });
 
 const alertsRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/alerts",
-  component: lazyRouteComponent(() => import("./alerts/AlertsPage"), "AlertsPage"),
+  component: lazyPage(() => import("./alerts/AlertsPage"), "AlertsPage"),
   validateSearch: (search: Search) => pick(search, ["tz", "find", "rule", "new", "q", "why"]),
 });
 
 const statusRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/status",
-  component: lazyRouteComponent(() => import("./status/StatusPage"), "StatusPage"),
+  component: lazyPage(() => import("./status/StatusPage"), "StatusPage"),
   validateSearch: (search: Search) => pick(search, ["tz"]),
 });
 
@@ -157,6 +165,7 @@ export const router = createRouter({
     statusRoute,
   ]),
   defaultPreload: "intent",
+  defaultErrorComponent: PageFailure,
   parseSearch: (text) => Object.fromEntries(new URLSearchParams(text)),
   stringifySearch: (search) => {
     const query = new URLSearchParams();

@@ -2,12 +2,14 @@
 
 import { QueryClient } from "@tanstack/react-query";
 import { ApiError } from "./http";
+import { outlastOutage } from "./outage";
 import { watchAnswers } from "./partial";
 
 export const client = new QueryClient({
   defaultOptions: {
     queries: {
-      persister: watchAnswers,
+      persister: (load, context, query) =>
+        outlastOutage(context.client, query, () => watchAnswers(load, context, query)),
       // A persister would change this default.
       networkMode: "online",
       staleTime: 30_000,

@@ -32,6 +32,11 @@ export async function watchAnswers<T>(
   return data;
 }
 
+/** A query that takes over the answer of another is as partial as that one. */
+export function copyPartial(from: object, to: object): void {
+  byQuery.set(to, byQuery.get(from) ?? []);
+}
+
 /** Why answers that the page shows are partial. The answer that begins latest comes first. */
 export function partialReasons(cache: QueryCache): string[] {
   const shown = cache.findAll({ type: "active" });

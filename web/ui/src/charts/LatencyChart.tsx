@@ -17,12 +17,15 @@ interface LatencyChartProps {
   range: [number, number] | null;
   zone: Zone;
   stale: boolean;
+  chosen: Chosen | null;
   onChoose: (chosen: Chosen | null) => void;
 }
 
-export function LatencyChart({ answer, what, range, zone, stale, onChoose }: LatencyChartProps) {
+export function LatencyChart(props: LatencyChartProps) {
+  const { answer, what, range, zone, stale, chosen, onChoose } = props;
   const [hovered, setHovered] = useState<number | null>(null);
   const { xs, slowest } = useMemo(() => courseOf(answer), [answer]);
+  const data = useMemo<uPlot.AlignedData>(() => [xs, slowest], [xs, slowest]);
   const options = useCallback(
     (color: (name: string) => string): Omit<uPlot.Options, "width" | "height"> => {
       const first = answer.bands[0]?.from_ns || 1e3;
@@ -66,10 +69,11 @@ export function LatencyChart({ answer, what, range, zone, stale, onChoose }: Lat
       <Plot
         label={`Latency of ${what} over time`}
         options={options}
-        data={[xs, slowest]}
+        data={data}
         height={PLOT_HEIGHT}
         boxes
         describe={describe}
+        chosen={chosen}
         onHover={setHovered}
         onChoose={onChoose}
       />

@@ -6,6 +6,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import "./charts.css";
 import { onThemeChange } from "../theme/theme";
+import { selectByTouch } from "./touch";
 
 /** The part of a chart that was chosen, in the units of its scales. */
 export interface Chosen {
@@ -14,6 +15,12 @@ export interface Chosen {
   /** Of charts where a height means something. */
   low?: number;
   high?: number;
+}
+
+/** The time range of a chosen part, as the address holds it. */
+export function zoomTo({ from, until }: Chosen): { from: string; to: string } {
+  const iso = (seconds: number) => new Date(Math.round(seconds * 1000)).toISOString();
+  return { from: iso(from), to: iso(until) };
 }
 
 interface PlotProps {
@@ -26,6 +33,8 @@ interface PlotProps {
   boxes?: boolean;
   /** What the point below the cursor says. */
   describe: (index: number | null) => string;
+  /** The chosen part, which is drawn again after a refresh. */
+  chosen?: Chosen | null | undefined;
   onHover?: (index: number | null) => void;
   onChoose?: ((chosen: Chosen | null) => void) | undefined;
 }
@@ -39,6 +48,7 @@ export function Plot(props: PlotProps) {
   const latest = useRef(props);
   latest.current = props;
   const [at, setAt] = useState<number | null>(null);
+  const [area, setArea] = useState<ReturnType<typeof areaOf> | null>(null);
   const themeRuns = useThemeRuns();
 
   useEffect(() => {
@@ -60,6 +70,7 @@ export function Plot(props: PlotProps) {
         },
         hooks: {
           ...own.hooks,
+          draw: [...(own.hooks?.draw ?? []), (u) => setArea(areaOf(u))],
           setSelect: [(u) => latest.current.onChoose?.(chosenIn(u, boxes))],
           setCursor: [
             (u) => {
@@ -74,6 +85,7 @@ export function Plot(props: PlotProps) {
       element,
     );
     plot.current = created;
+    selectByTouch(created);
     const resized = new ResizeObserver(() => {
       if (element.clientWidth > 0) created.setSize({ width: element.clientWidth, height });
     });
@@ -86,24 +98,30 @@ export function Plot(props: PlotProps) {
   }, [options, height, boxes, themeRuns]);
 
   useEffect(() => plot.current?.setData(data), [data]);
+  const { chosen } = props;
+  useEffect(() => {
+    if (plot.current && area && chosen !== undefined) drawChosen(plot.current, chosen);
+  }, [chosen, area]);
 
   const count = data[0].length;
   return (
-    <div
-      ref={root}
-      className="plot"
-      style={{ height }}
-      role="slider"
-      tabIndex={0}
-      aria-label={`${label}. Arrows move, Shift and arrows widen, Enter chooses.`}
-      aria-valuemin={0}
-      aria-valuemax={Math.max(0, count - 1)}
-      aria-valuenow={at ?? Math.max(0, count - 1)}
-      aria-valuetext={describe(at)}
-      onKeyDown={(event) =>
-        plot.current && onPlotKey(event, plot.current, () => props.onChoose?.(null))
-      }
-    />
+    <div className="relative">
+      <div
+        ref={root}
+        className="plot"
+        style={{ height }}
+        role="slider"
+        tabIndex={0}
+        aria-label={`${label}. Arrows move, Shift and arrows widen, Enter chooses.`}
+        aria-valuemin={0}
+        aria-valuemax={Math.max(0, count - 1)}
+        aria-valuenow={at ?? Math.max(0, count - 1)}
+        aria-valuetext={describe(at)}
+        onKeyDown={(event) =>
+          plot.current && onPlotKey(event, plot.current, () => props.onChoose?.(null))
+        }
+      />
+    </div>
   );
 }
 
@@ -111,6 +129,26 @@ function useThemeRuns(): number {
   const [runs, setRuns] = useState(0);
   useEffect(() => onThemeChange(() => setRuns((n) => n + 1)), []);
   return runs;
+}
+
+function areaOf({ bbox, scales, data: [xs] }: uPlot) {
+  return {
+    left: bbox.left / uPlot.pxRatio,
+    width: bbox.width / uPlot.pxRatio,
+    bottom: (bbox.top + bbox.height) / uPlot.pxRatio,
+    from: scales["x"]?.min ?? 0,
+    until: scales["x"]?.max ?? 0,
+    step: (xs[1] ?? 0) - (xs[0] ?? 0),
+  };
+}
+
+function drawChosen(u: uPlot, chosen: Chosen | null): void {
+  if (!chosen) return u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+  const { from, until, low, high } = chosen;
+  const [left, right] = [Math.max(0, u.valToPos(from, "x")), u.valToPos(until, "x")];
+  const top = high === undefined ? 0 : u.valToPos(high, "y");
+  const bottom = low === undefined ? u.over.clientHeight : u.valToPos(low, "y");
+  u.setSelect({ left, top, width: Math.max(0, right - left), height: bottom - top }, false);
 }
 
 function chosenIn(u: uPlot, boxes: boolean): Chosen | null {

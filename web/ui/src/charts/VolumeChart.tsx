@@ -21,10 +21,14 @@ interface VolumeChartProps {
   range: [number, number] | null;
   zone: Zone;
   stale: boolean;
+  chosen?: Chosen | null;
+  /** A panel has a title of its own, and more room. */
+  inPanel?: boolean;
   onChoose: (chosen: Chosen | null) => void;
 }
 
 export const PLOT_HEIGHT = 120;
+const PANEL_PLOT_HEIGHT = 220;
 const COLORS: Record<Layer, string> = {
   error: "error-bar",
   warn: "warn-bar",
@@ -36,7 +40,8 @@ const COLORS: Record<Layer, string> = {
 /** An error among a million records is still two pixels high. */
 const LEAST_SHARE = 2 / 90;
 
-export function VolumeChart({ bars, range, zone, stale, onChoose }: VolumeChartProps) {
+export function VolumeChart(props: VolumeChartProps) {
+  const { bars, range, zone, stale, chosen, inPanel = false, onChoose } = props;
   const [hovered, setHovered] = useState<number | null>(null);
   const data = useMemo(() => stacked(bars), [bars]);
   const options = useCallback(
@@ -68,9 +73,12 @@ export function VolumeChart({ bars, range, zone, stale, onChoose }: VolumeChartP
   };
   const totals = bar?.layers ?? bars.totals;
   return (
-    <section aria-label="Volume" className={stale ? "min-w-0 opacity-60" : "min-w-0"}>
+    <section
+      aria-label={inPanel ? undefined : "Volume"}
+      className={stale ? "min-w-0 opacity-60" : "min-w-0"}
+    >
       <div className="chart-head">
-        <h2 className="panel-title text-text">Volume</h2>
+        {!inPanel && <h2 className="panel-title text-text">Volume</h2>}
         <span className="tabular-nums">
           {bar
             ? describeTimes(bar.from, bar.until, zone)
@@ -92,8 +100,9 @@ export function VolumeChart({ bars, range, zone, stale, onChoose }: VolumeChartP
         label="Records over time"
         options={options}
         data={data}
-        height={PLOT_HEIGHT}
+        height={inPanel ? PANEL_PLOT_HEIGHT : PLOT_HEIGHT}
         describe={describe}
+        chosen={chosen}
         onHover={setHovered}
         onChoose={onChoose}
       />

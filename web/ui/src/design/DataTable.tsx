@@ -9,12 +9,13 @@ import {
   useTable,
   type SortingState,
 } from "@tanstack/react-table";
-import { useVirtualizer } from "@tanstack/react-virtual";
+import { defaultRangeExtractor, useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, type ReactNode } from "react";
 import { useHotkeys } from "../keys/hotkeys";
 import { useRowHeight } from "../theme/density";
 import { usePlace } from "./place";
 import { useMedia, useNarrow } from "./useMedia";
+import { keysBeingRead, useHeldRows, useScrollAnchor } from "./useSteadyRows";
 
 export interface Column<Row> {
   id: string;
@@ -60,10 +61,41 @@ const features = tableFeatures({
   sortedRowModel: createSortedRowModel(),
   sortFns: { basic: sortFn_basic },
 });
+const OVERSCAN = 10;
 const ROWS_BEFORE_END = 20;
 const TOGGLE_WIDTH = "20px";
 
 export function DataTable<Row extends object>(props: DataTableProps<Row>) {
+  const scroller = useRef<HTMLDivElement>(null);
+  const { rows, rowKey, isHeld, release } = useHeldRows({
+    ...props,
+    needed: () => (props.detail ? keysBeingRead(scroller.current) : []),
+  });
+  const showLatest = () => {
+    scroller.current?.scrollTo({ top: 0 });
+    release();
+  };
+  return (
+    <>
+      {isHeld && (
+        <button type="button" className="table-held" onClick={showLatest}>
+          The list holds still while you read it. <u>Show the latest results</u>
+        </button>
+      )}
+      <Table
+        {...props}
+        {...(isHeld && { onEnd: () => {}, footer: null })}
+        rows={rows}
+        rowKey={rowKey}
+        scroller={scroller}
+      />
+    </>
+  );
+}
+
+function Table<Row extends object>(
+  props: DataTableProps<Row> & { scroller: React.RefObject<HTMLDivElement | null> },
+) {
   const { label, rows, rowKey, placeKey, sorting = null, detail, narrow, onEnd, footer } = props;
   const isNarrow = useNarrow();
   const isWide = useMedia("(min-width: 1100px)");
@@ -89,7 +121,8 @@ export function DataTable<Row extends object>(props: DataTableProps<Row>) {
     manualSorting: props.sortedByServer === true,
   });
   const sorted = table.getRowModel().rows;
-  const scroller = useRef<HTMLDivElement>(null);
+  const { scroller } = props;
+  const ids = sorted.map((row) => row.id);
   const { place, change, toggle } = usePlace(placeKey);
   const rowHeight = useRowHeight();
   const virtual = useVirtualizer({
@@ -98,15 +131,21 @@ export function DataTable<Row extends object>(props: DataTableProps<Row>) {
     estimateSize: () => (isNarrow && narrow ? 60 : rowHeight),
     getItemKey: (index) => sorted[index]?.id ?? index,
     initialOffset: place.offset,
-    overscan: 10,
+    overscan: OVERSCAN,
+    // The row with the focus stays an element, wherever a refresh moves it.
+    rangeExtractor: (range) =>
+      [...new Set([...defaultRangeExtractor(range), ids.indexOf(place.active ?? "")])]
+        .filter((index) => index >= 0)
+        .sort((a, b) => a - b),
   });
   const items = virtual.getVirtualItems();
-  const last = items.at(-1)?.index ?? -1;
+  useScrollAnchor(virtual, ids, placeKey);
+  const last = virtual.range ? virtual.range.endIndex + OVERSCAN : -1;
   useEffect(() => {
     if (onEnd && last >= sorted.length - ROWS_BEFORE_END) onEnd();
   }, [last, sorted.length, onEnd]);
   useRowKeys({
-    ids: sorted.map((row) => row.id),
+    ids,
     active: place.active,
     focus: (index, id) => {
       change({ active: id });
@@ -141,6 +180,7 @@ export function DataTable<Row extends object>(props: DataTableProps<Row>) {
               key={item.key}
               ref={virtual.measureElement}
               data-index={item.index}
+              data-key={row.id}
               className="table-item"
               style={{ transform: `translateY(${item.start}px)` }}
             >

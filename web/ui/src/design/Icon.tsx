@@ -34,6 +34,10 @@ const PATHS = {
   columns: "M2.5 2.5h11v11h-11zM6.3 2.5v11M9.9 2.5v11",
   compare: "M4.5 2.5v11M11.5 2.5v11M4.5 5.5h-3M4.5 10h-2M11.5 5.5h3M11.5 10h2",
   bell: "M2.5 11.5h11L12 9.5V6a4 4 0 0 0-8 0v3.5zM6.5 14h3",
+  history: "M2.5 8a5.5 5.5 0 1 0 1.7-4M2.5 1.8v3h3M8 5.2V8l2 1.3",
+  board: "M2.5 2.5h11v11h-11zM2.5 8h11M8 2.5V8",
+  more: "M3 8h.4M7.8 8h.4M12.6 8h.4",
+  tag: "M2.5 2.5h5l6 6-5 5-6-6zM5.5 5.5v.1",
   marker: "M3.5 14V2h8.5l-2 3 2 3H3.5",
 } as const;
 

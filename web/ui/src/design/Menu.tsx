@@ -11,6 +11,7 @@ import {
   type RefObject,
 } from "react";
 import { useHotkeys } from "../keys/hotkeys";
+import { Boundary } from "./Boundary";
 
 interface MenuProps {
   label: string;
@@ -89,7 +90,7 @@ function Panel({ id, label, align, root, close, dismiss, children }: PanelProps)
       aria-label={label}
       className={`pop absolute top-full z-50 mt-1 ${align === "right" ? "right-0" : "left-0"}`}
     >
-      {children}
+      <Boundary>{children}</Boundary>
     </div>
   );
 }

@@ -3,7 +3,7 @@
 import { useEffect, useMemo, useState } from "react";
 import { describeTimes } from "../charts/bars";
 import { LatencyChart } from "../charts/LatencyChart";
-import type { Chosen } from "../charts/Plot";
+import { zoomTo, type Chosen } from "../charts/Plot";
 import { VolumeChart } from "../charts/VolumeChart";
 import { Icon } from "../design/Icon";
 import { Failure } from "../design/Notice";
@@ -20,11 +20,16 @@ interface ChartsProps {
 }
 
 export default function Charts({ query, onCompare, onShow }: ChartsProps) {
-  const { times, zone, go } = useScope();
+  const { times, zone, search, go } = useScope();
   const volume = useVolume(query);
   const latency = useLatency(query);
-  const [chosen, setChosen] = useState<Chosen | null>(null);
-  useEffect(() => setChosen(null), [query, times]);
+  const [selection, setSelection] = useState<{ chart: string; part: Chosen | null } | null>(null);
+  useEffect(() => setSelection(null), [query, search.from, search.to]);
+  const chosen = selection?.part;
+  const choosing = (chart: string) => ({
+    chosen: selection?.chart === chart ? selection.part : null,
+    onChoose: (part: Chosen | null) => setSelection({ chart, part }),
+  });
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],
@@ -41,7 +46,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
             range={range}
             zone={zone}
             stale={volume.stale}
-            onChoose={setChosen}
+            {...choosing("volume")}
           />
         )
       )}
@@ -52,13 +57,13 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
           range={range}
           zone={zone}
           stale={latency.stale}
-          onChoose={setChosen}
+          {...choosing("latency")}
         />
       )}
       {chosen && (
         <div role="group" aria-label="Selection" className="explore-chosen pop">
           <span className="px-1 text-sm tabular-nums">{wordsOf(chosen, zone)}</span>
-          <button type="button" className="button" onClick={() => go(isoTimes(chosen))}>
+          <button type="button" className="button" onClick={() => go(zoomTo(chosen))}>
             <Icon name="search" /> Zoom
           </button>
           <button
@@ -83,7 +88,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
             type="button"
             className="icon-button"
             aria-label="Clear the selection"
-            onClick={() => setChosen(null)}
+            onClick={() => setSelection(null)}
           >
             <Icon name="close" size={12} />
           </button>
@@ -91,10 +96,6 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
       )}
     </div>
   );
-}
-
-function isoTimes({ from, until }: Chosen): { from: string; to: string } {
-  return { from: iso(from), to: iso(until) };
 }
 
 const iso = (seconds: number) => new Date(Math.round(seconds * 1000)).toISOString();

@@ -6,6 +6,8 @@ import { Icon } from "../design/Icon";
 import type { IdChoice } from "../ids/lookup";
 import { useScope } from "../scope/ScopeProvider";
 import { Colored } from "./Colored";
+import { rememberQuery } from "./history";
+import { HistoryMenu, openHistory } from "./HistoryMenu";
 import { SUGGESTIONS_ID, suggestionId, SuggestionList } from "./SuggestionList";
 import { useAsk } from "./useAsk";
 import { useCompletion } from "./useCompletion";
@@ -76,6 +78,7 @@ export function QueryBox() {
             onKeyDown={(event) => {
               if (event.nativeEvent.isComposing) return;
               if (completion.onKey(event)) event.preventDefault();
+              else if (event.key === "ArrowDown" && !event.shiftKey) openHistory(event);
               else if (event.key === "Enter" && !event.shiftKey) {
                 event.preventDefault();
                 void run(draft);
@@ -101,6 +104,13 @@ export function QueryBox() {
           <Icon name="close" size={12} />
         </button>
       )}
+      <HistoryMenu
+        onRun={(q) => {
+          setDraft(q);
+          search(q);
+          box.current?.focus();
+        }}
+      />
       <button type="submit" className="visually-hidden" tabIndex={-1}>
         Search
       </button>
@@ -131,7 +141,8 @@ function useOpen(): { open: (id: string) => void; search: (q: string) => void } 
     open: (id) => void navigate({ to: "/journey/$id", params: { id }, search: tz }),
     search: (text) => {
       const q = text.trim();
-      if (path === "/live" || path === "/explore") void ask(q).then(scope.refresh);
+      rememberQuery(q);
+      if (/^\/(live|explore|errors|boards\/.+)$/.test(path)) void ask(q).then(scope.refresh);
       else
         void navigate({ to: "/explore", search: { ...rest, ...(q && { q }) } }).then(scope.refresh);
     },

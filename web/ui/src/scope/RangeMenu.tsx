@@ -21,7 +21,7 @@ interface RangeProps {
 }
 
 export function RangeMenu() {
-  const { range, times, zone, go } = useScope();
+  const { range, times, zone, go, refresh } = useScope();
   return (
     <Menu
       label="Time range"
@@ -44,7 +44,8 @@ export function RangeMenu() {
     >
       {(close) => {
         const choose = (next: TimeRange) => {
-          go({ from: next.from, to: next.to });
+          if (next.from === range.from && next.to === range.to) refresh();
+          else go({ from: next.from, to: next.to });
           close();
         };
         return (

@@ -1,7 +1,7 @@
 // Gives every page the same query, time range and clock. Relative times are pinned once, so that
 // all parts of a page, and the page one comes back to, are about the same time.
 
-import { useQuery } from "@tanstack/react-query";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import {
   createContext,
@@ -17,6 +17,7 @@ import { describing, undescribed, type Query } from "../query/described";
 import type { Zone } from "../time/instant";
 import { resolveRange, type ResolvedRange, type TimeRange } from "../time/range";
 import { useZone } from "../time/useZone";
+import { carryOver } from "./carryOver";
 import { rangeOf, rememberRange, type ScopeSearch } from "./scope";
 
 export interface Scope {
@@ -57,7 +58,19 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
     rememberRange({ from, to });
   }, [own, q, from, to]);
 
-  const refresh = useCallback(() => setPinned((before) => ({ ...before, asOf: Date.now() })), []);
+  const client = useQueryClient();
+  const shown = useRef({ from, to, zone, asOf });
+  shown.current = { from, to, zone, asOf };
+  const refresh = useCallback(() => {
+    const { current } = shown;
+    const at = (millis: number) => ({
+      ...resolveRange(current, current.zone, millis),
+      asOf: millis,
+    });
+    const now = Date.now();
+    carryOver(client, at(current.asOf), at(now));
+    setPinned((before) => ({ ...before, asOf: now }));
+  }, [client]);
   const go = useCallback<Scope["go"]>(
     (change) => {
       const search = (before: ScopeSearch) => ({ ...before, ...change });
@@ -82,6 +95,9 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
   }, [q, query, from, to, tz, zone, asOf, refresh, go]);
   return <Context value={scope}>{children}</Context>;
 }
+
+/** Gives a part of a page a scope of its own. */
+export const InScope = Context.Provider;
 
 export function useScope(): Scope {
   const scope = useContext(Context);

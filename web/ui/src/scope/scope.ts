@@ -8,9 +8,11 @@ export interface ScopeSearch {
   from?: string;
   to?: string;
   tz?: string;
+  /** The interval of refreshes. The router adds it to every link. */
+  refresh?: string;
 }
 
-export const SCOPE_NAMES = ["q", "from", "to", "tz"] as const;
+export const SCOPE_NAMES = ["q", "from", "to", "tz", "refresh"] as const;
 
 /** In place of a time: since the first record. */
 export const ALL_TIME = "all";

@@ -2,6 +2,7 @@
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { session, signOut } from "../api";
+import { clearHistory } from "../query/history";
 import { SESSION_KEY } from "./key";
 
 export function SignOut() {
@@ -13,6 +14,7 @@ export function SignOut() {
   });
   const leave = async () => {
     const state = await signOut();
+    clearHistory();
     // What one caller was answered is not shown to the next.
     client.removeQueries({ predicate: (query) => query.queryKey[0] !== SESSION_KEY[0] });
     client.setQueryData(SESSION_KEY, state);

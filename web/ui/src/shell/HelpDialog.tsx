@@ -10,6 +10,8 @@ const KEYS: readonly [string, readonly [string, string][]][] = [
     "Everywhere",
     [
       ["/", "search"],
+      ["↓", "in the search box: history"],
+      ["r", "refresh"],
       ["l", "live"],
       ["!", "alerts"],
       ["Esc", "back, close"],

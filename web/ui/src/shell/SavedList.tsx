@@ -18,7 +18,7 @@ export default function SavedList({ close }: { close: () => void }) {
   const remove = useMutation({ mutationFn: deleteSearch, onSuccess: reload });
   const searches = list.data?.searches ?? [];
   return (
-    <div className="w-80 p-1">
+    <div className="max-h-[60vh] w-80 overflow-y-auto p-1">
       {searches.map((one) => (
         <div key={one.name} className="group flex items-center">
           <button
@@ -34,14 +34,7 @@ export default function SavedList({ close }: { close: () => void }) {
               {visibleText(one.query) || "everything"}
             </span>
           </button>
-          <button
-            type="button"
-            className="icon-button"
-            aria-label={`Delete ${visibleText(one.name)}`}
-            onClick={() => remove.mutate(one.name)}
-          >
-            <Icon name="close" size={12} />
-          </button>
+          <DeleteSearch name={one.name} onDelete={() => remove.mutate(one.name)} />
         </div>
       ))}
       {searches.length === 0 && (
@@ -49,8 +42,35 @@ export default function SavedList({ close }: { close: () => void }) {
           {list.error?.message ?? "No saved searches yet. Save this page:"}
         </p>
       )}
+      {remove.error && (
+        <p role="alert" className="px-2 text-sm text-error">
+          {remove.error.message}
+        </p>
+      )}
       <SaveForm onSaved={() => void reload()} />
     </div>
+  );
+}
+
+/** Asks first. "Keep" takes the place of the first button, so a double click deletes nothing. */
+function DeleteSearch({ name, onDelete }: { name: string; onDelete: () => void }) {
+  const [isAsking, setAsking] = useState(false);
+  return (
+    <>
+      {isAsking && (
+        <button type="button" className="button mx-1 text-error" onClick={onDelete}>
+          Delete for everybody
+        </button>
+      )}
+      <button
+        type="button"
+        className={isAsking ? "button" : "icon-button"}
+        aria-label={`${isAsking ? "Keep" : "Delete"} ${visibleText(name)}`}
+        onClick={() => setAsking(!isAsking)}
+      >
+        {isAsking ? "Keep" : <Icon name="close" size={12} />}
+      </button>
+    </>
   );
 }
 

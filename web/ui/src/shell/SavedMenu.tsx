@@ -1,6 +1,7 @@
 // Searches under a name, the same for everybody who uses this server.
 
 import { lazy, Suspense } from "react";
+import { Boundary } from "../design/Boundary";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
 
@@ -18,11 +19,17 @@ export function SavedMenu() {
         </>
       }
     >
-      {(close) => (
-        <Suspense fallback={<div className="h-28 w-80" />}>
-          <SavedList close={close} />
-        </Suspense>
-      )}
+      {(close) => <SavedSearches close={close} />}
     </Menu>
+  );
+}
+
+export function SavedSearches({ close }: { close: () => void }) {
+  return (
+    <Boundary>
+      <Suspense fallback={<div className="h-28 w-80" />}>
+        <SavedList close={close} />
+      </Suspense>
+    </Boundary>
   );
 }

@@ -2,28 +2,24 @@
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useState } from "react";
+import { Boundary } from "../design/Boundary";
 import { Logo } from "../design/Icon";
+import { useNarrow } from "../design/useMedia";
 import { useHotkeys } from "../keys/hotkeys";
 import { QueryBox } from "../query/QueryBox";
 import { RangeMenu } from "../scope/RangeMenu";
-import { ScopeProvider, useScope } from "../scope/ScopeProvider";
+import { RefreshMenu } from "../scope/RefreshMenu";
+import { ScopeProvider } from "../scope/ScopeProvider";
 import { ShareMenu } from "../share/ShareMenu";
+import { FailedRefresh } from "./FailedRefresh";
 import { HealthDot } from "./HealthDot";
+import { hasRange, Navigation, PAGES } from "./Navigation";
 import { PartialAnswers } from "./PartialAnswers";
 import { SavedMenu } from "./SavedMenu";
 import { SettingsMenu } from "./SettingsMenu";
 import { Unreachable } from "./Unreachable";
 
 const HelpDialog = lazy(() => import("./HelpDialog"));
-
-const PAGES = [
-  { to: "/overview", name: "Overview" },
-  { to: "/explore", name: "Explore" },
-  { to: "/services", name: "Services" },
-  { to: "/alerts", name: "Alerts" },
-  { to: "/live", name: "Live" },
-  { to: "/sql", name: "SQL" },
-] as const;
 
 export function Shell() {
   return (
@@ -37,6 +33,8 @@ function Frame() {
   const [help, setHelp] = useState(false);
   const navigate = useNavigate();
   const path = useRouterState({ select: (state) => state.location.pathname });
+  const isNarrow = useNarrow();
+  const refreshMenu = hasRange(path) && <RefreshMenu />;
   usePageTitle(path);
   useHotkeys({
     "?": () => setHelp(true),
@@ -57,55 +55,30 @@ function Frame() {
         <QueryBox />
         <div className="shell-tools">
           {hasRange(path) && <RangeMenu />}
+          {!isNarrow && refreshMenu}
           <ShareMenu />
           <SettingsMenu onHelp={() => setHelp(true)} />
         </div>
-        <nav aria-label="Pages" className="shell-pages">
-          {PAGES.map((page) => (
-            <PageLink key={page.to} {...page} />
-          ))}
-        </nav>
+        <Navigation path={path} />
         <div className="shell-side">
-          <SavedMenu />
+          {isNarrow ? refreshMenu : <SavedMenu />}
           <HealthDot />
         </div>
       </header>
       <Unreachable />
+      <FailedRefresh />
       <PartialAnswers />
       <main id="main" tabIndex={-1} className="flex min-h-0 flex-1 flex-col outline-none">
         <Outlet />
       </main>
       {help && (
-        <Suspense>
-          <HelpDialog close={() => setHelp(false)} />
-        </Suspense>
+        <Boundary>
+          <Suspense>
+            <HelpDialog close={() => setHelp(false)} />
+          </Suspense>
+        </Boundary>
       )}
     </div>
-  );
-}
-
-/** Other pages are about no time range. */
-function hasRange(path: string): boolean {
-  return /^\/(overview|explore|services)\b/.test(path);
-}
-
-/** Whoever returns to a page after a while wants to see what is new. */
-const STALE_MS = 30_000;
-
-function PageLink({ to, name }: (typeof PAGES)[number]) {
-  const { search, asOf, refresh } = useScope();
-  return (
-    <Link
-      to={to}
-      search={hasRange(to) ? search : to === "/live" && search.q ? { q: search.q } : {}}
-      className="shell-page"
-      activeOptions={{ includeSearch: false }}
-      onClick={() => {
-        if (Date.now() - asOf > STALE_MS) refresh();
-      }}
-    >
-      {name}
-    </Link>
   );
 }
 

@@ -15,7 +15,8 @@ export function Unreachable() {
   if (!unreachable) return null;
   return (
     <p role="alert" className="shrink-0 bg-error-soft px-4 py-1.5 text-sm text-error">
-      Can't reach needle at {location.host}. Trying again every few seconds.
+      Can't reach needle at {location.host}. Trying again every few seconds. Results on this page
+      are older.
     </p>
   );
 }
