@@ -12,7 +12,7 @@ use clap::Args;
 use needle_ingest::{Ingest, decoder};
 use needle_query::{QueryEngine, summarize};
 use needle_storage::{LocalDisk, OpenError, PeerSettings, Store, SystemClock};
-use needle_web::{SavedSearches, Web, WebMetrics};
+use needle_web::{Boards, SavedSearches, Web, WebMetrics};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -376,12 +376,19 @@ impl Server {
             .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
             .with_saved_searches(SavedSearches::new(store.metadata()))
+            .with_boards(Boards::new(store.metadata()))
+            .with_ui_settings(settings.ui.clone())
             .with_alerts(alerts.store(), alerts.receiver_names())
             .with_external_url(&url)
             .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));
         let (shutdown, cut) = (CancellationToken::new(), CancellationToken::new());
         let limits = Arc::new(settings.server.clone());
         let serving = ListenerConfig {
+            external_url: settings
+                .given_external_url()?
+                .as_ref()
+                .map(crate::server::ExternalUrl::of)
+                .unwrap_or_default(),
             limits,
             metrics,
             tls: auth.tls.clone(),

@@ -72,6 +72,7 @@ impl Waiting {
         let tls =
             settings.tls()?.map(|files| ServerTls::open(files, TlsMetrics::register(registry)));
         let serving = ListenerConfig {
+            external_url: crate::server::ExternalUrl::default(),
             limits: Arc::new(settings.server.clone()),
             metrics: ServerMetrics::register(registry),
             tls: tls.transpose().map_err(ConfigError)?,

@@ -18,6 +18,7 @@ mod selection;
 mod tables;
 mod tails;
 mod unstored;
+mod views;
 mod why;
 
 use std::sync::Arc;

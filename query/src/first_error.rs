@@ -1,7 +1,7 @@
 //! The first error of a journey: what failed before everything that failed because of it.
 //!
 //! A span reports its error when it ends, so the callee's error ends before the caller's. Of the
-//! errors that say something, the one that ended first is the reason; of those that ended
+//! errors, the one that ended first is the reason; of those that ended
 //! together, the one that began last, as it lies deepest.
 
 use std::cmp::Reverse;
@@ -11,9 +11,11 @@ use needle_storage::predicate::{IdTest, Predicate};
 use needle_storage::{ReadError, Search};
 
 use crate::journey::SearchReader;
+use crate::journey_title::without_own_ids;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
 use crate::response::{Journey, JourneyError};
+use crate::stitch::STATUS_KEYS;
 
 /// The first error among the records of a journey, which carry one of the ids.
 pub(crate) fn of(
@@ -35,15 +37,29 @@ pub(crate) fn of(
 }
 
 fn first(errors: &[Record]) -> Option<JourneyError> {
-    let with_text = errors.iter().filter_map(|record| Some((ended(record), record, text(record)?)));
-    let first = with_text.min_by_key(|(ended, record, _)| {
+    let first = errors.iter().min_by_key(|record| {
         let common = record.common();
-        (*ended, Reverse(common.time), common.record_id)
-    });
-    first.map(|(_, record, text)| JourneyError {
-        service: record.common().service.clone(),
-        text: clip(text),
-    })
+        (ended(record), Reverse(common.time), common.record_id)
+    })?;
+    let text = match text(first) {
+        Some(text) => without_own_ids(first, &text).to_owned(),
+        None => outcome(first),
+    };
+    Some(JourneyError { service: first.common().service.clone(), text: clip(text) })
+}
+
+/// For an error without a text. The conventions for HTTP spans ask for none where the status code
+/// gives the reason (OpenTelemetry, "Semantic conventions for HTTP spans", section "Status").
+fn outcome(record: &Record) -> String {
+    let attributes = &record.common().attributes;
+    let mut keys = STATUS_KEYS.into_iter().chain(["rpc.grpc.status_code", "error.type"]);
+    let code = keys.find_map(|key| attributes.iter().find(|(name, _)| name == key));
+    let subject = match record {
+        Record::Span(span) => span.name.as_str(),
+        Record::Log(_) => "request",
+    };
+    let code = code.map_or_else(String::new, |(_, code)| format!(" with {}", code.text()));
+    format!("{subject} failed{code}").trim_start().to_owned()
 }
 
 fn ended(record: &Record) -> UnixNanos {
@@ -107,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reason_is_what_ended_first_and_says_something() {
+    fn the_reason_is_what_ended_first() {
         let errors = [
             span("gateway", 0, 100, Some("502")),
             span("orders", 10, 50, None),
@@ -118,7 +134,11 @@ mod tests {
             first(&errors),
             Some(JourneyError { service: "tax".to_owned(), text: "region missing".to_owned() })
         );
-        assert_eq!(first(&errors[1..2]), None);
+        let Record::Span(mut silent) = span("stock", 25, 5, None) else { unreachable!() };
+        silent.name = "GET /stock".to_owned();
+        silent.common.attributes = vec![("http.response.status_code".to_owned(), Value::Int(503))];
+        let deepest = first(&[&errors[..], &[Record::Span(silent)]].concat()).unwrap();
+        assert_eq!((&*deepest.service, &*deepest.text), ("stock", "GET /stock failed with 503"));
     }
 
     #[test]

@@ -18,7 +18,7 @@ use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
 use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS};
 use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
 use crate::stitch::StitchOptions;
-use crate::{cursor, first_error, search};
+use crate::{cursor, first_error, journey_title, search};
 
 /// A position in the order of records.
 type Place = (UnixNanos, RecordId);
@@ -187,8 +187,12 @@ pub(crate) fn page_of<'a>(
         coverage.add_failures(failures);
         limits.extend(cut.into_iter().next());
         let mut summary = summary_without_error(&journey);
+        summary.ids = ids_of(&journey);
         if summary.errors > 0 {
-            summary.first_error = first_error::of(read, &journey, &ids_of(&journey))?;
+            summary.first_error = first_error::of(read, &journey, &summary.ids)?;
+        }
+        if summary.spans == 0 {
+            summary.title = journey_title::of(read, &journey, &summary.ids)?;
         }
         journeys.push(summary);
     }
@@ -218,5 +222,7 @@ pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
         logs: total(|service| service.logs),
         errors: total(|service| service.errors),
         first_error: None,
+        title: None,
+        ids: Vec::new(),
     }
 }

@@ -21,6 +21,7 @@ mod ids;
 mod journey;
 mod journey_cache;
 mod journey_search;
+mod journey_title;
 mod language;
 mod latency;
 mod limits;
@@ -69,8 +70,8 @@ pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
 };
 pub use needle_storage::{
-    ClusterReport, DocumentKey, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
-    NodeReport, model,
+    ClusterReport, DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError,
+    MetadataStore, NodeReport, model,
 };
 pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};

@@ -5,6 +5,17 @@ pub(crate) use needle_sql::REGEX_BYTES_MAX;
 /// Length of a query. Longer ones are not written by hand, and their caret line would be
 /// unreadable.
 pub(crate) const QUERY_BYTES_MAX: usize = 32 << 10;
+/// Names in the parameter `fields`.
+pub(crate) const COLUMNS_MAX: usize = 32;
+/// Groups of errors in an answer, by default and at most.
+pub(crate) const ERROR_GROUPS: usize = 50;
+pub(crate) const ERROR_GROUPS_MAX: usize = 1_000;
+/// The newest records of a group, which give it its example journeys.
+pub(crate) const ERROR_EXAMPLES: usize = 5;
+/// How far before a time range the first error of a group is looked for.
+pub(crate) const ERROR_HISTORY_NS: i64 = 30 * 24 * 3_600_000_000_000;
+/// How far before a time range the versions of services are read. This reads all records.
+pub(crate) const RELEASE_HISTORY_NS: i64 = 3_600_000_000_000;
 /// Depth of parentheses in a query. It bounds the stack of the parser and of the evaluation.
 pub(crate) const QUERY_DEPTH_MAX: usize = 64;
 /// Words, phrases and field tests in one query.

@@ -29,7 +29,8 @@ pub(super) fn without_negations(
     let program = program();
     let command = arguments.get(at).and_then(|name| program.find_subcommand(name));
     let Some(command) = command.filter(|command| {
-        ["grep", "tail", "patterns", "compare", "export", "why"].contains(&command.get_name())
+        ["grep", "tail", "patterns", "compare", "export", "why", "errors"]
+            .contains(&command.get_name())
     }) else {
         return Ok(arguments);
     };

@@ -12,6 +12,7 @@ mod config;
 mod delete;
 mod details;
 mod doctor;
+mod errors;
 mod export;
 mod fields;
 mod flush;
@@ -77,6 +78,7 @@ enum Command {
     Trace(trace::TraceCommand),
     Open(open::OpenCommand),
     Why(why::WhyCommand),
+    Errors(errors::ErrorsCommand),
     Alerts(Box<alerts::AlertsCommand>),
     Services(services::ServicesCommand),
     Top(services::top::TopCommand),
@@ -141,6 +143,7 @@ pub fn main() -> ExitCode {
         Command::Trace(command) => trace::run(&command),
         Command::Open(command) => open::run(&command),
         Command::Why(command) => why::run(&command),
+        Command::Errors(command) => errors::run(&command),
         Command::Alerts(command) => alerts::run(&command),
         Command::Services(command) => services::run(&command),
         Command::Top(command) => services::top::run(&command),

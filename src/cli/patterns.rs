@@ -171,7 +171,7 @@ fn cells(pattern: &Pattern) -> [String; 5] {
 }
 
 /// A bar for each bucket, the highest for the largest.
-fn sparkline(counts: &[u64]) -> String {
+pub(super) fn sparkline(counts: &[u64]) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let most = counts.iter().copied().max().unwrap_or(0).max(1);
     let bar = |count: u64| match count {

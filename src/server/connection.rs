@@ -51,6 +51,7 @@ this port speaks TLS: use https:// in the address, as https://HOST:PORT\n";
 pub(super) struct Connection {
     pub(super) router: Router,
     pub(super) limits: Arc<ServerLimits>,
+    pub(super) external_url: super::external_url::ExternalUrl,
     pub(super) peer: Peer,
     pub(super) activity: Arc<ConnectionActivity>,
     pub(super) shutdown: CancellationToken,
@@ -116,11 +117,12 @@ impl Connection {
     /// Begins a request. A query stops when its client leaves; a write goes on.
     fn begin(
         &self,
-        request: hyper::Request<Incoming>,
+        mut request: hyper::Request<Incoming>,
         version: Version,
         end: &Arc<ClientEnd>,
     ) -> impl Future<Output = Result<Response<TrackedBody>, Infallible>> + use<> {
         let guard = RequestGuard::begin(&self.activity, Instant::now());
+        self.external_url.apply(&mut request);
         let is_write = Ingest::is_write(request.method(), request.uri().path());
         // More writes may wait behind one whose response cannot be sent. Over HTTP/1, a failed send
         // may be the only sign that the client of a query has left.

@@ -18,5 +18,8 @@ pub async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         idle::ConnectionActivity::begin(Instant::now()),
     );
     let cut = CancellationToken::new();
-    connection::Connection { router, limits, peer, activity, shutdown, cut }.run(stream).await;
+    let external_url = super::ExternalUrl::default();
+    connection::Connection { router, limits, external_url, peer, activity, shutdown, cut }
+        .run(stream)
+        .await;
 }

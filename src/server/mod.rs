@@ -15,6 +15,7 @@ mod connection;
 mod connection_limit;
 mod cors;
 mod credentials;
+mod external_url;
 mod fd_limit;
 pub(crate) mod fuzzing;
 mod hosts;
@@ -47,6 +48,7 @@ use connection::Connection;
 use connection_limit::{ConnectionLimitError, ConnectionLimiter, ConnectionPermit, Peer};
 pub(crate) use cors::AllowedOrigins;
 pub(crate) use credentials::Credentials;
+pub(crate) use external_url::ExternalUrl;
 pub(crate) use fd_limit::raise as raise_descriptors;
 pub(crate) use hosts::AllowedHosts;
 use idle::ConnectionActivity;
@@ -66,6 +68,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 pub(crate) struct ListenerConfig {
     pub(crate) limits: Arc<ServerLimits>,
     pub(crate) metrics: ServerMetrics,
+    pub(crate) external_url: ExternalUrl,
     /// The TLS configuration. `None` means unencrypted.
     pub(crate) tls: Option<Arc<ServerTls>>,
     /// Cancelled to stop accepting connections and finish open requests.
@@ -94,9 +97,17 @@ impl ListenerConfig {
                 accepted = acceptor.accept(&listener) => accepted,
             };
             if let Some((stream, peer, slot, activity)) = accepted {
-                let ListenerConfig { limits, shutdown, cut, tls, .. } = acceptor.serving.clone();
-                let connection =
-                    Connection { router: router.clone(), limits, peer, activity, shutdown, cut };
+                let ListenerConfig { limits, shutdown, cut, tls, external_url, .. } =
+                    acceptor.serving.clone();
+                let connection = Connection {
+                    router: router.clone(),
+                    limits,
+                    external_url,
+                    peer,
+                    activity,
+                    shutdown,
+                    cut,
+                };
                 let open = acceptor
                     .serving
                     .metrics

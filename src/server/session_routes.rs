@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use axum::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue, SET_COOKIE};
+use axum::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
@@ -13,6 +13,7 @@ use serde_json::json;
 use super::auth::{AuthError, AuthLayer, cookie, cookie_name, cross_site, forbidden};
 use super::connection_limit::Peer;
 use super::cors::AllowedOrigins;
+use super::external_url::ExternalUrl;
 use super::sessions::LIFETIME;
 use crate::tokens::{Principal, TokenScope};
 
@@ -43,15 +44,38 @@ impl AuthLayer {
         })
     }
 
-    /// Returns a `Set-Cookie` header with this value and lifetime.
-    fn set_cookie(&self, value: &str, seconds: u64) -> HeaderValue {
+    /// The cookie for the browser that sent a request. Other programs below the same host name do
+    /// not get it.
+    fn cookie_for(&self, request: &Request) -> SessionCookie {
         let tls = self.shared.exposure.tls;
-        let secure = if tls { "; Secure" } else { "" };
+        let path = request.extensions().get::<ExternalUrl>().map_or("", ExternalUrl::path);
+        // A proxy may end TLS.
+        let is_secure = tls
+            || request.headers().get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https:"));
+        // The prefix `__Host-` needs the path `/` (RFC 6265bis, section 4.1.3.2).
+        SessionCookie {
+            name: cookie_name(tls && path.is_empty()),
+            path: format!("{path}/"),
+            is_secure,
+        }
+    }
+}
+
+struct SessionCookie {
+    name: &'static str,
+    path: String,
+    is_secure: bool,
+}
+
+impl SessionCookie {
+    /// Returns a `Set-Cookie` header with this value and lifetime.
+    fn header(&self, value: &str, seconds: u64) -> HeaderValue {
+        let SessionCookie { name, path, is_secure } = self;
+        let secure = if *is_secure { "; Secure" } else { "" };
         let text = format!(
-            "{}={value}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}",
-            cookie_name(tls)
+            "{name}={value}; Path={path}; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}"
         );
-        HeaderValue::from_str(&text).expect("base64url and fixed words are visible ASCII")
+        HeaderValue::from_str(&text).expect("base64url and the path of a URL are visible ASCII")
     }
 }
 
@@ -65,6 +89,7 @@ async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
         return refuse(cross_site());
     }
     let peer = request.extensions().get::<Peer>().copied();
+    let session = guard.cookie_for(&request);
     let is_json = request
         .headers()
         .get(CONTENT_TYPE)
@@ -85,7 +110,7 @@ async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
     };
     match guard.shared.credentials.sign_in(caller.token.clone().unwrap_or_default()).await {
         Ok(cookie) => {
-            let cookie = guard.set_cookie(&cookie, LIFETIME.as_secs());
+            let cookie = session.header(&cookie, LIFETIME.as_secs());
             ([(SET_COOKIE, cookie)], Json(guard.state(Some(&caller)))).into_response()
         }
         Err(reason) => unavailable("start", &reason),
@@ -97,12 +122,13 @@ async fn sign_out(State(guard): State<AuthLayer>, request: Request) -> Response 
         return refuse(cross_site());
     }
     let cookie = cookie(request.headers()).unwrap_or_default().to_owned();
+    let ended = guard.cookie_for(&request).header("", 0);
     let answer = match guard.shared.credentials.sign_out(cookie).await {
         Ok(()) => Json(guard.state(None)).into_response(),
         Err(reason) => unavailable("end", &reason),
     };
     // Also after a failure: the next user of this browser must not be signed in.
-    ([(SET_COOKIE, guard.set_cookie("", 0))], answer).into_response()
+    ([(SET_COOKIE, ended)], answer).into_response()
 }
 
 fn unavailable(action: &str, reason: &str) -> Response {

@@ -33,6 +33,7 @@ impl Served {
         let [shutdown, cut, closing] = std::array::from_fn(|_| CancellationToken::new());
         let (limits, metrics) = (Arc::new(limits), ServerMetrics::default());
         let serving = ListenerConfig {
+            external_url: crate::server::ExternalUrl::default(),
             limits,
             metrics: metrics.clone(),
             tls: None,

@@ -116,7 +116,7 @@ impl Settings {
         })
     }
 
-    pub(super) fn given_external_url(&self) -> Result<Option<Url>, ConfigError> {
+    pub(crate) fn given_external_url(&self) -> Result<Option<Url>, ConfigError> {
         let Some(text) = self.external_url.as_deref().filter(|it| !it.is_empty()) else {
             return Ok(None);
         };
@@ -126,6 +126,21 @@ impl Settings {
             return Err(ConfigError(
                 "--external-url has a user, a `?` or a `#`: give only host, port and path".into(),
             ));
+        }
+        let path = url.path().trim_end_matches('/');
+        if path.contains("//")
+            || !path.chars().all(|c| c.is_ascii_alphanumeric() || "/-._~".contains(c))
+        {
+            return Err(ConfigError(format!(
+                "--external-url has the path {path}: use only letters, digits and - . _ ~"
+            )));
+        }
+        // The server could not tell whether a proxy has removed such a path.
+        let own = ["/api", "/v1", "/assets", "/metrics", "/mcp", "/healthz", "/readyz"];
+        if own.contains(&path) || ["/api/v1", "/v1/"].iter().any(|own| path.starts_with(own)) {
+            return Err(ConfigError(format!(
+                "--external-url has the path {path}, which is a route of needle: choose another"
+            )));
         }
         Ok(Some(url))
     }

@@ -183,8 +183,8 @@ pub(crate) struct Settings {
     /// requires no token. Programs can send records under any host name. Example:
     /// `["needle.example"]`.
     pub(crate) allowed_hosts: Vec<String>,
-    /// The address under which people reach the UI. Links in alerts and for assistants begin with
-    /// it. By default that of `http`. Example: `"https://needle.example"`.
+    /// The address under which people reach the UI, also with a path. Links in alerts and for
+    /// assistants begin with it. By default that of `http`. Example: `"https://needle.example"`.
     pub(crate) external_url: Option<String>,
     /// The file with alert rules. It is reloaded when it changes. Example:
     /// `"/etc/needle/rules.toml"`.
@@ -214,6 +214,8 @@ pub(crate) struct Settings {
     pub(crate) query: QuerySettings,
     /// Page sizes and time limits of the HTTP API.
     pub(crate) web: WebSettings,
+    /// The columns and links of the browser UI.
+    pub(crate) ui: needle_web::UiSettings,
     /// How alert rules are evaluated. Each table `[alerts.webhooks.NAME]` is a receiver of all
     /// alerts, with a `url`, a `format` (`json` or `slack`) and further `headers`.
     pub(crate) alerts: AlertSettings,
@@ -255,6 +257,7 @@ impl Default for Settings {
             ingest: IngestSettings::default(),
             query: QuerySettings::default(),
             web: WebSettings::default(),
+            ui: needle_web::UiSettings::default(),
             alerts: AlertSettings::default(),
             memory: MemoryPlan::default(),
         }
@@ -425,6 +428,7 @@ impl Settings {
         self.ingest.check().map_err(|problem| ConfigError(format!("ingest.{problem}")))?;
         self.query.check().map_err(|problem| ConfigError(format!("query.{problem}")))?;
         self.web.check().map_err(|problem| ConfigError(problem.to_string()))?;
+        self.ui.check().map_err(|problem| ConfigError(format!("ui.{problem}")))?;
         self.alerts.check().map_err(|problem| ConfigError(format!("alerts.{problem}")))?;
         self.destinations()?;
         self.origins()?;

@@ -2,6 +2,7 @@
 //! the page.
 
 use std::borrow::Cow;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -23,9 +24,30 @@ const HASHED: &str = "assets/";
 /// Encodings for which the build may have created compressed files, best first.
 const COMPRESSED: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
-/// Handles all requests without another route.
-pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Response {
-    respond(embedded, &method, uri.path(), &headers)
+/// The routes of the UI whose last part is any name or id, also one like `next.js`.
+const NAMED_PAGES: [&str; 4] = ["services/", "journey/", "boards/", "record/"];
+
+/// Handles all requests without another route. Browsers reach the UI below the path `base`.
+pub(crate) fn serve(base: &str, method: &Method, uri: &Uri, headers: &HeaderMap) -> Response {
+    let files = |name: &str| match embedded(name) {
+        Some(page) if name == PAGE && !base.is_empty() => Some(page.below(base)),
+        file => file,
+    };
+    respond(files, method, uri.path(), headers)
+}
+
+impl Asset {
+    /// The page with a path before each attribute value that begins with `/`. The scripts load
+    /// further files relative to their own address.
+    fn below(mut self, base: &str) -> Asset {
+        let page = String::from_utf8_lossy(&self.bytes).replace("=\"/", &format!("=\"{base}/"));
+        self.bytes = Cow::Owned(page.into_bytes());
+        // Under another path, the page needs another entity tag.
+        let mut hasher = DefaultHasher::new();
+        (base, self.sha256).hash(&mut hasher);
+        self.sha256[..8].copy_from_slice(&hasher.finish().to_le_bytes());
+        self
+    }
 }
 
 #[cfg(feature = "ui")]
@@ -116,7 +138,7 @@ fn is_page(name: &str, headers: &HeaderMap) -> bool {
         None => true,
         Some(accept) => accept.contains("text/html") || accept.contains("*/*"),
     };
-    !is_file && takes_html
+    (!is_file || NAMED_PAGES.iter().any(|page| name.starts_with(page))) && takes_html
 }
 
 fn answer(

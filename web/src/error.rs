@@ -8,6 +8,7 @@ use needle_query::{AlertStoreError, QueryError};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::boards::BoardError;
 use crate::saved::SaveError;
 
 /// Why a request failed.
@@ -46,6 +47,12 @@ pub(crate) enum ApiError {
          in quotes"
     )]
     IdInText { id: String },
+    /// No record has this id and time.
+    #[error("no record has this id and time: check the link; the record may have expired")]
+    UnknownRecord,
+    /// A board was not read or saved.
+    #[error(transparent)]
+    Board(#[from] BoardError),
     /// The route does not exist.
     #[error("{path} does not exist: see GET /api/openapi.json for all routes")]
     UnknownPath { path: String },
@@ -98,7 +105,7 @@ pub(crate) struct ErrorBody {
 pub(crate) struct ErrorDetail {
     /// The code for programs: `bad_query`, `bad_parameter`, `not_found`, `method_not_allowed`,
     /// `not_acceptable`, `cross_site`, `too_large`, `unauthenticated`, `forbidden`, `too_often`,
-    /// `stale_cursor`, `timeout`, `storage`, `unavailable`, `internal`.
+    /// `stale_cursor`, `conflict`, `timeout`, `storage`, `unavailable`, `internal`.
     pub(crate) code: &'static str,
     /// What is wrong, and what to do about it.
     pub(crate) message: String,
@@ -127,6 +134,7 @@ impl ApiError {
             | ApiError::QueryString(_)
             | ApiError::Path(_)
             | ApiError::Body(_)
+            | ApiError::Board(BoardError::Refused(_))
             | ApiError::Alerts(AlertStoreError::Refused(_))
             | ApiError::Save(SaveError::Unusable(_)) => (StatusCode::BAD_REQUEST, "bad_parameter"),
             ApiError::Query(QueryError::TooLarge(_)) => {
@@ -136,14 +144,17 @@ impl ApiError {
             ApiError::Query(QueryError::IdNotSearched { .. }) => {
                 (StatusCode::NOT_FOUND, "not_found")
             }
+            ApiError::Board(BoardError::Conflict(_)) => (StatusCode::CONFLICT, "conflict"),
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
             ApiError::Query(_)
+            | ApiError::Board(BoardError::Storage(_))
             | ApiError::Alerts(AlertStoreError::Storage(_))
             | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }
             | ApiError::IdInText { .. }
+            | ApiError::UnknownRecord
             | ApiError::UnknownPath { .. }
             | ApiError::NoQueries => (StatusCode::NOT_FOUND, "not_found"),
             ApiError::Method { .. } => (StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed"),

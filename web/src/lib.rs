@@ -3,6 +3,7 @@
 mod access;
 mod api;
 mod assets;
+mod boards;
 mod error;
 mod metrics;
 mod middleware;
@@ -12,12 +13,15 @@ mod saved;
 mod settings;
 mod state;
 mod status;
+mod ui_settings;
 
 pub use access::Access;
 pub use api::{openapi_json, record_json};
+pub use boards::Boards;
 pub use error::deny;
 pub use metrics::WebMetrics;
 pub use saved::SavedSearches;
 pub use settings::{SettingsError, WebSettings};
 pub use state::Web;
 pub use status::{DiskSpace, Listener, RefusedSender, ServerStatus, StatusSource};
+pub use ui_settings::{FieldLink, UiSettings};

@@ -1,5 +1,7 @@
 //! Combines all routes.
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::http::{HeaderValue, header};
 use axum::response::IntoResponse;
@@ -29,7 +31,10 @@ impl Web {
             own = own.merge(if access == Access::Open { group } else { guard(access, group) });
         }
         own = if self.has_queries {
-            own.fallback(assets::serve)
+            let base: Arc<str> = self.base_path().into();
+            own.fallback(async move |method, uri, headers| {
+                assets::serve(&base, &method, &uri, &headers)
+            })
         } else {
             own.fallback(async || ApiError::NoQueries)
         };

@@ -9,12 +9,14 @@ use needle_query::{AlertStore, Query, QueryEngine, QueryError};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
+use crate::boards::Boards;
 use crate::error::ApiError;
 use crate::metrics::WebMetrics;
 use crate::middleware;
 use crate::saved::SavedSearches;
 use crate::settings::WebSettings;
 use crate::status::{ServerStatus, StatusSource};
+use crate::ui_settings::UiSettings;
 
 /// The HTTP API and the UI. Clones share their state.
 #[derive(Clone)]
@@ -22,6 +24,8 @@ pub struct Web {
     pub(super) shared: Arc<ApiState>,
     pub(super) metrics: WebMetrics,
     saved: SavedSearches,
+    boards: Boards,
+    ui_settings: Arc<UiSettings>,
     alerts: AlertStore,
     /// The names of those who get alerts.
     receivers: Arc<[String]>,
@@ -59,6 +63,8 @@ impl Web {
             shared: Arc::new(shared),
             metrics: WebMetrics::default(),
             saved: SavedSearches::default(),
+            boards: Boards::default(),
+            ui_settings: Arc::default(),
             alerts: AlertStore::default(),
             receivers: Arc::default(),
             external_url: Arc::default(),
@@ -94,13 +100,26 @@ impl Web {
         Web { saved, ..self }
     }
 
+    /// Keeps boards there. Without this they are gone when the server ends.
+    #[must_use]
+    pub fn with_boards(self, boards: Boards) -> Web {
+        Web { boards, ..self }
+    }
+
+    /// Gives the UI these columns and links, which have passed [`UiSettings::check`].
+    #[must_use]
+    pub fn with_ui_settings(self, settings: UiSettings) -> Web {
+        Web { ui_settings: Arc::new(settings), ..self }
+    }
+
     /// Keeps rules there, and reads their alerts. `receivers` names those who get them.
     #[must_use]
     pub fn with_alerts(self, alerts: AlertStore, receivers: Vec<String>) -> Web {
         Web { alerts, receivers: receivers.into(), ..self }
     }
 
-    /// Begins the links for assistants with this address, which has no `/` at its end.
+    /// Begins the links for assistants with this address, which has no `/` at its end. The page of
+    /// the UI loads its files from below its path.
     #[must_use]
     pub fn with_external_url(self, url: &str) -> Web {
         Web { external_url: url.into(), ..self }
@@ -135,6 +154,20 @@ impl Web {
 
     pub(crate) fn saved(&self) -> &SavedSearches {
         &self.saved
+    }
+
+    pub(crate) fn boards(&self) -> &Boards {
+        &self.boards
+    }
+
+    pub(crate) fn ui_settings(&self) -> &UiSettings {
+        &self.ui_settings
+    }
+
+    /// The path of the external address; empty at the root of a host.
+    pub(crate) fn base_path(&self) -> &str {
+        let rest = self.external_url.split_once("://").map_or("", |(_, rest)| rest);
+        rest.find('/').map_or("", |at| &rest[at..])
     }
 
     pub(crate) fn alerts(&self) -> &AlertStore {

@@ -4,6 +4,7 @@ mod cancellation;
 mod columns;
 mod distributed;
 mod error;
+mod error_group;
 mod execute;
 mod hidden_names;
 mod journey_tables;
@@ -31,6 +32,7 @@ mod window_functions;
 mod worker;
 
 pub use error::SqlError;
+pub use error_group::{ErrorText, FRAME_START};
 pub use execute::Executor;
 pub use limits::REGEX_BYTES_MAX;
 pub use memory_charge::MemoryCharge;

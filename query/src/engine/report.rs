@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 use crate::error::QueryError;
 use crate::response::{
-    CompareAnswer, Completeness, CompletenessState, CountAnswer, FieldValuesAnswer, FieldsAnswer,
-    GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer, SearchAnswer,
-    ServicesAnswer, TimeSpentAnswer, WhyAnswer,
+    CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer, FieldValuesAnswer,
+    FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer,
+    SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
 };
 use crate::table::Table;
 
@@ -97,4 +97,4 @@ macro_rules! answers {
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
 answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
-answers!(JourneysAnswer, ServicesAnswer, Table, WhyAnswer);
+answers!(JourneysAnswer, ServicesAnswer, Table, WhyAnswer, ErrorsAnswer);

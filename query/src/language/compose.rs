@@ -44,6 +44,22 @@ impl Query {
         parts.chain([steps.to_owned()]).collect::<Vec<_>>().join(" ").trim().to_owned()
     }
 
+    /// The text of the query, for only the records of another one. The steps of `scope` that make a
+    /// table or patterns are left out.
+    pub fn text_within(&self, scope: &Query) -> String {
+        let Ok(scope) = Query::parse(scope.records_text()) else { return self.text().to_owned() };
+        let (filter, steps) = self.parts();
+        let records = match filter.trim() {
+            "" | "*" => scope.text().to_owned(),
+            // The filter uses the index. It takes the conditions unless a step can change them.
+            filter if scope.is_row_by_row() && !scope.sets_fields() => {
+                scope.text_with(&[filter.to_owned()])
+            }
+            filter => format!("{} | where {filter}", scope.text()),
+        };
+        format!("{records} {steps}").trim().to_owned()
+    }
+
     /// The text of the query for the records that its filter does not match.
     pub fn inverted_text(&self) -> String {
         let (filter, steps) = self.parts();
@@ -85,6 +101,20 @@ mod tests {
             (&["{a=\"b\"}", "|=", "\"c\""], "{a=\"b\"} |= \"c\""),
         ] {
             assert_eq!(Query::text_of_arguments(&strings(arguments)), text);
+        }
+    }
+
+    #[test]
+    fn a_query_within_another_keeps_the_meaning_of_both() {
+        for (query, scope, text) in [
+            ("", "", ""),
+            ("| patterns", "a OR b | count()", "a OR b | patterns"),
+            ("x OR y | count()", "a OR b", "(a OR b) (x OR y) | count()"),
+            ("n>1 | count()", "a | set n = 2 | patterns", "a | set n = 2 | where n>1 | count()"),
+            ("x", "| limit 5", "| limit 5 | where x"),
+        ] {
+            let [query, scope] = [query, scope].map(|text| Query::parse(text).unwrap());
+            assert_eq!(query.text_within(&scope), text);
         }
     }
 

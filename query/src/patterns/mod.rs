@@ -3,7 +3,7 @@
 //! remaining words are variables.
 
 pub(crate) mod rollup;
-mod templates;
+pub(crate) mod templates;
 #[cfg(test)]
 mod tests;
 

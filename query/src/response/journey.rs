@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use needle_storage::model::{Record, Span, SpanId, SpanKind, StatusCode, TraceId, UnixNanos};
+use needle_storage::model::{
+    CanonicalId, Record, Span, SpanId, SpanKind, StatusCode, TraceId, UnixNanos,
+};
 
 use super::{Completeness, JourneyError};
 
@@ -303,8 +305,12 @@ pub struct JourneySummary {
     pub logs: usize,
     /// Number of errors.
     pub errors: usize,
-    /// The first error that says something.
+    /// The first error.
     pub first_error: Option<JourneyError>,
+    /// For a journey without spans: the method and path of its request, or else its first message.
+    pub title: Option<String>,
+    /// The ids that its records carry.
+    pub ids: Vec<CanonicalId>,
 }
 
 /// Journeys with a matching record.

@@ -5,6 +5,7 @@ mod fields;
 mod journey;
 mod services;
 mod tail;
+mod views;
 mod why;
 
 use needle_storage::model::{Record, UnixNanos};
@@ -18,6 +19,7 @@ pub use self::fields::*;
 pub use self::journey::*;
 pub use self::services::*;
 pub use self::tail::*;
+pub use self::views::*;
 pub use self::why::*;
 
 /// Which data was searched, and what is missing.

@@ -2,11 +2,10 @@
 //!
 //! A step is a service and the name of a span. Its own time is the self time of its nodes.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use serde::Deserialize;
 
 use super::super::output::{HIT, Printer, plural, shown};
-use super::super::response_reader::{Journey, Node};
+use super::super::response_reader::Completeness;
 use super::super::rows;
 use super::super::time::human_duration;
 use crate::terminal::{TextStyler, width, wrapped};
@@ -14,8 +13,32 @@ use crate::terminal::{TextStyler, width, wrapped};
 /// The column with the name of the step.
 const STEP: usize = 7;
 
+/// The answer of the server.
+#[derive(Debug, Deserialize)]
+pub(super) struct Diff {
+    this: JourneyTotals,
+    other: JourneyTotals,
+    steps: Vec<Step>,
+    pub(super) completeness: Completeness,
+}
+
+#[derive(Debug, Deserialize)]
+struct JourneyTotals {
+    id: String,
+    duration_ns: i64,
+    errors: u64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Step {
+    service: String,
+    name: String,
+    this: StepTotals,
+    other: StepTotals,
+}
+
 /// The spans of one step in one journey.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Deserialize)]
 struct StepTotals {
     count: u64,
     errors: u64,
@@ -23,17 +46,20 @@ struct StepTotals {
 }
 
 /// Prints the steps of both journeys, the largest difference in own time first.
-pub(super) fn print(printer: &mut Printer, a: &Journey, b: &Journey) -> anyhow::Result<()> {
-    for (name, journey) in [("A", a), ("B", b)] {
-        let errors: u64 = journey.services.iter().map(|service| service.errors).sum();
+pub(super) fn print(printer: &mut Printer, diff: &Diff) -> anyhow::Result<()> {
+    for (name, journey) in [("A", &diff.this), ("B", &diff.other)] {
         printer.aside(&format!(
             "{name}  {}  {}  {}",
             shown(&journey.id),
             human_duration(journey.duration_ns),
-            plural(errors, "error")
+            plural(journey.errors, "error")
         ))?;
     }
-    let steps = compared(&a.nodes, &b.nodes);
+    let row = |Step { service, name, this, other }: &Step| {
+        let name = if name.is_empty() { "(logs only)" } else { name };
+        (format!("{service} {name}"), *this, *other)
+    };
+    let steps = Vec::from_iter(diff.steps.iter().map(row));
     for line in table(&steps, printer.formatter().columns, printer.paint()) {
         printer.aside(&line)?;
     }
@@ -95,44 +121,9 @@ fn cells(step: &str, a: &StepTotals, b: &StepTotals) -> [String; 8] {
     ]
 }
 
-fn compared(a: &[Node], b: &[Node]) -> Vec<(String, StepTotals, StepTotals)> {
-    let mut steps: BTreeMap<String, [StepTotals; 2]> = BTreeMap::new();
-    for (side, nodes) in [a, b].into_iter().enumerate() {
-        for node in nodes.iter().filter(|node| !node.missing) {
-            let name = if node.name.is_empty() { "(logs only)" } else { &node.name };
-            let step = &mut steps.entry(format!("{} {name}", node.service)).or_default()[side];
-            step.count += 1;
-            step.errors += u64::from(node.status.as_deref() == Some("error"));
-            step.self_time_ns = step.self_time_ns.saturating_add(node.self_time_ns);
-        }
-    }
-    let mut steps: Vec<_> = steps.into_iter().map(|(step, [a, b])| (step, a, b)).collect();
-    steps.sort_by_key(|(_, a, b)| Reverse(a.self_time_ns.abs_diff(b.self_time_ns)));
-    steps
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn steps_are_paired_by_service_and_name_and_the_largest_difference_is_first() {
-        let nodes = |json: &str| serde_json::from_str::<Vec<Node>>(json).unwrap();
-        let a = nodes(
-            r#"[{"service":"web","name":"GET /","self_time_ns":10},
-                {"service":"db","name":"select","self_time_ns":5}]"#,
-        );
-        let b = nodes(
-            r#"[{"service":"web","name":"GET /","self_time_ns":12},
-                {"service":"db","name":"select","self_time_ns":50,"status":"error"},
-                {"service":"db","name":"select","self_time_ns":50}]"#,
-        );
-        let steps = compared(&a, &b);
-        let step = |count, errors, self_time_ns| StepTotals { count, errors, self_time_ns };
-        assert_eq!(steps[0], ("db select".to_owned(), step(1, 0, 5), step(2, 1, 100)));
-        assert_eq!(steps[1], ("web GET /".to_owned(), step(1, 0, 10), step(1, 0, 12)));
-        assert_eq!(cells("x", &steps[0].1, &steps[0].2)[0], "+95ns");
-    }
 
     #[test]
     fn a_narrow_terminal_shows_the_whole_step() {

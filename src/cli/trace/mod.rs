@@ -160,19 +160,20 @@ fn print_diff(
         command.output.format() == Format::Human,
         "--diff prints a table: leave out --output and --json"
     );
-    let mut journeys = Vec::new();
+    let mut whole_ids = Vec::new();
     for id in ids {
         match find(command, client, options, id)? {
-            Ok(found) => journeys.push(found.journey),
+            Ok(found) => whole_ids.push(found.id),
             Err(status) => return Ok(status),
         }
     }
-    let mut completeness = journeys[0].completeness.clone();
-    completeness.merge(journeys[1].completeness.clone());
+    let path = format!("/api/v1/journey/{}/diff", super::client::path_segment(&whole_ids[0]));
+    let parameters = [options, &[("with", whole_ids[1].clone())]].concat();
+    let diff: diff::Diff = client.ask(&path, &parameters)?;
     let mut printer = Printer::paged(&command.output)?;
-    diff::print(&mut printer, &journeys[0], &journeys[1])?;
+    diff::print(&mut printer, &diff)?;
     printer.finish(&command.output)?;
-    Ok(verdict(true, &completeness, command.allow_partial))
+    Ok(verdict(true, &diff.completeness, command.allow_partial))
 }
 
 /// The journey of an id as it was typed or copied: also with brackets around it, or without its end

@@ -68,6 +68,7 @@ impl Modify for Tokens {
         (name = "journeys", description = "All records of a request as a tree"),
         (name = "services", description = "Services"),
         (name = "alerts", description = "Alerts and their rules"),
+        (name = "boards", description = "Named pages of saved queries"),
         (name = "assistants", description = "Model Context Protocol"),
         (name = "import", description = "Import of records"),
         (name = "session", description = "Sessions of browsers"),

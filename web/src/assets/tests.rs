@@ -32,9 +32,16 @@ async fn text(response: Response) -> String {
 #[tokio::test]
 async fn every_route_of_the_ui_returns_the_page() {
     let browser = [(header::ACCEPT, "text/html,application/xhtml+xml,*/*;q=0.8")];
-    for path in
-        ["/", "/index.html", "/journey/req-1.2", "/search", "/journey/a%2Fb", "/apiary", "/tail/"]
-    {
+    for path in [
+        "/",
+        "/index.html",
+        "/journey/req-1.2",
+        "/search",
+        "/services/next.js",
+        "/journey/a%2Fb",
+        "/apiary",
+        "/tail/",
+    ] {
         for headers in [&browser[..], &[]] {
             let response = get(path, headers);
             assert_eq!(response.status(), StatusCode::OK, "{path}");

@@ -180,6 +180,8 @@ pub enum Function {
     Bytes,
     /// The network of an address, with a prefix of so many bits.
     Subnet,
+    /// The group of an error, from the values of [`ErrorText::FIELDS`](crate::ErrorText::FIELDS).
+    ErrorGroup,
     /// The field with this name in a column of [`Step::Parse`].
     Member(String),
 }

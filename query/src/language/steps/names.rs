@@ -97,9 +97,10 @@ pub(crate) enum FunctionKind {
     Total,
     SelfTime,
     SampleWeight,
+    ErrorGroup,
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 16] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 17] = {
     use FunctionKind::*;
     [
         entry("if(status:error, 1, 0)", If, "one of two values"),
@@ -118,6 +119,7 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 16] = {
         entry("total(count)", Total, "the sum over all rows"),
         entry("self_time()", SelfTime, "the time of a span in which no child ran"),
         entry("sample_weight()", SampleWeight, "how many spans a sampled span stands for"),
+        entry("error_group()", ErrorGroup, "the type and stack of an error, or its pattern"),
     ]
 };
 

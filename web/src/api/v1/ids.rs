@@ -109,11 +109,16 @@ impl From<query::IdsAnswer> for IdsAnswer {
 impl From<query::FoundId> for FoundId {
     fn from(found: query::FoundId) -> FoundId {
         let query::FoundId { kind, id, last_seen, service } = found;
-        let kind = match kind {
+        FoundId { id, kind: kind.into(), last_seen: last_seen.into(), service }
+    }
+}
+
+impl From<query::FoundIdKind> for FoundIdKind {
+    fn from(kind: query::FoundIdKind) -> FoundIdKind {
+        match kind {
             query::FoundIdKind::Trace => FoundIdKind::Trace,
             query::FoundIdKind::Request => FoundIdKind::Request,
             query::FoundIdKind::Span => FoundIdKind::Span,
-        };
-        FoundId { id, kind, last_seen: last_seen.into(), service }
+        }
     }
 }

@@ -8,10 +8,12 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::completeness::Completeness;
 use super::parameters::{
-    CurrentTenant, OrderName, QueryWithTimeout, SearchParameters, TimeoutParameter, non_empty,
+    CurrentTenant, OrderName, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
+    non_empty,
 };
 use super::response;
 use super::time::Rfc3339Time;
+use super::value::Attributes;
 use crate::error::{ApiError, ErrorBody};
 use crate::settings::WebSettings;
 use crate::state::Web;
@@ -39,6 +41,8 @@ pub(crate) struct JourneysParameters {
     /// longest first.
     #[param(inline, value_type = Option<JourneysSort>)]
     sort: Option<String>,
+    /// Names of fields, separated by commas. Each entry gets their values in `fields`.
+    fields: Option<String>,
 }
 
 /// The order of a list of journeys.
@@ -67,7 +71,7 @@ pub(crate) struct JourneysAnswer {
 }
 
 /// An entry in a list of journeys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct JourneySummary {
     /// An id that opens the journey.
     id: String,
@@ -85,9 +89,17 @@ pub(crate) struct JourneySummary {
     logs: usize,
     /// Number of errors.
     errors: usize,
-    /// The first error that says something: the reason of those after it. Null when there is none.
+    /// The first error: the reason of those after it. Null when there is none.
     #[schema(required)]
     first_error: Option<JourneyError>,
+    /// For a journey without spans: the method and path of its request, or else its first message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    title: Option<String>,
+    /// The values that it has under the names in the parameter `fields`. Absent without that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    fields: Option<Attributes>,
 }
 
 /// An error of a journey.
@@ -117,16 +129,27 @@ pub(crate) async fn journeys(
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneysParameters>,
 ) -> Result<Response, ApiError> {
     let query = web.parse("journeys", parameters.q.as_deref()).await?;
+    let names = names(parameters.fields.as_deref());
     let (request, sort) = parameters.request(query, web.settings())?;
-    let answer = match sort {
-        JourneysSort::Newest => {
-            web.within(timeout, web.engine().journeys(&tenant, request)).await?
-        }
-        JourneysSort::Slowest => {
-            web.within(timeout, web.engine().slowest_journeys(&tenant, request)).await?
+    let found = async {
+        let answer = match sort {
+            JourneysSort::Newest => web.engine().journeys(&tenant, request).await?,
+            JourneysSort::Slowest => web.engine().slowest_journeys(&tenant, request).await?,
+        };
+        match names.is_empty() {
+            true => Ok((answer, Vec::new())),
+            false => web.engine().journey_fields(&tenant, answer, names).await,
         }
     };
-    Ok(response::json(move || JourneysAnswer::from(answer)).await)
+    let (answer, fields) = web.within(timeout, found).await?;
+    Ok(response::json(move || {
+        let mut answer = JourneysAnswer::from(answer);
+        for (journey, fields) in answer.journeys.iter_mut().zip(fields) {
+            journey.fields = Some(Attributes(fields.into()));
+        }
+        answer
+    })
+    .await)
 }
 
 impl JourneysParameters {
@@ -135,7 +158,7 @@ impl JourneysParameters {
         query: query::Query,
         settings: &WebSettings,
     ) -> Result<(query::SearchRequest, JourneysSort), ApiError> {
-        let JourneysParameters { q, start, end, limit, cursor, order, sort } = self;
+        let JourneysParameters { q, start, end, limit, cursor, order, sort, fields } = self;
         let sort = match non_empty(sort).as_deref() {
             None | Some("newest") => JourneysSort::Newest,
             Some("slowest") => JourneysSort::Slowest,
@@ -145,7 +168,8 @@ impl JourneysParameters {
             }
         };
         Ok((
-            SearchParameters { q, start, end, limit, cursor, order }.request(query, settings)?,
+            SearchParameters { q, start, end, limit, cursor, order, fields }
+                .request(query, settings)?,
             sort,
         ))
     }
@@ -175,6 +199,8 @@ impl From<query::JourneySummary> for JourneySummary {
             logs,
             errors,
             first_error,
+            title,
+            ids: _,
         } = summary;
         JourneySummary {
             id,
@@ -185,6 +211,8 @@ impl From<query::JourneySummary> for JourneySummary {
             spans,
             logs,
             errors,
+            title,
+            fields: None,
             first_error: first_error
                 .map(|query::JourneyError { service, text }| JourneyError { service, text }),
         }

@@ -4,15 +4,21 @@
 mod aggregate;
 mod alert_rules;
 mod alerts;
+mod boards;
 mod cluster;
+mod combined;
 mod compare;
+mod compare_plan;
 mod completeness;
+mod context;
 mod delete;
 mod describe;
+mod errors;
 mod fields;
 pub(crate) mod flush;
 mod histogram;
 mod ids;
+mod ids_in_text;
 mod journey;
 mod journeys;
 mod latency;
@@ -20,6 +26,7 @@ mod logs;
 pub(crate) mod parameters;
 mod patterns;
 pub(crate) mod record;
+mod releases;
 pub(crate) mod response;
 mod saved;
 mod search;
@@ -32,6 +39,7 @@ mod table;
 mod tail;
 pub(crate) mod time;
 mod time_spent;
+mod ui_settings;
 mod value;
 mod why;
 
@@ -61,6 +69,16 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(services::services))
         .route(Read, routes!(services_graph::graph))
         .route(Read, routes!(why::why))
+        .route(Read, routes!(errors::errors))
+        .route(Read, routes!(releases::releases))
+        .route(Read, routes!(context::context))
+        .route(Read, routes!(combined::combined_query))
+        .route(Read, routes!(compare_plan::compare_plan))
+        .route(Read, routes!(ids_in_text::ids_in_text))
+        .route(Read, routes!(journey::diff::journey_diff))
+        .route(Read, routes!(ui_settings::ui_settings))
+        .route(Read, routes!(boards::list_boards))
+        .route(Read, routes!(boards::save_board, boards::remove_board))
         .route(Read, routes!(sql::sql))
         .route(Read, routes!(tail::tail))
         .route(Read, routes!(status::status))

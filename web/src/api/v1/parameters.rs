@@ -102,6 +102,8 @@ pub(crate) struct SearchParameters {
     /// The order by time: `desc`, newest first, is the default.
     #[param(inline, value_type = Option<OrderName>)]
     pub(super) order: Option<String>,
+    /// Names of fields, separated by commas. Each entry gets their values in `fields`.
+    pub(super) fields: Option<String>,
 }
 
 /// Parameters of a count.
@@ -164,6 +166,12 @@ impl CountParameters {
 /// Treats an empty parameter like a missing one.
 pub(crate) fn non_empty(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
+}
+
+/// The names in a list with commas.
+pub(crate) fn names(text: Option<&str>) -> Vec<String> {
+    let names = text.unwrap_or_default().split(',').map(str::trim);
+    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
 /// Parses a time.

@@ -66,6 +66,10 @@ pub(crate) struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) duration_ns: Option<i64>,
+    /// The values that it has under the names in the parameter `fields`. Absent without that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) fields: Option<Attributes>,
     /// Attributes of the record.
     pub(crate) attributes: Attributes,
     /// Attributes of the resource.
@@ -241,6 +245,7 @@ impl Record {
             record_id,
         } = common;
         Record {
+            fields: None,
             kind,
             timestamp: time.into(),
             service,

@@ -8,10 +8,11 @@ use utoipa::ToSchema;
 
 use super::completeness::Completeness;
 use super::parameters::{
-    CountParameters, CurrentTenant, QueryWithTimeout, SearchParameters, TimeoutParameter,
+    CountParameters, CurrentTenant, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
 };
 use super::record::Record;
 use super::response;
+use super::value::Attributes;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -60,10 +61,24 @@ pub(crate) async fn search(
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<SearchParameters>,
 ) -> Result<Response, ApiError> {
     let query = web.parse("search", parameters.q.as_deref()).await?;
+    let names = names(parameters.fields.as_deref());
     let request = parameters.request(query, web.settings())?;
     let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.search(&tenant, request)).await?;
-    Ok(response::json(move || SearchAnswer::from(answer)).await)
+    let found = async {
+        match engine.search(&tenant, request).await? {
+            answer if names.is_empty() => Ok((answer, Vec::new())),
+            answer => engine.record_fields(&tenant, answer, names).await,
+        }
+    };
+    let (answer, fields) = web.within(timeout, found).await?;
+    Ok(response::json(move || {
+        let mut answer = SearchAnswer::from(answer);
+        for (record, fields) in answer.records.iter_mut().zip(fields) {
+            record.fields = Some(Attributes(fields.into()));
+        }
+        answer
+    })
+    .await)
 }
 
 /// Counts matching records.

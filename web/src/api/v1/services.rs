@@ -1,5 +1,7 @@
 //! Implements `GET /api/v1/services`.
 
+use std::collections::BTreeMap;
+
 use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
@@ -7,7 +9,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::completeness::Completeness;
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, time_range};
+use super::parameters::{
+    CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, non_empty, time_range,
+};
 use super::response;
 use super::time::Rfc3339Time;
 use crate::error::{ApiError, ErrorBody};
@@ -28,6 +32,8 @@ pub(crate) struct ServicesParameters {
     /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
     #[param(value_type = Option<bool>)]
     approximate: Option<String>,
+    /// With `previous`, each service is compared with the time of the same length before `start`.
+    baseline: Option<String>,
 }
 
 /// The services with matching records in the time range.
@@ -35,6 +41,10 @@ pub(crate) struct ServicesParameters {
 pub(crate) struct ServicesAnswer {
     /// The services, by name.
     services: Vec<Service>,
+    /// With `baseline`: the services that have matching records only in the earlier time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    silent: Option<Vec<Service>>,
     /// Length of the time range in seconds.
     seconds: f64,
     /// Notes on the query. Absent if there are none.
@@ -97,6 +107,22 @@ pub(crate) struct Service {
     request_p99_ns: Option<i64>,
     /// Whether these percentiles are exact, like `percentiles_exact`.
     request_percentiles_exact: bool,
+    /// With `baseline`: the service in the earlier time, if it has matching records there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, no_recursion)]
+    before: Option<Box<Service>>,
+    /// With `baseline`: how much worse it is. Without `before`, its percentage of errors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    change: Option<f64>,
+    /// With `baseline`: whether a clearly larger share of it fails.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    has_more_errors: Option<bool>,
+    /// With `baseline`: whether its requests take clearly longer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    is_slower: Option<bool>,
 }
 
 /// The records that stand for the requests of a service: the first of these that it has.
@@ -133,10 +159,55 @@ pub(crate) async fn services(
     let (start, end) = time_range(parameters.start, parameters.end)?;
     let query = query::Query::parse(&parameters.q.unwrap_or_default())?;
     let approximate = boolean("approximate", parameters.approximate, false)?;
+    let has_baseline = match non_empty(parameters.baseline) {
+        Some(value) if value != "previous" => {
+            let hint = "use `previous`, or leave it out".to_owned();
+            return Err(ApiError::Parameter { name: "baseline", value, hint });
+        }
+        given => given.is_some(),
+    };
     let request = query::ServicesRequest { query, start, end, approximate };
+    let earlier = start.filter(|_| has_baseline).map(|start| {
+        let length_ns = end.unwrap_or_else(query::now).since(start).max(0);
+        let (start, end) = (Some(start.saturating_add_signed(-length_ns)), Some(start));
+        query::ServicesRequest { start, end, ..request.clone() }
+    });
     let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.services(&tenant, request)).await?;
-    Ok(response::json(move || ServicesAnswer::from(answer)).await)
+    let before = async {
+        match earlier {
+            Some(earlier) => engine.services(&tenant, earlier).await,
+            None => Ok(query::ServicesAnswer::default()),
+        }
+    };
+    let both = futures::future::try_join(engine.services(&tenant, request), before);
+    let (now, before) = web.within(timeout, both).await?;
+    Ok(response::json(move || match has_baseline {
+        true => ServicesAnswer::compared(now, before),
+        false => ServicesAnswer::from(now),
+    })
+    .await)
+}
+
+impl ServicesAnswer {
+    fn compared(mut now: query::ServicesAnswer, before: query::ServicesAnswer) -> ServicesAnswer {
+        now.completeness.include(before.completeness);
+        let mut earlier =
+            BTreeMap::from_iter(before.services.into_iter().map(|it| (it.name.clone(), it)));
+        let services = std::mem::take(&mut now.services).into_iter().map(|service| {
+            let before = earlier.remove(&service.name);
+            let change = query::ServiceChange::of(&service, before.as_ref());
+            Service {
+                before: before.map(|before| Box::new(before.into())),
+                change: Some(change.score),
+                has_more_errors: Some(change.has_more_errors),
+                is_slower: Some(change.is_slower),
+                ..service.into()
+            }
+        });
+        let services = services.collect();
+        let silent = Some(earlier.into_values().map(Service::from).collect());
+        ServicesAnswer { services, silent, ..now.into() }
+    }
 }
 
 impl From<query::ServicesAnswer> for ServicesAnswer {
@@ -144,6 +215,7 @@ impl From<query::ServicesAnswer> for ServicesAnswer {
         let query::ServicesAnswer { services, seconds, notes, completeness } = answer;
         ServicesAnswer {
             services: services.into_iter().map(Service::from).collect(),
+            silent: None,
             seconds,
             notes,
             completeness: completeness.into(),
@@ -188,6 +260,10 @@ impl From<query::ServiceSummary> for Service {
             request_p95_ns: requests.percentiles.p95_ns,
             request_p99_ns: requests.percentiles.p99_ns,
             request_percentiles_exact: requests.percentiles.exact,
+            before: None,
+            change: None,
+            has_more_errors: None,
+            is_slower: None,
         }
     }
 }

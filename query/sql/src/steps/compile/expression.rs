@@ -66,7 +66,7 @@ impl Planner<'_> {
         let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
         let kind = match function {
             Coalesce => values.last().map_or(Kind::Text, |value| value.kind),
-            Concat | Lower | Replace(_) | Subnet | Member(_) => Kind::Text,
+            Concat | Lower | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
             Duration => Kind::Duration,
             Length | Bytes => Kind::Int,
             _ => Kind::Double,

@@ -23,6 +23,7 @@ use super::column::Values;
 use super::text_format::{FieldWriter, member, members};
 use super::text_functions;
 use crate::error::COMPUTED_VALUES;
+use crate::error_group::ErrorText;
 use crate::limits::COMPUTED_BYTES_MAX;
 use crate::steps::tree::{Function, TextFormat};
 
@@ -294,6 +295,13 @@ impl Compiled {
                 .zip(second.and_then(|bits| bits.number()))
                 .and_then(|(address, bits)| text_functions::subnet(&address, bits))
                 .map(text),
+            ErrorGroup => {
+                let parts = [0, 1, 2, 3].map(|argument| arguments.get(argument, row));
+                let parts = parts.each_ref().map(|part| part.text().unwrap_or_default());
+                let group = ErrorText::of(parts.each_ref().map(AsRef::as_ref)).group();
+                made.add(group.len())?;
+                Some(text(group))
+            }
             Member(_) => None,
         })
     }

@@ -1,5 +1,6 @@
 //! Implements `GET /api/v1/journey/{id}`: all records that are connected to an id, as a tree.
 
+pub(super) mod diff;
 mod skeleton;
 mod wire;
 

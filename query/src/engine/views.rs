@@ -1,0 +1,104 @@
+//! Answers the questions that consist of several queries.
+
+mod around;
+mod compare_plan;
+mod errors;
+mod field_values;
+mod ids_in_text;
+mod journey_diff;
+mod releases;
+mod service_change;
+#[cfg(test)]
+mod tests;
+
+use needle_storage::model::{Tenant, UnixNanos};
+
+use super::QueryEngine;
+use crate::error::QueryError;
+use crate::language::Query;
+use crate::response::{AggregateRequest, Completeness, CompletenessState, Scope, SearchRequest};
+use crate::table::Cell;
+
+impl Scope {
+    /// The same time range with another query.
+    fn with(&self, text: &str) -> Result<Scope, QueryError> {
+        Ok(Scope { query: Query::parse(text)?, start: self.start, end: self.end })
+    }
+
+    /// Those of its records that fulfil a condition.
+    fn narrowed(&self, condition: &str) -> Result<Scope, QueryError> {
+        self.with(&Query::parse(condition)?.text_within(&self.query))
+    }
+
+    /// The table that some steps make of its records.
+    fn table(&self, steps: &str) -> Result<AggregateRequest, QueryError> {
+        let query = Query::parse(&format!("{} | {steps}", self.query.records_text()))?;
+        Ok(AggregateRequest { query, start: self.start, end: self.end, ..Default::default() })
+    }
+
+    fn search(self, limit: usize) -> SearchRequest {
+        let Scope { query, start, end } = self;
+        SearchRequest { query, start, end, limit, ..SearchRequest::default() }
+    }
+}
+
+impl QueryEngine {
+    async fn has_records(&self, tenant: &Tenant, scope: Scope) -> Result<bool, QueryError> {
+        self.run("search", tenant, move |context| {
+            let selection = context.select(&scope.query, scope.start, scope.end)?;
+            Ok(!selection.page(&scope.search(1))?.records.is_empty())
+        })
+        .await
+    }
+
+    /// A percentile of the durations, such as `p95`; none without durations.
+    async fn percentile_ns(
+        &self,
+        tenant: &Tenant,
+        scope: &Scope,
+        name: &str,
+    ) -> Result<Option<f64>, QueryError> {
+        let table = self.aggregate(tenant, scope.table(&format!("{name}(duration)"))?).await?;
+        let value = table.rows().next().and_then(|row| row.first().and_then(Cell::number));
+        Ok(value)
+    }
+}
+
+impl Completeness {
+    /// Adds what another query has not searched.
+    pub fn include(&mut self, other: Completeness) {
+        if other.state == CompletenessState::Partial {
+            self.state = other.state;
+            self.shards_failed = self.shards_failed.max(other.shards_failed);
+            for reason in other.reasons {
+                if !self.reasons.contains(&reason) {
+                    self.reasons.push(reason);
+                }
+            }
+        }
+        self.shards_searched = self.shards_searched.max(other.shards_searched);
+    }
+}
+
+impl Cell<'_> {
+    fn number(&self) -> Option<f64> {
+        match *self {
+            Cell::Int(number) => Some(number as f64),
+            Cell::UInt(number) => Some(number as f64),
+            Cell::Double(number) => Some(number),
+            _ => None,
+        }
+    }
+
+    fn time(&self) -> Option<UnixNanos> {
+        if let Cell::Time(time) = *self { Some(UnixNanos::from_column(time)) } else { None }
+    }
+
+    fn text(&self) -> Option<String> {
+        match self {
+            Cell::Text(text) => Some(text.to_string()),
+            Cell::Json(json) => Some(serde_json::from_str(json).unwrap_or((*json).to_owned())),
+            other => other.number().map(|number| number.to_string()),
+        }
+    }
+}

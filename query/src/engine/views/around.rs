@@ -1,0 +1,111 @@
+//! Finds a record, and the records around it that come from the same file, pod or host.
+
+use std::sync::Arc;
+
+use needle_storage::Search;
+use needle_storage::model::{Attributes, Record, RecordId, Tenant};
+use needle_storage::predicate::Predicate;
+
+use super::field_values::first_text;
+use crate::engine::QueryEngine;
+use crate::engine::context::QueryContext;
+use crate::error::QueryError;
+use crate::language::{Query, listed};
+use crate::response::{ContextAnswer, ContextRequest, RecordSource};
+use crate::search::completeness;
+
+const FILE: &[&str] = &["log.file.path", "log.file.name"];
+const POD: &[&str] = &["pod", "kubernetes.pod_name"];
+const NAMESPACE: &[&str] = &["namespace", "kubernetes.namespace_name"];
+const INSTANCE: &[&str] = &["instance"];
+/// In many logs, the attribute `host` is the header of a request.
+const HOST: &[&str] = &["host.name", "hostname", "host"];
+const SERVICE: &[&str] = &["service"];
+
+type Names = &'static [&'static str];
+
+/// Each source, the narrowest first: its field, and the fields within which its name is unique.
+const SOURCES: [(&str, Names, &[Names]); 5] = [
+    ("file", FILE, &[POD, HOST]),
+    ("pod", POD, &[NAMESPACE]),
+    ("instance", INSTANCE, &[SERVICE]),
+    ("host", HOST, &[]),
+    ("service", SERVICE, &[]),
+];
+
+impl QueryEngine {
+    /// A record with those around it; `None` if it does not exist.
+    pub async fn context(
+        &self,
+        tenant: &Tenant,
+        request: ContextRequest,
+    ) -> Result<Option<ContextAnswer>, QueryError> {
+        self.run("context", tenant, move |context| around(&context, &request)).await
+    }
+}
+
+fn around(
+    context: &QueryContext,
+    request: &ContextRequest,
+) -> Result<Option<ContextAnswer>, QueryError> {
+    let (record_id, time) = (RecordId(request.record_id), request.time);
+    let search = |predicate, ascending, after, limit| {
+        let search = Search { predicate, start: None, end: None, ascending, after, limit };
+        context.snapshot.search(&search, &context.cancelled())
+    };
+    let itself = Predicate::Among(Arc::new([(record_id, time)].into_iter().collect()));
+    let mut found = search(itself, true, None, 1)?;
+    let Some(record) = found.records.pop().filter(|record| record.common().time == time) else {
+        let reasons = found.coverage.failures;
+        let unread =
+            QueryError::IdNotSearched { id: record_id.0.to_string(), reasons: reasons.clone() };
+        return if reasons.is_empty() { Ok(None) } else { Err(unread) };
+    };
+    let names = [FILE, POD, NAMESPACE, INSTANCE, HOST, SERVICE].concat();
+    let fields = context.fields_of(std::slice::from_ref(&record), &names)?.concat();
+    let sources = sources(&record, &fields);
+    let is_wanted =
+        |source: &&RecordSource| request.same.as_ref().is_none_or(|it| it == source.same);
+    let Some(RecordSource { same, query, .. }) = sources.iter().find(is_wanted).cloned() else {
+        let known = Vec::from_iter(sources.iter().map(|source| source.same)).join(", ");
+        let same = request.same.as_deref().unwrap_or_default();
+        return Err(QueryError::Parameter(format!("same is {same:?}: this record has {known}")));
+    };
+    let filter = Query::parse(&query)?.filter;
+    let mut side = |ascending, count: usize| -> Result<_, QueryError> {
+        let mut page = search(filter.clone(), ascending, Some((time, record_id)), count.max(1))?;
+        found.coverage.include(page.coverage);
+        let more = page.more || page.records.len() > count;
+        page.records.truncate(count);
+        Ok((page.records, more))
+    };
+    let (mut before, more_before) = side(false, request.before)?;
+    let (after, more_after) = side(true, request.after)?;
+    before.reverse();
+    let completeness = completeness(&found.coverage);
+    Ok(Some(ContextAnswer {
+        record,
+        before,
+        after,
+        more_before,
+        more_after,
+        same,
+        sources,
+        completeness,
+    }))
+}
+
+fn sources(record: &Record, fields: &Attributes) -> Vec<RecordSource> {
+    let kind = if matches!(record, Record::Log(_)) { "kind:log" } else { "kind:span" };
+    let condition = |names: &Names| match first_text(fields, names) {
+        Some((name, value)) => Some(format!("{name}:{}", listed(&value))),
+        None => (*names == SERVICE).then(|| "-service:*".to_owned()),
+    };
+    let source = |(same, names, within): (&'static str, Names, &[Names])| {
+        let own = condition(&names)?;
+        let all = [kind.to_owned(), own].into_iter().chain(within.iter().filter_map(condition));
+        let value = first_text(fields, names).unwrap_or_default().1;
+        Some(RecordSource { same, value, query: Vec::from_iter(all).join(" ") })
+    };
+    SOURCES.into_iter().filter_map(source).collect()
+}

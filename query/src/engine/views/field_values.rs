@@ -1,0 +1,126 @@
+//! Reads fields of records and journeys by the names of the query language, for columns.
+
+use needle_storage::Search;
+use needle_storage::model::{Attributes, Record, RecordId, Tenant, Value};
+use needle_storage::predicate::{IdTest, Predicate};
+
+use crate::engine::context::QueryContext;
+use crate::engine::{QueryEngine, StepRunner};
+use crate::error::QueryError;
+use crate::language::{Query, quoted_text};
+use crate::limits::COLUMNS_MAX;
+use crate::response::{JourneysAnswer, SearchAnswer};
+
+impl QueryEngine {
+    /// The answer, and the values that each of its records has under some names.
+    pub async fn record_fields(
+        &self,
+        tenant: &Tenant,
+        answer: SearchAnswer,
+        names: Vec<String>,
+    ) -> Result<(SearchAnswer, Vec<Attributes>), QueryError> {
+        self.run("fields", tenant, move |context| {
+            let fields = context.fields_of(&answer.records, &names)?;
+            Ok((answer, fields))
+        })
+        .await
+    }
+
+    /// The answer, and for each journey and name the value of its earliest record that has one.
+    pub async fn journey_fields(
+        &self,
+        tenant: &Tenant,
+        mut answer: JourneysAnswer,
+        names: Vec<String>,
+    ) -> Result<(JourneysAnswer, Vec<Attributes>), QueryError> {
+        self.run("fields", tenant, move |context| {
+            context.fields_of(&[], &names)?;
+            let mut fields = vec![Attributes::new(); answer.journeys.len()];
+            for name in names {
+                let present = Query::parse(&format!("{}:*", quoted_text(&name)))?.filter;
+                let (mut owners, mut records) = (Vec::new(), Vec::new());
+                for (index, journey) in answer.journeys.iter().enumerate() {
+                    let ids = journey.ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
+                    let search = Search {
+                        predicate: Predicate::And(vec![
+                            Predicate::Or(ids.collect()),
+                            present.clone(),
+                        ]),
+                        start: Some(journey.start),
+                        end: Some(
+                            journey
+                                .start
+                                .saturating_add_signed(journey.duration_ns.saturating_add(1)),
+                        ),
+                        ascending: true,
+                        after: None,
+                        limit: 1,
+                    };
+                    let found = context.snapshot.search(&search, &context.cancelled())?;
+                    answer.completeness.include(crate::search::completeness(&found.coverage));
+                    owners.extend(found.records.first().map(|_| index));
+                    records.extend(found.records);
+                }
+                for (owner, value) in owners.into_iter().zip(context.fields_of(&records, &[name])?)
+                {
+                    fields[owner].extend(value);
+                }
+            }
+            Ok((answer, fields))
+        })
+        .await
+    }
+}
+
+impl QueryContext {
+    /// The values of each record, without the names that it lacks.
+    pub(super) fn fields_of(
+        &self,
+        records: &[Record],
+        names: &[impl AsRef<str>],
+    ) -> Result<Vec<Attributes>, QueryError> {
+        if names.len() > COLUMNS_MAX {
+            let message = format!("fields has {} names: use at most {COLUMNS_MAX}", names.len());
+            return Err(QueryError::Parameter(message));
+        }
+        let column = |index: usize| format!("__column_{index}");
+        let steps = names.iter().enumerate().map(|(index, name)| {
+            format!("| set {} = {} ", column(index), quoted_text(name.as_ref()))
+        });
+        let query = Query::parse(&steps.collect::<String>()).map_err(|error| match error {
+            QueryError::Language { message, .. } => {
+                QueryError::Parameter(format!("fields: {message}"))
+            }
+            other => other,
+        })?;
+        let mut fields = vec![Attributes::new(); records.len()];
+        if names.is_empty() || records.is_empty() {
+            return Ok(fields);
+        }
+        // `expand` makes several records with one id.
+        let mut numbered = records.to_vec();
+        for (number, record) in (0..).zip(&mut numbered) {
+            match record {
+                Record::Log(log) => log.common.record_id = RecordId(number),
+                Record::Span(span) => span.common.record_id = RecordId(number),
+            }
+        }
+        let runner = StepRunner::sharing(query, self.executor.clone());
+        for row in runner.run(&numbered, Predicate::All)?.rows {
+            let values = names.iter().enumerate().filter_map(|(index, name)| {
+                let (_, value) = row.fields.iter().find(|(own, _)| *own == column(index))?;
+                (*value != Value::Empty).then(|| (name.as_ref().to_owned(), value.clone()))
+            });
+            fields[row.record_id.0 as usize] = values.collect();
+        }
+        Ok(fields)
+    }
+}
+
+/// The value of the first of some names that has one, as text.
+pub(super) fn first_text<'n>(fields: &Attributes, names: &[&'n str]) -> Option<(&'n str, String)> {
+    names.iter().find_map(|name| {
+        let (_, value) = fields.iter().find(|(own, _)| own == name)?;
+        Some((*name, value.text()))
+    })
+}

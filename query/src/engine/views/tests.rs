@@ -1,0 +1,1 @@
+//! Tests the answers that consist of several queries.

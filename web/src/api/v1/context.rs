@@ -1,0 +1,120 @@
+//! Implements `GET /api/v1/context`.
+
+use axum::extract::State;
+use axum::response::Response;
+use needle_query as query;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::completeness::Completeness;
+use super::parameters::{
+    CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, number, point,
+};
+use super::record::Record;
+use super::response;
+use crate::error::{ApiError, ErrorBody};
+use crate::state::Web;
+
+/// The records on each side, by default and at most.
+const SIDE_RECORDS: usize = 50;
+const SIDE_RECORDS_MAX: usize = 5_000;
+
+/// Which record, and how many around it.
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ContextParameters {
+    /// Its `record_id`.
+    #[param(required, example = "17")]
+    record_id: Option<String>,
+    /// Its `timestamp`, with all digits.
+    #[param(required, example = "2026-03-01T03:00:00.123456789Z")]
+    time: Option<String>,
+    /// Number of earlier records: 50 by default, at most 5,000.
+    #[param(value_type = Option<usize>)]
+    before: Option<String>,
+    /// The same for later records.
+    #[param(value_type = Option<usize>)]
+    after: Option<String>,
+    /// `file`, `pod`, `instance`, `host` or `service`; by default the first that the record has.
+    same: Option<String>,
+}
+
+/// A record and those around it.
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+pub(crate) struct ContextAnswer {
+    /// The record.
+    record: Record,
+    /// Earlier records, the oldest first.
+    before: Vec<Record>,
+    /// Later records, the oldest first.
+    after: Vec<Record>,
+    /// Whether there are more earlier records.
+    more_before: bool,
+    /// Whether there are more later records.
+    more_after: bool,
+    /// The source that they come from.
+    same: &'static str,
+    /// The sources of the record, the narrowest first.
+    sources: Vec<RecordSource>,
+    /// Which data was searched.
+    completeness: Completeness,
+}
+
+/// Where a record comes from.
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+pub(crate) struct RecordSource {
+    /// `file`, `pod`, `instance`, `host` or `service`.
+    same: &'static str,
+    /// Its name.
+    value: String,
+    /// The query for its records.
+    query: String,
+}
+
+/// Returns a record with those around it in the same file, pod, instance, host or service.
+#[utoipa::path(
+    get,
+    path = "/api/v1/context",
+    tag = "records",
+    params(ContextParameters, TimeoutParameter),
+    responses(
+        (status = 200, description = "The records", body = ContextAnswer),
+        (status = 404, description = "There is no such record", body = ErrorBody),
+        (status = 400, description = "Bad query or parameter", body = ErrorBody),
+        (status = 504, description = "Timed out", body = ErrorBody)
+    )
+)]
+pub(crate) async fn context(
+    State(web): State<Web>,
+    CurrentTenant(tenant): CurrentTenant,
+    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ContextParameters>,
+) -> Result<Response, ApiError> {
+    let missing = |name, field| ApiError::Parameter {
+        name,
+        value: String::new(),
+        hint: format!("give the `{field}` of a record"),
+    };
+    let record_id = number("record_id", parameters.record_id, usize::MAX)?;
+    let request = query::ContextRequest {
+        record_id: record_id.ok_or_else(|| missing("record_id", "record_id"))? as u64,
+        time: point("time", parameters.time)?.ok_or_else(|| missing("time", "timestamp"))?,
+        before: number("before", parameters.before, SIDE_RECORDS_MAX)?.unwrap_or(SIDE_RECORDS),
+        after: number("after", parameters.after, SIDE_RECORDS_MAX)?.unwrap_or(SIDE_RECORDS),
+        same: non_empty(parameters.same),
+    };
+    let answer = web.within(timeout, web.engine().context(&tenant, request)).await?;
+    let answer = answer.ok_or(ApiError::UnknownRecord)?;
+    let source = |query::RecordSource { same, value, query }| RecordSource { same, value, query };
+    Ok(response::json(move || ContextAnswer {
+        record: answer.record.into(),
+        before: answer.before.into_iter().map(Record::from).collect(),
+        after: answer.after.into_iter().map(Record::from).collect(),
+        more_before: answer.more_before,
+        more_after: answer.more_after,
+        same: answer.same,
+        sources: answer.sources.into_iter().map(source).collect(),
+        completeness: answer.completeness.into(),
+    })
+    .await)
+}

@@ -1,0 +1,228 @@
+//! Stores boards: named pages of saved queries. Each tenant has one JSON document with its boards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use needle_query::model::Tenant;
+use needle_query::{
+    DocumentKey, DocumentKind, MemoryMetadata, MetadataError, MetadataStore, Query,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Of one tenant.
+const BOARDS_MAX: usize = 200;
+/// Of one board. Each is a query at every refresh.
+const PANELS_MAX: usize = 50;
+const NAME_CHARACTERS_MAX: usize = 100;
+const TITLE_CHARACTERS_MAX: usize = 200;
+/// Of the document of a tenant, which every request reads.
+const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+
+/// A named page of saved queries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct Board {
+    /// Its name.
+    pub(crate) name: String,
+    /// In the order of the page.
+    pub(crate) panels: Vec<Panel>,
+    /// Grows with every change.
+    pub(crate) version: u64,
+}
+
+/// A saved query on a board.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Panel {
+    /// Its heading.
+    title: String,
+    /// Any query. An empty one matches everything.
+    query: String,
+    /// How the result is drawn.
+    show: PanelForm,
+}
+
+/// How a panel draws its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PanelForm {
+    /// Lines or bars.
+    Chart,
+    /// Rows.
+    Table,
+    /// One value.
+    Number,
+}
+
+/// Why a board was not read or saved.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum BoardError {
+    #[error("{0}")]
+    Refused(String),
+    #[error("{0}")]
+    Conflict(String),
+    #[error("boards are not available: {0}")]
+    Storage(String),
+}
+
+impl From<MetadataError> for BoardError {
+    fn from(error: MetadataError) -> BoardError {
+        BoardError::Storage(error.to_string())
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Document {
+    /// The last version of any board. So a new board never has the version of a deleted one.
+    version: u64,
+    boards: BTreeMap<String, Board>,
+}
+
+/// The boards of all tenants. By default they are gone when the server ends. All methods may block.
+#[derive(Clone, Debug)]
+pub struct Boards(Arc<dyn MetadataStore>);
+
+impl Default for Boards {
+    fn default() -> Boards {
+        Boards(Arc::new(MemoryMetadata::default()))
+    }
+}
+
+impl Boards {
+    /// Those of a data folder or a cluster.
+    pub fn new(metadata: Arc<dyn MetadataStore>) -> Boards {
+        Boards(metadata)
+    }
+
+    /// Those of a tenant, by name.
+    pub(crate) fn list(&self, tenant: &Tenant) -> Result<Vec<Board>, BoardError> {
+        let content = self.0.get(&key(tenant))?.map(|document| document.content);
+        Ok(self.parse(tenant, content.as_deref())?.boards.into_values().collect())
+    }
+
+    /// Saves a board if the stored one has the `expected` version; 0 stands for no board.
+    pub(crate) fn save(
+        &self,
+        tenant: &Tenant,
+        name: &str,
+        panels: &[Panel],
+        expected: Option<u64>,
+    ) -> Result<Board, BoardError> {
+        check(name, panels).map_err(BoardError::Refused)?;
+        self.change(tenant, |document| {
+            let stored = document.boards.get(name).map_or(0, |board| board.version);
+            if let Some(expected) = expected.filter(|expected| *expected != stored) {
+                return Err(BoardError::Conflict(match (expected, stored) {
+                    (0, _) => format!("the board {name:?} exists: choose another name"),
+                    (_, 0) => format!("somebody has deleted the board {name:?}: create it again"),
+                    _ => format!("somebody has changed the board {name:?}: load it again"),
+                }));
+            }
+            if stored == 0 && document.boards.len() >= BOARDS_MAX {
+                let message = format!("there are {BOARDS_MAX} boards already: delete one first");
+                return Err(BoardError::Refused(message));
+            }
+            document.version += 1;
+            let board =
+                Board { name: name.to_owned(), panels: panels.to_vec(), version: document.version };
+            document.boards.insert(name.to_owned(), board.clone());
+            Ok(board)
+        })
+    }
+
+    /// Deletes a board, and returns whether there was one.
+    pub(crate) fn remove(&self, tenant: &Tenant, name: &str) -> Result<bool, BoardError> {
+        self.change(tenant, |document| Ok(document.boards.remove(name).is_some()))
+    }
+
+    fn change<T>(
+        &self,
+        tenant: &Tenant,
+        change: impl Fn(&mut Document) -> Result<T, BoardError>,
+    ) -> Result<T, BoardError> {
+        self.0.update(&key(tenant), |content| {
+            let mut document = self.parse(tenant, content.as_deref())?;
+            let outcome = change(&mut document)?;
+            let bytes = serde_json::to_vec_pretty(&document).expect("boards are plain structs");
+            if bytes.len() > DOCUMENT_BYTES_MAX {
+                let message = format!(
+                    "all boards together exceed {DOCUMENT_BYTES_MAX} bytes: delete one first"
+                );
+                return Err(BoardError::Refused(message));
+            }
+            *content = Some(bytes);
+            Ok(outcome)
+        })
+    }
+
+    fn parse(&self, tenant: &Tenant, content: Option<&[u8]>) -> Result<Document, BoardError> {
+        let parsed = content.map(serde_json::from_slice).transpose();
+        parsed.map(Option::unwrap_or_default).map_err(|error| {
+            let place = self.0.place(&key(tenant));
+            BoardError::Storage(format!("{place} cannot be read ({error}): correct or restore it"))
+        })
+    }
+}
+
+fn key(tenant: &Tenant) -> DocumentKey {
+    let key = DocumentKind::new("boards")
+        .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, "all"));
+    key.expect("both names are valid")
+}
+
+fn check(name: &str, panels: &[Panel]) -> Result<(), String> {
+    // Browsers remove the segments `.` and `..` from a path (WHATWG URL, "path state").
+    if matches!(name.trim(), "" | "." | "..")
+        || name.chars().count() > NAME_CHARACTERS_MAX
+        || name.chars().any(char::is_control)
+    {
+        return Err(format!(
+            "the name {name:?} cannot be used: give 1 to {NAME_CHARACTERS_MAX} visible characters"
+        ));
+    }
+    if panels.len() > PANELS_MAX {
+        return Err(format!("the board has {} panels: use at most {PANELS_MAX}", panels.len()));
+    }
+    for (number, Panel { title, query, .. }) in (1..).zip(panels) {
+        if title.chars().count() > TITLE_CHARACTERS_MAX {
+            return Err(format!(
+                "the title of panel {number} has more than {TITLE_CHARACTERS_MAX} characters: shorten it"
+            ));
+        }
+        Query::parse(query).map_err(|error| {
+            format!("the query of panel {number} ({title:?}) is invalid: {error}")
+        })?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn panels(query: &str) -> Vec<Panel> {
+        vec![Panel { title: "Errors".to_owned(), query: query.to_owned(), show: PanelForm::Chart }]
+    }
+
+    #[test]
+    fn a_change_needs_the_stored_version() {
+        let (boards, tenant) = (Boards::default(), Tenant::default());
+        let save = |version| boards.save(&tenant, "shop", &panels("has:error"), version);
+        let first = save(Some(0)).unwrap().version;
+        assert!(matches!(save(Some(0)), Err(BoardError::Conflict(_))));
+        let second = save(Some(first)).unwrap().version;
+        assert!(matches!(save(Some(first)), Err(BoardError::Conflict(_))));
+        assert!(boards.remove(&tenant, "shop").unwrap());
+        assert!(save(None).unwrap().version > second);
+        assert_eq!(boards.list(&tenant).unwrap().len(), 1);
+        assert_eq!(boards.list(&Tenant::new("other").unwrap()).unwrap(), []);
+    }
+
+    #[test]
+    fn a_bad_query_is_refused_with_its_panel() {
+        let saved =
+            Boards::default().save(&Tenant::default(), "shop", &panels("level>=wran"), None);
+        let message = saved.unwrap_err().to_string();
+        assert!(message.contains("panel 1 (\"Errors\")") && message.contains("warn"), "{message}");
+    }
+}
