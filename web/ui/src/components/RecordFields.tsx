@@ -42,15 +42,18 @@ export function RecordFields({ record, onFilter }: RecordFieldsProps) {
 
 /** What only this record has. */
 function OwnFields({ record, onFilter }: RecordFieldsProps) {
+  const ids = idEntries(record);
   return (
     <>
-      <Section title="Ids">
-        {idEntries(record).map(([name, field, id]) => (
-          <Field key={name + id} name={name} value={id} query={field} onFilter={onFilter}>
-            <JourneyLink id={id}>{visibleText(id)}</JourneyLink>
-          </Field>
-        ))}
-      </Section>
+      {ids.length > 0 && (
+        <Section title="IDs">
+          {ids.map(([name, field, id]) => (
+            <Field key={name + id} name={name} value={id} query={field} onFilter={onFilter}>
+              <JourneyLink id={id}>{visibleText(id)}</JourneyLink>
+            </Field>
+          ))}
+        </Section>
+      )}
       <AttributeSection title="Attributes" attributes={record.attributes} onFilter={onFilter} />
       <Dropped record={record} />
       {(record.events?.length ?? 0) > 0 && (

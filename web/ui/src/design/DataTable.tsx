@@ -11,11 +11,11 @@ import {
 } from "@tanstack/react-table";
 import { defaultRangeExtractor, useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, type ReactNode } from "react";
-import { useHotkeys } from "../keys/hotkeys";
 import { useRowHeight } from "../theme/density";
 import { usePlace } from "./place";
 import { useMedia, useNarrow } from "./useMedia";
 import { keysBeingRead, useHeldRows, useScrollAnchor } from "./useSteadyRows";
+import { useRowFocus } from "./useRowFocus";
 
 export interface Column<Row> {
   id: string;
@@ -144,13 +144,13 @@ function Table<Row extends object>(
   useEffect(() => {
     if (onEnd && last >= sorted.length - ROWS_BEFORE_END) onEnd();
   }, [last, sorted.length, onEnd]);
-  useRowKeys({
+  const onKeyDown = useRowFocus({
+    scroller,
     ids,
-    active: place.active,
-    focus: (index, id) => {
+    place,
+    show: (index, id) => {
       change({ active: id });
       virtual.scrollToIndex(index, { align: "auto" });
-      requestAnimationFrame(() => focusRow(scroller.current, index));
     },
     toggle: detail ? toggle : undefined,
   });
@@ -160,6 +160,8 @@ function Table<Row extends object>(
   );
   const showsNarrow = isNarrow && narrow !== undefined;
   return (
+    // The controls of the rows have the focus, not the table.
+    // oxlint-disable-next-line jsx-a11y/no-noninteractive-element-interactions
     <div
       ref={scroller}
       role="table"
@@ -168,6 +170,7 @@ function Table<Row extends object>(
       className="data-table"
       style={{ "--tracks": tracks } as React.CSSProperties}
       onScroll={(event) => change({ offset: event.currentTarget.scrollTop })}
+      onKeyDown={onKeyDown}
     >
       <Head {...props} columns={columns} hidden={showsNarrow} toggles={detail !== undefined} />
       <div role="rowgroup" className="relative" style={{ height: virtual.getTotalSize() }}>
@@ -198,19 +201,15 @@ function Table<Row extends object>(
                 }}
                 onFocus={() => place.active !== row.id && change({ active: row.id })}
               >
+                {detail && (!showsNarrow || props.unfoldsOnClick) && (
+                  <Toggle open={open} onToggle={() => toggle(row.id)} />
+                )}
                 {showsNarrow ? (
-                  <div role="cell" className="min-w-0">
+                  <div role="cell" className="min-w-0 flex-1">
                     {narrow(row.original)}
                   </div>
                 ) : (
                   <>
-                    {detail && (
-                      <Toggle
-                        open={open}
-                        onToggle={() => toggle(row.id)}
-                        alone={props.unfoldsOnClick === true}
-                      />
-                    )}
                     {columns.map((column) => (
                       <div
                         key={column.id}
@@ -240,14 +239,7 @@ function Table<Row extends object>(
   );
 }
 
-interface ToggleProps {
-  open: boolean;
-  onToggle: () => void;
-  /** It is all that a row has for the keyboard. */
-  alone: boolean;
-}
-
-function Toggle({ open, onToggle, alone }: ToggleProps) {
+function Toggle({ open, onToggle }: { open: boolean; onToggle: () => void }) {
   return (
     <div role="cell" className="z-1">
       <button
@@ -255,7 +247,6 @@ function Toggle({ open, onToggle, alone }: ToggleProps) {
         className="table-toggle"
         aria-expanded={open}
         aria-label={open ? "Fold" : "Unfold"}
-        tabIndex={alone ? 0 : -1}
         onClick={(event) => {
           event.stopPropagation();
           onToggle();
@@ -314,31 +305,4 @@ function Head<Row>({ columns, sorting, onSort, hidden, toggles }: HeadProps<Row>
       </div>
     </div>
   );
-}
-
-interface RowKeys {
-  ids: readonly string[];
-  active: string | null;
-  focus: (index: number, id: string) => void;
-  toggle: ((id: string) => void) | undefined;
-}
-
-/** j and k move from row to row, x unfolds; Enter is the row's own link. */
-function useRowKeys({ ids, active, focus, toggle }: RowKeys): void {
-  const step = (by: 1 | -1) => {
-    if (ids.length === 0) return;
-    const next = Math.min(ids.length - 1, Math.max(0, ids.indexOf(active ?? "") + by));
-    focus(next, ids[next] ?? "");
-  };
-  useHotkeys({
-    j: () => step(1),
-    k: () => step(-1),
-    x: () => (active === null || !toggle ? false : toggle(active)),
-  });
-}
-
-function focusRow(scroller: HTMLElement | null, index: number): void {
-  const row = scroller?.querySelector(`[data-index="${index}"]`);
-  const control = row?.querySelector<HTMLElement>("a") ?? row?.querySelector(".table-toggle");
-  if (control instanceof HTMLElement) control.focus({ preventScroll: true });
 }

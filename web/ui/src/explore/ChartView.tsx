@@ -14,6 +14,8 @@ import { QueryFailure } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { AnswerTable } from "./AnswerTable";
+import { EarlierResults } from "./EarlierResults";
+import { Nothing } from "./Nothing";
 import { STEPS, tableRequest, tableSteps } from "./table";
 import { useFields } from "./useFields";
 
@@ -42,6 +44,7 @@ export function ChartView({ placeKey }: { placeKey: string }) {
   });
   return (
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={table.isPlaceholderData}>
+      <EarlierResults isShown={table.isPlaceholderData} />
       <Choices
         pipe={tableSteps(scope)}
         onPipe={(next) => go({ q: `${recordsPart(query)} ${next}`.trim(), view: "chart" })}
@@ -139,7 +142,7 @@ function Numbers({ answer, roles, placeKey }: NumbersProps) {
     <>
       <Notes notes={answer.notes} />
       {answer.rows.length === 0 ? (
-        <p className="p-6 text-muted">No matches in this time.</p>
+        <Nothing what="rows" despite="the steps make no row of them" hasNotes />
       ) : (
         <>
           <div className="flex px-4 max-sm:flex-col">

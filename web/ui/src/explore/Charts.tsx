@@ -34,9 +34,9 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],
   );
-  const hasLatency = (latency.value?.bands.length ?? 0) > 0;
+  const measured = latency.value?.condition ?? "";
   return (
-    <div className="explore-charts" data-pair={hasLatency}>
+    <div className="explore-charts" data-pair={latency.value !== null}>
       {volume.error ? (
         <Failure error={volume.error} />
       ) : (
@@ -50,10 +50,10 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
           />
         )
       )}
-      {hasLatency && latency.value && (
+      {latency.value && (
         <LatencyChart
-          answer={latency.value}
-          what={latency.spans.words}
+          answer={latency.value.answer}
+          what={latency.value.words}
           range={range}
           zone={zone}
           stale={latency.stale}
@@ -69,7 +69,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
           <button
             type="button"
             className="button button-primary"
-            onClick={() => onCompare(latency.spans.condition, conditionOf(chosen))}
+            onClick={() => onCompare(measured, conditionOf(chosen))}
           >
             <Icon name="compare" /> What differs?
           </button>
@@ -77,9 +77,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
             type="button"
             className="button"
             onClick={() =>
-              onShow(
-                allOf(chosen.low === undefined ? "" : latency.spans.condition, conditionOf(chosen)),
-              )
+              onShow(allOf(chosen.low === undefined ? "" : measured, conditionOf(chosen)))
             }
           >
             Show these
@@ -100,8 +98,8 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
 
 const iso = (seconds: number) => new Date(Math.round(seconds * 1000)).toISOString();
 
-/** The chosen part as a condition on spans. */
-export function conditionOf({ from, until, low, high }: Chosen): string {
+/** The chosen part as a condition on records. */
+function conditionOf({ from, until, low, high }: Chosen): string {
   const time = `timestamp:(>=${iso(from)} <${iso(until)})`;
   if (low === undefined || high === undefined) return time;
   return `${time} duration:(>=${micros(low)} <${micros(high)})`;

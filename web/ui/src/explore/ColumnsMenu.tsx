@@ -1,64 +1,63 @@
-// Which fields of the records are columns, and whether long messages wrap. It stands in the
-// address.
+// Chooses the fields that are columns of a list.
 
+import { useState } from "react";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
-import { DEFAULT_COLUMNS } from "../records/RecordsView";
-import type { Scope } from "../scope/ScopeProvider";
+import { canFilter } from "../query/edit";
 import { visibleText } from "../text/visible";
+import type { ColumnChoice } from "./useColumnChoice";
 import { useFields } from "./useFields";
 
-interface ColumnsMenuProps {
-  columns: readonly string[];
-  wrap: boolean;
-  go: Scope["go"];
+export function ColumnsMenu({ choice }: { choice: ColumnChoice }) {
+  return (
+    <Menu
+      label="Columns"
+      align="right"
+      button={
+        <>
+          <Icon name="columns" />
+          <span className="max-sm:sr-only">Columns</span>
+        </>
+      }
+    >
+      {() => <FieldList {...choice} />}
+    </Menu>
+  );
 }
 
-export function ColumnsMenu({ columns, wrap, go }: ColumnsMenuProps) {
-  const known = useFields().map((field) => field.name);
-  const names = [...new Set([...columns, ...DEFAULT_COLUMNS, ...known])];
-  const toggle = (name: string) => {
-    const next = columns.includes(name)
-      ? columns.filter((one) => one !== name)
-      : [...columns, name];
-    go({ cols: next.join(",") });
-  };
+function FieldList({ names, defaults, toggle, reset }: ColumnChoice) {
+  const [typed, setTyped] = useState("");
+  // The columns at the time of opening come first, so that no line moves below the pointer.
+  const [first] = useState([...names, ...defaults]);
+  const known = useFields().flatMap(({ name }) => (canFilter(name) ? [name] : []));
+  const offered = [...new Set([...first, ...known])].filter(
+    (name) => name !== "body" && name.toLowerCase().includes(typed.trim().toLowerCase()),
+  );
   return (
-    <>
-      <button
-        type="button"
-        className="button"
-        aria-pressed={wrap}
-        onClick={() => go({ wrap: wrap ? "" : "1" })}
-      >
-        Wrap
-      </button>
-      <Menu
-        label="Columns"
-        align="right"
-        button={
-          <>
-            <Icon name="columns" /> Columns
-          </>
-        }
-      >
-        {() => (
-          <div className="max-h-80 w-64 overflow-y-auto p-1">
-            {names
-              .filter((name) => name !== "body")
-              .map((name) => (
-                <label key={name} className="menu-item cursor-pointer">
-                  <input
-                    type="checkbox"
-                    checked={columns.includes(name)}
-                    onChange={() => toggle(name)}
-                  />
-                  <bdi className="truncate">{visibleText(name)}</bdi>
-                </label>
-              ))}
-          </div>
+    <div className="w-56 p-1 sm:w-72">
+      <input
+        className="field mb-1 w-full"
+        aria-label="Find a field"
+        placeholder="Find a field"
+        value={typed}
+        onChange={(event) => setTyped(event.target.value)}
+      />
+      <div className="max-h-72 overflow-y-auto">
+        {offered.map((name) => (
+          <label key={name} className="menu-item cursor-pointer">
+            <input type="checkbox" checked={names.includes(name)} onChange={() => toggle(name)} />
+            <bdi className="truncate">{visibleText(name)}</bdi>
+          </label>
+        ))}
+        {offered.length === 0 && (
+          <p className="px-2 py-1.5 text-sm text-muted">No record of this time has such a field.</p>
         )}
-      </Menu>
-    </>
+      </div>
+      {reset && (
+        <button type="button" className="menu-item text-muted" onClick={reset}>
+          Reset to the defaults
+        </button>
+      )}
+    </div>
   );
 }

@@ -1,40 +1,31 @@
 // Which requests, and what do they share? One query, several views of its matches.
 
 import { useSearch } from "@tanstack/react-router";
-import { lazy, Suspense, useCallback, useMemo, useState } from "react";
-import { CreateAlert } from "../alerts/CreateAlert";
+import { lazy, Suspense, useState } from "react";
 import { CompareView } from "../compare/CompareView";
 import { DataLine } from "../components/Data";
-import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
-import { Tabs } from "../design/Tabs";
 import { addCondition, narrowable, recordsPart, withoutTable } from "../query/edit";
 import { QueryProblem } from "../query/QueryProblem";
 import { viewFor } from "../query/useAsk";
-import { defaultColumns, RecordsView } from "../records/RecordsView";
+import { RecordsView } from "../records/RecordsView";
 import { useScope } from "../scope/ScopeProvider";
 import { useStoreIsEmpty } from "../welcome/useStoreIsEmpty";
 import { ColumnsMenu } from "./ColumnsMenu";
 import { DownloadMenu } from "./DownloadMenu";
 import "./explore.css";
+import { ExploreBar, VIEWS, type View } from "./ExploreBar";
 import { Facets } from "./Facets";
 import { JourneysView } from "./JourneysView";
 import { PatternsView } from "./PatternsView";
+import { useColumnChoice } from "./useColumnChoice";
+import { hasNoJourneys, useJourneys } from "./useJourneys";
 
 // The list comes first; charts are a chunk of their own.
 const Charts = lazy(() => import("./Charts"));
 const ChartView = lazy(async () => ({ default: (await import("./ChartView")).ChartView }));
 const Welcome = lazy(() => import("../welcome/Welcome"));
-
-const VIEWS = [
-  { value: "journeys", label: "Requests" },
-  { value: "records", label: "Records" },
-  { value: "patterns", label: "Patterns" },
-  { value: "chart", label: "Chart" },
-  { value: "compare", label: "Compare" },
-] as const;
-type View = (typeof VIEWS)[number]["value"];
 
 const SORTS = [
   { value: "newest", label: "Newest" },
@@ -42,27 +33,48 @@ const SORTS = [
 ] as const;
 
 export function ExplorePage() {
-  const address = useSearch({ from: "/explore" });
-  const { q, query, search: scopeSearch, go } = useScope();
-  const plain = recordsPart(query);
-  const view: View = VIEWS.find((one) => one.value === address.view)?.value ?? viewFor(query);
-  const [filters, setFilters] = useState(false);
-  const storeIsEmpty = useStoreIsEmpty();
-
-  const columns = useMemo(
-    () => (address.cols ? address.cols.split(",") : defaultColumns(query.fields)),
-    [address.cols, query.fields],
-  );
-  const filter = useCallback((added: string) => go({ q: addCondition(query, added) }), [go, query]);
-  const placeKey = `${JSON.stringify(scopeSearch)} ${view} ${address.sort ?? ""} ${address.order ?? ""}`;
-
-  if (storeIsEmpty)
+  const { q, query } = useScope();
+  if (useStoreIsEmpty())
     return (
       <Suspense>
         <Welcome />
       </Suspense>
     );
-  if (query.error) return <QueryProblem text={q} {...query.error} />;
+  return query.error ? <QueryProblem text={q} {...query.error} /> : <Results />;
+}
+
+/** What the address and the answers decide about the page. */
+function useShown() {
+  const address = useSearch({ from: "/explore" });
+  const { query, search } = useScope();
+  const chosen = VIEWS.find((one) => one.value === address.view)?.value;
+  const wanted = chosen ?? viewFor(query);
+  const sort = address.sort === "slowest" ? "slowest" : "newest";
+  const recordColumns = useColumnChoice("records");
+  const journeys = useJourneys(sort, wanted === "journeys");
+  // Records without ids belong to no request. They are shown in place of an empty list.
+  const view: View = wanted === "journeys" && hasNoJourneys(journeys) ? "records" : wanted;
+  return {
+    view,
+    tab: chosen ?? view,
+    journeys,
+    recordColumns,
+    sort,
+    order: address.order === "asc" ? "asc" : "desc",
+    wrap: address.wrap === "1",
+    of: address.of ?? "",
+    pick: address.pick ?? "",
+    placeKey: `${JSON.stringify(search)} ${view} ${sort} ${address.order ?? ""}`,
+  } as const;
+}
+
+type Shown = ReturnType<typeof useShown>;
+
+function Results() {
+  const { query, go } = useScope();
+  const shown = useShown();
+  const { view } = shown;
+  const [filters, setFilters] = useState(false);
   return (
     <div className="flex min-h-0 flex-1 flex-col">
       <h1 className="visually-hidden">Explore</h1>
@@ -79,81 +91,100 @@ export function ExplorePage() {
             onShow={(condition) =>
               go({
                 q: addCondition(withoutTable(query), condition),
-                view: view === "compare" ? "journeys" : view,
+                view: view === "compare" ? "" : view,
               })
             }
           />
         </Suspense>
       )}
-      <div className="explore-bar">
-        <button
-          type="button"
-          className="button max-sm:order-1 lg:hidden"
-          aria-expanded={filters}
-          onClick={() => setFilters(!filters)}
-        >
-          <Icon name="filter" /> Filters
-        </button>
-        <Tabs label="View" tabs={VIEWS} value={view} onChange={(next) => go({ view: next })} />
-        <div className="ml-auto flex flex-wrap items-center gap-2 py-1 max-sm:order-2">
-          {view === "journeys" && (
-            <Segments
-              label="Sort"
-              options={SORTS}
-              value={address.sort === "slowest" ? "slowest" : "newest"}
-              onChange={(sort) => go({ sort })}
-            />
-          )}
-          {view === "records" && (
-            <ColumnsMenu columns={columns} wrap={address.wrap === "1"} go={go} />
-          )}
-          <CreateAlert q={q} />
-          <DownloadMenu view={view} />
-        </div>
-      </div>
+      <ExploreBar tab={shown.tab} showsFilters={filters} onFilters={() => setFilters(!filters)}>
+        <Tools {...shown} />
+      </ExploreBar>
       <div className="relative flex min-h-0 flex-1">
         <Facets open={filters} />
-        {view === "journeys" && (
-          <JourneysView
-            q={plain}
-            sort={address.sort === "slowest" ? "slowest" : "newest"}
-            onSort={(sort) => go({ sort })}
-            placeKey={placeKey}
-          />
-        )}
-        {view === "records" && (
-          <RecordsView
-            query={query}
-            order={address.order === "asc" ? "asc" : "desc"}
-            columns={columns}
-            wrap={address.wrap === "1"}
-            placeKey={placeKey}
-            onOrder={(order) => go({ order })}
-            onFilter={filter}
-          />
-        )}
-        {view === "patterns" && (
-          <PatternsView
-            q={plain}
-            placeKey={placeKey}
-            onShow={(condition) =>
-              go({ q: addCondition(withoutTable(query), condition), view: "records" })
-            }
-          />
-        )}
-        {view === "chart" && (
-          <Suspense>
-            <ChartView placeKey={placeKey} />
-          </Suspense>
-        )}
-        {view === "compare" && (
-          <CompareView
-            choice={{ q: narrowable(query), of: address.of ?? "", pick: address.pick ?? "" }}
-            onChoice={(of, pick) => go({ of, pick })}
-            onFilter={(condition) => go({ q: condition, view: "journeys", of: "", pick: "" })}
-          />
-        )}
+        <Content {...shown} />
       </div>
     </div>
   );
+}
+
+function Tools({ view, sort, order, wrap, recordColumns }: Shown) {
+  const { go } = useScope();
+  return (
+    <>
+      {view === "journeys" && (
+        <Segments label="Sort" options={SORTS} value={sort} onChange={(one) => go({ sort: one })} />
+      )}
+      {view === "records" && (
+        <>
+          <button
+            type="button"
+            className="button max-sm:hidden"
+            aria-pressed={wrap}
+            onClick={() => go({ wrap: wrap ? "" : "1" })}
+          >
+            Wrap
+          </button>
+          <ColumnsMenu choice={recordColumns} />
+        </>
+      )}
+      <DownloadMenu view={view} sort={sort} order={order} recordColumns={recordColumns.names} />
+    </>
+  );
+}
+
+function Content(shown: Shown) {
+  const { query, go } = useScope();
+  const { placeKey, recordColumns } = shown;
+  switch (shown.view) {
+    case "journeys":
+      return (
+        <JourneysView
+          found={shown.journeys}
+          sort={shown.sort}
+          onSort={(sort) => go({ sort })}
+          placeKey={placeKey}
+        />
+      );
+    case "records":
+      return (
+        <RecordsView
+          query={query}
+          order={shown.order}
+          columns={recordColumns.names}
+          wrap={shown.wrap}
+          placeKey={placeKey}
+          onOrder={(order) => go({ order })}
+          onFilter={(added) => go({ q: addCondition(query, added) })}
+        >
+          {shown.tab === "journeys" && (
+            <Notice tone="info" className="m-2">
+              These records have no trace ID or request ID, so they are listed one by one.
+            </Notice>
+          )}
+        </RecordsView>
+      );
+    case "patterns":
+      return (
+        <PatternsView
+          q={recordsPart(query)}
+          placeKey={placeKey}
+          onShow={(added) => go({ q: addCondition(withoutTable(query), added), view: "records" })}
+        />
+      );
+    case "chart":
+      return (
+        <Suspense>
+          <ChartView placeKey={placeKey} />
+        </Suspense>
+      );
+    case "compare":
+      return (
+        <CompareView
+          choice={{ q: narrowable(query), of: shown.of, pick: shown.pick }}
+          onChoice={(of, pick) => go({ of, pick })}
+          onFilter={(condition) => go({ q: condition, view: "journeys", of: "", pick: "" })}
+        />
+      );
+  }
 }

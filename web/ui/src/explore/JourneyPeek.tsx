@@ -7,6 +7,7 @@ import { JourneyLink } from "../components/JourneyLink";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { isErrorStatus, levelOf } from "../level";
+import { prefixLength } from "../records/message";
 import { serviceColor } from "../services/color";
 import { messageOf } from "../text/value";
 import { formatDuration, formatSigned } from "../time/duration";
@@ -94,7 +95,7 @@ function NodeWords({ node }: { node: JourneyNode }) {
       <ServiceName
         name={node.service ?? ""}
         inferred={node.inferred != null && !node.span}
-        className="shrink-0 text-muted"
+        className="max-w-[40%] shrink-0 text-muted"
       />
       <span className={`truncate ${failed ? "text-error" : ""}`}>
         <DataLine text={node.name ?? ""} />
@@ -108,7 +109,7 @@ function LogWords({ log }: { log: LogOrSpan }) {
     <>
       <LevelWord level={levelOf(log)} />
       <span className="truncate font-mono text-xs">
-        <DataLine text={messageOf(log)} />
+        <DataLine text={messageOf(log).slice(prefixLength(log))} />
       </span>
     </>
   );

@@ -1,14 +1,7 @@
 // One row for each request: what it was, how long it took, who took part, why it failed.
 
-import { useInfiniteQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import {
-  journeys,
-  type ApiError,
-  type JourneysAnswer,
-  type JourneysSort,
-  type JourneySummary,
-} from "../api";
+import type { JourneysSort, JourneySummary } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { CompletenessNote, ServiceName } from "../components/Tags";
@@ -19,37 +12,22 @@ import { Failure } from "../design/Notice";
 import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { serviceColor } from "../services/color";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
+import { EarlierResults } from "./EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
-import { Nothing } from "./Nothing";
-
-const PAGE_JOURNEYS = 30;
+import type { FoundJourneys } from "./useJourneys";
 
 interface JourneysViewProps {
-  q: string;
+  found: FoundJourneys;
   sort: JourneysSort;
   onSort: (sort: JourneysSort) => void;
   placeKey: string;
 }
 
-export function JourneysView({ q, sort, onSort, placeKey }: JourneysViewProps) {
-  const { times, asOf } = useScope();
-  const query = useInfiniteQuery<
-    JourneysAnswer,
-    ApiError,
-    { pages: JourneysAnswer[] },
-    unknown[],
-    string | undefined
-  >({
-    queryKey: ["journeys", q, times, asOf, sort],
-    initialPageParam: undefined,
-    queryFn: ({ pageParam, signal }) =>
-      journeys({ q, ...times, sort, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
-    getNextPageParam: (page) => page.next_cursor ?? undefined,
-    placeholderData: (before) => before,
-  });
+export function JourneysView({ found: query, sort, onSort, placeKey }: JourneysViewProps) {
   const pages = query.data?.pages;
   const rows = useMemo(() => pages?.flatMap((page) => page.journeys) ?? [], [pages]);
   const columns = useColumns(rows);
@@ -60,10 +38,10 @@ export function JourneysView({ q, sort, onSort, placeKey }: JourneysViewProps) {
       </div>
     );
   if (query.isPending) return <LoadingRows />;
-  if (rows.length === 0) return <Nothing what="requests" />;
   const completeness = pages?.[0]?.completeness;
   return (
-    <div className="flex min-w-0 flex-1 flex-col">
+    <div className="flex min-w-0 flex-1 flex-col" aria-busy={query.isPlaceholderData}>
+      <EarlierResults isShown={query.isPlaceholderData} />
       <Notes notes={pages?.[0]?.notes} />
       <DataTable
         label="Journeys"
@@ -83,7 +61,7 @@ export function JourneysView({ q, sort, onSort, placeKey }: JourneysViewProps) {
           <span className="inline-flex flex-wrap justify-center gap-x-3">
             {query.hasNextPage
               ? "Loading more"
-              : `${rows.length.toLocaleString("en")} requests · End of results`}
+              : `${counted(rows.length, "request")} · End of results`}
             {completeness && (completeness.reasons?.length ?? 0) > 0 && (
               <CompletenessNote completeness={completeness} />
             )}
@@ -149,7 +127,11 @@ function useColumns(rows: readonly JourneySummary[]): readonly Column<JourneySum
 
 /** The root's service stands before its operation. */
 function rootOf({ root, services }: JourneySummary): { service: string; name: string } {
-  const service = services.find((one) => root === one || root.startsWith(`${one} `)) ?? "";
+  const service =
+    services
+      .filter((one) => `${root} `.startsWith(`${one} `))
+      .sort()
+      .at(-1) ?? "";
   return { service, name: root.slice(service.length).trim() };
 }
 
@@ -160,7 +142,9 @@ function RequestCell({ row }: { row: JourneySummary }) {
       <JourneyLink id={row.id} className="row-link min-w-0 truncate font-medium">
         <DataLine text={name || service || "Journey"} />
       </JourneyLink>
-      {service && <ServiceName name={service} className="shrink-0 text-xs text-muted" />}
+      {service && (
+        <ServiceName name={service} className="max-w-[40%] shrink-0 text-xs text-muted" />
+      )}
     </span>
   );
 }
@@ -193,10 +177,13 @@ function FirstError({ row }: { row: JourneySummary }) {
     );
   return (
     <span className="flex min-w-0 items-center gap-2">
-      <span className="truncate text-error">
+      <span className="truncate text-error" title={visibleText(row.first_error.text)}>
         <DataLine text={row.first_error.text} />
       </span>
-      <ServiceName name={row.first_error.service} className="shrink-0 text-xs text-muted" />
+      <ServiceName
+        name={row.first_error.service}
+        className="max-w-[40%] shrink-0 text-xs text-muted"
+      />
     </span>
   );
 }

@@ -1,144 +1,117 @@
-// Nothing matches: where there would be matches, and which condition rules them out.
+// A view without rows: where there would be matches, and which condition rules them out.
 
 import { useQuery } from "@tanstack/react-query";
-import { count, fieldValues, histogram, search, type Times } from "../api";
+import { Link } from "@tanstack/react-router";
+import { histogram, search, type Completeness } from "../api";
+import { DataLine } from "../components/Data";
 import { Empty } from "../design/Empty";
-import type { Query } from "../query/described";
-import {
-  condition,
-  recordsPart,
-  removeTerm,
-  replaceTerm,
-  requiredTerms,
-  textOf,
-  withoutTable,
-} from "../query/edit";
+import { LoadingRows } from "../design/Loading";
+import { recordsPart, withoutTable } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
-import { nearest } from "../text/nearest";
 import { clockAt, instantOfMillis } from "../time/instant";
 import { describeRange } from "../time/range";
+import { advise } from "./advice";
 
-interface Elsewhere {
-  total: number;
-  from: number;
-  until: number;
+interface NothingProps {
+  what: string;
+  /** Why the view is empty although records match. */
+  despite?: string;
+  /** Whether the view shows the notes on its answer itself. */
+  hasNotes?: boolean;
+}
+
+const isPartial = (completeness?: Completeness) => completeness?.state === "partial";
+
+export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
+  const { query, range, times, asOf, zone, search: scope } = useScope();
+  const q = recordsPart(query);
+  const here = useQuery({
+    queryKey: ["any-match", q, times, asOf],
+    queryFn: ({ signal }) => search({ q, ...times, limit: 1 }, signal),
+    retry: false,
+  });
+  if (here.isPending) return <LoadingRows />;
+  const isLimited = times.start !== undefined || times.end !== undefined;
+  const place = isLimited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
+  if (here.data?.records[0])
+    return (
+      <Empty title={`No ${what}${place}`}>
+        <p>Records match{despite && `, but ${despite}`}.</p>
+        <Link to="/explore" search={{ ...scope, view: "records" }} className="button">
+          Show the records
+        </Link>
+      </Empty>
+    );
+  const isCut = isPartial(here.data?.completeness);
+  return (
+    <Empty title={isCut ? `No ${what} in what could be searched` : `No ${what}${place}`}>
+      {!hasNotes && <Notes notes={here.data?.notes} />}
+      {isCut ? (
+        <p>The rest may have matches. Choose a shorter time range, or name a service.</p>
+      ) : (
+        isLimited && here.data && <Elsewhere q={q} />
+      )}
+      {q !== "" && !isCut && <Advice />}
+    </Empty>
+  );
 }
 
 /** Where in all time the matches are. */
-async function elsewhere(q: string, signal: AbortSignal): Promise<Elsewhere | null> {
-  const answer = await histogram({ q, buckets: 1000 }, signal);
+function Elsewhere({ q }: { q: string }) {
+  const { asOf, zone, go } = useScope();
+  const { data: answer } = useQuery({
+    queryKey: ["elsewhere", q, asOf],
+    queryFn: ({ signal }) => histogram({ q, buckets: 1000 }, signal),
+    retry: false,
+  });
+  if (!answer) return null;
+  const isCut = isPartial(answer.completeness);
   const full = answer.buckets.filter((bucket) => bucket.count > 0);
   const [first, last] = [full[0], full.at(-1)];
-  if (!first || !last) return null;
-  const from = Date.parse(first.start);
-  return { total: answer.total, from, until: Date.parse(last.start) + answer.interval_ns / 1e6 };
-}
-
-interface Advice {
-  label: string;
-  q: string;
-}
-
-const CONDITIONS_MAX = 6;
-
-/** Values that may have been meant, and the query without each of its conditions. */
-async function advise(query: Query, times: Times, signal: AbortSignal): Promise<Advice[]> {
-  const conditions = requiredTerms(query).slice(0, CONDITIONS_MAX);
-  const advice = await Promise.all(
-    conditions.map(async (term): Promise<Advice | null> => {
-      const { field, value } = term;
-      const text = textOf(query, term);
-      // The fields of steps have no stored values to suggest.
-      const isStored = term.end <= query.filter_end;
-      if (
-        isStored &&
-        field !== null &&
-        value !== null &&
-        (await count({ q: text, ...times }, signal)).count === 0
-      ) {
-        const { values } = await fieldValues({ name: field, limit: 100, ...times }, signal);
-        const meant = nearest(
-          value,
-          values.map((one) => one.value),
-        );
-        if (meant === null) return null;
-        return {
-          label: `No ${field} ${value}. Did you mean ${meant}?`,
-          q: replaceTerm(query, term, condition(field, meant)),
-        };
-      }
-      if (conditions.length < 2) return null;
-      const rest = removeTerm(query, term);
-      const { count: found } = await count({ q: rest, ...times }, signal);
-      return found === 0
-        ? null
-        : { label: `Without ${text}: ${found.toLocaleString("en")} records`, q: rest };
-    }),
-  );
-  return advice.filter((one) => one !== null);
-}
-
-export function Nothing({ what }: { what: string }) {
-  const { query, range, times, zone, go } = useScope();
-  const q = recordsPart(query);
-  const limited = times.start !== undefined || times.end !== undefined;
-  const other = useQuery({
-    queryKey: ["elsewhere", q],
-    queryFn: ({ signal }) => elsewhere(q, signal),
-    enabled: limited,
-    retry: false,
-  });
-  const advice = useQuery({
-    queryKey: ["advice", q, times],
-    queryFn: ({ signal }) => advise(withoutTable(query), times, signal),
-    enabled: q !== "",
-    retry: false,
-  });
-  const notes = useQuery({
-    queryKey: ["notes", q, times],
-    queryFn: async ({ signal }) => (await search({ q, ...times, limit: 1 }, signal)).notes ?? [],
-    enabled: q !== "",
-    retry: false,
-  });
+  if (!first || !last)
+    return (
+      <p>
+        {isCut
+          ? "Other times could only be searched in part. Try another time range."
+          : "No matches at any other time either."}
+      </p>
+    );
+  const [from, until] = [
+    Date.parse(first.start),
+    Date.parse(last.start) + answer.interval_ns / 1e6,
+  ];
   const day = (millis: number) => clockAt(instantOfMillis(millis), zone).date;
-  const { data: found } = other;
-  const place = limited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
+  const show = () => go({ from: new Date(from).toISOString(), to: new Date(until).toISOString() });
   return (
-    <Empty title={`No ${what}${place}`}>
-      <Notes notes={notes.data} />
-      {found && (
-        <p>
-          {found.total.toLocaleString("en")} {found.total === 1 ? "match" : "matches"}{" "}
-          {day(found.from) === day(found.until)
-            ? `on ${day(found.from)}`
-            : `from ${day(found.from)} to ${day(found.until)}`}
-          .{" "}
-          <button
-            type="button"
-            className="button"
-            onClick={() =>
-              go({
-                from: new Date(found.from).toISOString(),
-                to: new Date(found.until).toISOString(),
-              })
-            }
-          >
-            Show them
-          </button>
-        </p>
-      )}
-      {limited && found === null && <p>No matches at any other time either.</p>}
+    <p>
+      {isCut && "At least "}
+      {answer.total.toLocaleString("en")} {answer.total === 1 ? "match" : "matches"}{" "}
+      {day(from) === day(until) ? `on ${day(from)}` : `from ${day(from)} to ${day(until)}`}.{" "}
+      <button type="button" className="button" onClick={show}>
+        Show them
+      </button>
+    </p>
+  );
+}
+
+function Advice() {
+  const { query, times, go } = useScope();
+  const advice = useQuery({
+    queryKey: ["advice", recordsPart(query), times],
+    queryFn: ({ signal }) => advise(withoutTable(query), times, signal),
+    retry: false,
+  });
+  return (
+    <>
       {advice.data?.map((one) => (
         <p key={one.label}>
           <button type="button" className="link text-left" onClick={() => go({ q: one.q })}>
-            {one.label}
+            <DataLine text={one.label} />
           </button>
         </p>
       ))}
-      {q !== "" && (
-        <p className="text-sm">Words match whole words; add * for the rest of a word.</p>
-      )}
-    </Empty>
+      <p className="text-sm">Words match whole words; add * for the rest of a word.</p>
+    </>
   );
 }

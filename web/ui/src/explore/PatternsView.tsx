@@ -2,18 +2,20 @@
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { patterns, type ApiError, type Pattern, type PatternsAnswer } from "../api";
+import { patterns, type ApiError, type Pattern, type PatternsAnswer, type Scoped } from "../api";
 import { DataLine } from "../components/Data";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
-import { Failure } from "../design/Notice";
 import { Spark } from "../design/Spark";
 import { levelOfText } from "../level";
+import { Notes } from "../query/Notes";
 import { patternQuery } from "../query/pattern";
+import { QueryFailure } from "../query/QueryProblem";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
+import { EarlierResults } from "./EarlierResults";
 import { Nothing } from "./Nothing";
 
 interface PatternsViewProps {
@@ -22,105 +24,134 @@ interface PatternsViewProps {
   onShow: (condition: string) => void;
 }
 
+/** The most that the route gives. */
+const PATTERNS_MAX = 1_000;
+
 export function PatternsView({ q, placeKey, onShow }: PatternsViewProps) {
   const { times, asOf } = useScope();
-  // With the time before, what was not there then is known to be new.
-  const before = periodBefore(times);
-  const range = before ? { start: before.start, end: times.end, since: times.start } : times;
-  const query = useQuery<PatternsAnswer, ApiError>({
+  const found = useQuery<PatternsAnswer, ApiError>({
     queryKey: ["patterns", q, times, asOf],
-    queryFn: ({ signal }) => patterns({ q, ...range, buckets: 80 }, signal),
+    queryFn: ({ signal }) => patternsOf({ q, ...times }, signal),
     placeholderData: keepPreviousData,
   });
-  const rows = useMemo(
-    () => (query.data?.patterns ?? []).filter((one) => !times.start || one.last >= times.start),
-    [query.data, times],
-  );
-  const columns = useMemo<readonly Column<Pattern>[]>(() => {
-    const { buckets_start: first, interval_ns: width = 1 } = query.data ?? {};
-    // The answer begins with the time before.
-    const half =
-      first && times.start
-        ? Math.max(0, Math.floor((Date.parse(times.start) - Date.parse(first)) / (width / 1e6)))
-        : 0;
-    const countOf = (row: Pattern) =>
-      half === 0 ? row.count : row.buckets.slice(half).reduce((sum, count) => sum + count, 0);
-    return [
-      {
-        id: "count",
-        title: "Records",
-        width: "84px",
-        numeric: true,
-        sortBy: countOf,
-        cell: (row) => countOf(row).toLocaleString("en"),
-      },
-      {
-        id: "time",
-        title: "Over time",
-        width: "132px",
-        cell: (row) => (
-          <Spark values={row.buckets.slice(half)} className="h-5 w-32" tone={toneOf(row)} />
-        ),
-      },
-      {
-        id: "service",
-        title: "Service",
-        width: "minmax(90px, 160px)",
-        cell: (row) => <Services row={row} />,
-      },
-      {
-        id: "level",
-        title: "Level",
-        width: "64px",
-        cell: (row) => <LevelWord level={levelOfText(row.levels.at(-1)?.name ?? "")} />,
-      },
-      {
-        id: "message",
-        title: "Message",
-        width: "minmax(0, 1fr)",
-        cell: (row) => <Words row={row} onShow={onShow} />,
-      },
-    ];
-  }, [query.data, times, onShow]);
-  if (query.error)
-    return (
-      <div className="p-4">
-        <Failure error={query.error} retry={() => void query.refetch()} />
-      </div>
-    );
-  if (query.isPending) return <LoadingRows />;
-  if (rows.length === 0) return <Nothing what="log messages" />;
+  const columns = useMemo(() => columnsOf(onShow), [onShow]);
+  if (found.error && !found.data)
+    return <QueryFailure text={q} error={found.error} retry={() => void found.refetch()} />;
+  if (!found.data) return <LoadingRows />;
+  if (found.data.patterns.length === 0)
+    return <Nothing what="log messages" despite="none of them is a log with a message" />;
   return (
-    <DataTable
-      label="Patterns"
-      columns={columns}
-      rows={rows}
-      rowKey={(row) => row.pattern}
-      placeKey={placeKey}
-      narrow={(row) => (
-        <span className="block space-y-0.5">
-          <Words row={row} onShow={onShow} />
-          <span className="flex items-center gap-3 text-xs text-muted tabular-nums">
-            <Services row={row} />
-            <LevelWord level={levelOfText(row.levels.at(-1)?.name ?? "")} />
-            <span className="ml-auto">{columns[0]?.cell(row)} records</span>
+    <div className="flex min-w-0 flex-1 flex-col" aria-busy={found.isPlaceholderData}>
+      <EarlierResults isShown={found.isPlaceholderData} />
+      <Notes notes={found.data.notes} />
+      <DataTable
+        label="Patterns"
+        columns={columns}
+        rows={found.data.patterns}
+        rowKey={(row) => row.pattern}
+        placeKey={placeKey}
+        narrow={(row) => (
+          <span className="block space-y-0.5">
+            <Words row={row} onShow={onShow} />
+            <span className="flex items-center gap-3 text-xs text-muted tabular-nums">
+              <Services row={row} />
+              <Levels row={row} />
+              <span className="ml-auto shrink-0">{row.count.toLocaleString("en")} records</span>
+            </span>
           </span>
-        </span>
-      )}
-      footer={`${rows.length.toLocaleString("en")} of ${(query.data?.total ?? 0).toLocaleString("en")} patterns`}
-    />
+        )}
+        footer={footerOf(found.data)}
+      />
+    </div>
   );
 }
 
-function toneOf(row: Pattern): "quiet" | "warn" | "error" {
-  const level = levelOfText(row.levels.at(-1)?.name ?? "");
+/**
+ * All numbers are those of the time range. A second answer, which includes the period before, only
+ * says which patterns are new; `new_total` is null without it.
+ */
+async function patternsOf(scoped: Scoped, signal: AbortSignal): Promise<PatternsAnswer> {
+  const limit = PATTERNS_MAX;
+  const before = periodBefore(scoped);
+  const longer = before && { ...scoped, start: before.start, since: scoped.start };
+  const [answer, history] = await Promise.all([
+    patterns({ ...scoped, limit }, signal),
+    longer && patterns({ ...longer, limit, buckets: 1 }, signal).catch(() => null),
+  ]);
+  const fresh = new Set(history?.patterns.filter((one) => one.new).map((one) => one.pattern));
+  const marked = answer.patterns.map((one) => ({ ...one, new: fresh.has(one.pattern) }));
+  return {
+    ...answer,
+    patterns: marked.sort((a, b) => Number(b.new) - Number(a.new)),
+    new_total: history?.new_total ?? null,
+  };
+}
+
+function footerOf({ patterns: shown, total, beyond, new_total }: PatternsAnswer): string {
+  const all = `${total.toLocaleString("en")} ${total === 1 ? "pattern" : "patterns"}`;
+  return [
+    shown.length < total ? `The ${shown.length.toLocaleString("en")} most frequent of ${all}` : all,
+    beyond > 0 && `${beyond.toLocaleString("en")} records are too different to have one`,
+    new_total === null && "Not compared with the period before",
+  ]
+    .filter(Boolean)
+    .join(" · ");
+}
+
+function columnsOf(onShow: (condition: string) => void): readonly Column<Pattern>[] {
+  return [
+    {
+      id: "count",
+      title: "Records",
+      width: "72px",
+      numeric: true,
+      cell: (row) => row.count.toLocaleString("en"),
+    },
+    {
+      id: "time",
+      title: "Over time",
+      width: "132px",
+      cell: (row) => <Spark values={row.buckets} className="h-5 w-32" tone={toneOf(row)} />,
+    },
+    {
+      id: "service",
+      title: "Service",
+      width: "minmax(90px, 160px)",
+      cell: (row) => <Services row={row} />,
+    },
+    { id: "level", title: "Level", width: "124px", cell: (row) => <Levels row={row} /> },
+    {
+      id: "message",
+      title: "Message",
+      width: "minmax(0, 1fr)",
+      cell: (row) => <Words row={row} onShow={onShow} />,
+    },
+  ];
+}
+
+/** The highest level, with its number of records unless all have it. */
+function Levels({ row }: { row: Pattern }) {
+  const highest = row.levels.at(-1);
+  if (!highest) return null;
+  const all = row.levels.map(({ name, count }) => `${count.toLocaleString("en")} ${name}`);
+  return (
+    <span className="shrink-0 text-xs text-muted tabular-nums" title={all.join(", ")}>
+      {highest.count < row.count && `${highest.count.toLocaleString("en")} × `}
+      <LevelWord level={levelOfText(highest.name)} />
+    </span>
+  );
+}
+
+/** The bars count all records, so they have the colour of a level only if all have it. */
+function toneOf({ levels: [lowest], count }: Pattern): "quiet" | "warn" | "error" {
+  const level = lowest?.count === count ? levelOfText(lowest.name) : "none";
   return level === "error" || level === "fatal" ? "error" : level === "warn" ? "warn" : "quiet";
 }
 
 function Services({ row }: { row: Pattern }) {
   const [first, ...others] = row.services;
   return (
-    <span className="flex items-center gap-1.5">
+    <span className="flex min-w-0 items-center gap-1.5">
       <ServiceName name={first?.name ?? ""} />
       {others.length > 0 && <span className="text-xs text-faint">+{others.length}</span>}
     </span>

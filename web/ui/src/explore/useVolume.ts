@@ -1,6 +1,6 @@
 // Counts over time for the charts. They are read beside the list, which never waits for them.
 
-import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { keepPreviousData, useQuery, type UseQueryResult } from "@tanstack/react-query";
 import { histogram, latency, type ApiError, type LatencyAnswer } from "../api";
 import { barsOf, type Bars } from "../charts/bars";
 import type { Query } from "../query/described";
@@ -24,6 +24,10 @@ export interface Loaded<T> {
   error: ApiError | null;
 }
 
+function loaded<T>({ data, isPlaceholderData, error }: UseQueryResult<T, ApiError>): Loaded<T> {
+  return { value: data ?? null, stale: isPlaceholderData, error };
+}
+
 export function useVolume(described: Query): Loaded<Bars> {
   const q = recordsPart(described);
   const { times, asOf } = useScope();
@@ -42,53 +46,48 @@ export function useVolume(described: Query): Loaded<Bars> {
     placeholderData: keepPreviousData,
     retry: false,
   });
-  return { value: query.data ?? null, stale: query.isPlaceholderData, error: query.error };
+  return loaded(query);
 }
 
-/** The spans whose durations tell how long requests took. */
-export interface MeasuredSpans {
-  /** To be added to the query; empty where it already says which spans. */
+/** The records whose durations tell how long requests took. */
+export interface Measured {
+  /** To be added to the query. */
   condition: string;
   words: string;
 }
 
-export function measuredSpans(query: Query): MeasuredSpans {
-  if (hasConditionOn(query, ["kind", "is", "name", "duration", "span_kind"]))
-    return { condition: "kind:span", words: "matching spans" };
-  if (hasConditionOn(query, ["service"])) return { condition: REQUESTS, words: "requests served" };
-  return { condition: "is:root", words: "whole requests" };
+const SPANS: Measured = { condition: "kind:span", words: "matching spans" };
+const LOGS: Measured = { condition: "kind:log duration>=0s", words: "logs with a duration" };
+
+/** The best first. Errors of a database call are in no root span, and access logs in no span. */
+function measurable(query: Query): Measured[] {
+  if (hasConditionOn(query, ["kind", "is", "name", "duration", "span_kind"])) return [SPANS, LOGS];
+  const requests = hasConditionOn(query, ["service"])
+    ? { condition: REQUESTS, words: "requests served" }
+    : { condition: "is:root", words: "whole requests" };
+  return [requests, SPANS, LOGS];
 }
 
-export interface Measured extends Loaded<LatencyAnswer> {
-  spans: MeasuredSpans;
+export interface Latency extends Measured {
+  answer: LatencyAnswer;
 }
 
-export function useLatency(described: Query): Measured {
+/** Its value is null if no match has a duration. */
+export function useLatency(described: Query): Loaded<Latency | null> {
   const q = narrowable(described);
   const { times, asOf } = useScope();
   const buckets = bucketsOfScreen();
-  const preferred = measuredSpans(described);
-  const query = useQuery<{ answer: LatencyAnswer; spans: MeasuredSpans }, ApiError>({
+  const query = useQuery<Latency | null, ApiError>({
     queryKey: ["latency", q, times, asOf, buckets],
     queryFn: async ({ signal }) => {
-      const ask = (condition: string) =>
-        latency({ q: allOf(q, condition), ...times, buckets }, signal);
-      const answer = await ask(preferred.condition);
-      if (answer.bands.length > 0 || preferred.condition === "kind:span")
-        return { answer, spans: preferred };
-      // Errors of a database call are in no root span: then all matching spans are shown.
-      return {
-        answer: await ask("kind:span"),
-        spans: { condition: "kind:span", words: "matching spans" },
-      };
+      for (const one of measurable(described)) {
+        const answer = await latency({ q: allOf(q, one.condition), ...times, buckets }, signal);
+        if (answer.bands.length > 0) return { ...one, answer };
+      }
+      return null;
     },
     placeholderData: keepPreviousData,
     retry: false,
   });
-  return {
-    value: query.data?.answer ?? null,
-    spans: query.data?.spans ?? preferred,
-    stale: query.isPlaceholderData,
-    error: query.error,
-  };
+  return loaded(query);
 }

@@ -11,7 +11,7 @@ import { Failure } from "../design/Notice";
 import { levelOf } from "../level";
 import { condition } from "../query/edit";
 import { RecordDetail } from "../records/RecordDetail";
-import { Message } from "../records/RecordsView";
+import { Message } from "../records/RecordMessage";
 import { useScope } from "../scope/ScopeProvider";
 import { formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";

@@ -3,15 +3,12 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { Link } from "@tanstack/react-router";
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
-import type { LogOrSpan } from "../api";
 import type { Filter } from "../components/RecordFields";
-import { LevelWord, ServiceName } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { moveFocus } from "../design/moveFocus";
 import { useNarrow } from "../design/useMedia";
-import { levelOf } from "../level";
-import { MadeFields, Message } from "../records/RecordsView";
 import { RecordDetail } from "../records/RecordDetail";
+import { RecordLine } from "../records/RecordLine";
 import { useScope } from "../scope/ScopeProvider";
 import { messageOf } from "../text/value";
 import { useRowHeight } from "../theme/density";
@@ -23,6 +20,8 @@ import type { Tail } from "./useTail";
 
 interface LiveListProps {
   tail: Tail;
+  /** The query that is followed. */
+  q: string;
   words: readonly string[];
   /** The fields that steps of the query make. */
   fields: readonly string[];
@@ -130,6 +129,7 @@ function Item({
   isOpen,
   onToggle,
   tail,
+  q,
   naming,
   onNamed,
   words,
@@ -154,6 +154,7 @@ function Item({
   if (item.type === "gap")
     return (
       <Gap
+        q={q}
         skipped={item.skipped}
         from={item.after}
         to={next?.type === "record" ? next.record.timestamp : undefined}
@@ -161,12 +162,13 @@ function Item({
     );
   return (
     <>
-      <Row
+      <RecordLine
         record={item.record}
         words={words}
         fields={fields}
-        highlights={highlights}
-        isLast={isLast}
+        color={colorOf(`${messageOf(item.record)} ${item.record.service}`, highlights)}
+        // The arrow keys lead from the newest record to the others.
+        isStop={isLast || isOpen}
         isOpen={isOpen}
         onToggle={onToggle}
       />
@@ -176,58 +178,6 @@ function Item({
         </div>
       )}
     </>
-  );
-}
-
-interface RowProps {
-  record: LogOrSpan;
-  words: readonly string[];
-  fields: readonly string[];
-  highlights: readonly string[];
-  isLast: boolean;
-  isOpen: boolean;
-  onToggle: () => void;
-}
-
-function Row({ record, words, fields, highlights, isLast, isOpen, onToggle }: RowProps) {
-  const { zone } = useScope();
-  const level = levelOf(record);
-  const color = colorOf(`${messageOf(record)} ${record.service ?? ""}`, highlights);
-  return (
-    // The button inside is the way of the keyboard; the whole row is that of the mouse.
-    // oxlint-disable-next-line jsx-a11y/click-events-have-key-events, jsx-a11y/no-static-element-interactions
-    <div
-      className="live-row"
-      style={color ? ({ "--word": color } as React.CSSProperties) : undefined}
-      data-word={color !== undefined}
-      onClick={() => getSelection()?.isCollapsed !== false && onToggle()}
-    >
-      <button
-        type="button"
-        className="table-toggle"
-        aria-expanded={isOpen}
-        // The arrow keys lead from the newest record to the others.
-        tabIndex={isLast || isOpen ? 0 : -1}
-        aria-label={isOpen ? "Fold" : "Unfold"}
-        onClick={(event) => {
-          event.stopPropagation();
-          onToggle();
-        }}
-      />
-      <TimeCell time={record.timestamp} zone={zone} exact clockOnly />
-      <ServiceName name={record.service ?? ""} />
-      <span>
-        {level === "none" ? (
-          <span className="text-xs text-faint">{(record.span_kind ?? "").toLowerCase()}</span>
-        ) : (
-          <LevelWord level={level} />
-        )}
-      </span>
-      <span className="live-message">
-        <MadeFields record={record} names={fields} />
-        <Message record={record} words={words} />
-      </span>
-    </div>
   );
 }
 
@@ -270,10 +220,12 @@ function Marker({
 }
 
 function Gap({
+  q,
   skipped,
   from,
   to,
 }: {
+  q: string;
   skipped: number;
   from: string | undefined;
   to: string | undefined;
@@ -286,7 +238,7 @@ function Gap({
       {from && (
         <Link
           to="/explore"
-          search={{ from, ...(to && { to }), view: "records", order: "asc" }}
+          search={{ ...(q && { q }), from, ...(to && { to }), view: "records", order: "asc" }}
           className="link"
         >
           Show them

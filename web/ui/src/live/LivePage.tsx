@@ -1,14 +1,18 @@
 // What happens while I try: new records at the bottom, as in a terminal. A pointer over the list,
 // an opened row or scrolling up hold it still, so that a click hits the row that was meant.
 
+import { useQuery } from "@tanstack/react-query";
 import { Link, useSearch } from "@tanstack/react-router";
 import { useRef, useState } from "react";
 import type { LogOrSpan } from "../api";
+import { DataLine } from "../components/Data";
 import { Empty } from "../design/Empty";
 import { Icon } from "../design/Icon";
+import { LoadingRows } from "../design/Loading";
+import { Notice } from "../design/Notice";
 import { useHotkeys } from "../keys/hotkeys";
-import { undescribed, type Query } from "../query/described";
-import { addCondition } from "../query/edit";
+import { describing, undescribed, type Query } from "../query/described";
+import { addCondition, recordsPart, tablePart } from "../query/edit";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
@@ -25,8 +29,13 @@ export function LivePage() {
   const scope = useScope();
   // The scope keeps the query of the page before, but a tail follows only that of its address.
   const query = q === scope.q ? scope.query : undescribed(q);
+  // Of a table or patterns, as on the other pages, the records before them are shown.
+  const isCut = query.error === null && query.result !== "records";
+  const records = useQuery({ ...describing(recordsPart(query)), enabled: isCut });
   if (query.error) return <QueryProblem text={q} {...query.error} />;
-  return query.can_tail ? <Following query={query} /> : <NoTail query={query} />;
+  if (isCut && records.isPending) return <LoadingRows />;
+  const canTail = isCut ? (records.data?.can_tail ?? true) : query.can_tail;
+  return canTail ? <Following query={query} /> : <NoTail query={query} />;
 }
 
 function NoTail({ query }: { query: Query }) {
@@ -47,7 +56,7 @@ function NoTail({ query }: { query: Query }) {
 }
 
 function Following({ query }: { query: Query }) {
-  const { text: q, words } = query;
+  const q = recordsPart(query);
   const { go } = useScope();
   const [paused, setPaused] = useState(false);
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
@@ -73,14 +82,7 @@ function Following({ query }: { query: Query }) {
       <h1 className="visually-hidden">Live</h1>
       <div className="live-bar">
         <State connection={tail.connection} held={held} paused={paused} />
-        <span className="text-muted tabular-nums">
-          {tail.rate.toFixed(tail.rate < 10 ? 1 : 0)}/s
-        </span>
-        {tail.dropped > 0 && (
-          <span className="text-xs text-faint">
-            the latest {ITEMS_MAX.toLocaleString("en")} are kept
-          </span>
-        )}
+        <Rate tail={tail} />
         <Highlights {...highlights} />
         <span className="ml-auto flex flex-wrap gap-1.5">
           <button
@@ -100,12 +102,14 @@ function Following({ query }: { query: Query }) {
           </button>
         </span>
       </div>
+      <LeftOut query={query} />
       {tail.items.length === 0 ? (
         <Waiting q={q} held={held} failed={tail.connection === "failed"} />
       ) : (
         <LiveList
           tail={tail}
-          words={words}
+          q={q}
+          words={query.words}
           fields={query.fields}
           highlights={highlights.words}
           held={held}
@@ -119,6 +123,31 @@ function Following({ query }: { query: Query }) {
         />
       )}
     </div>
+  );
+}
+
+function Rate({ tail: { rate, dropped } }: { tail: Tail }) {
+  return (
+    <>
+      <span className="text-muted tabular-nums">{rate.toFixed(rate < 10 ? 1 : 0)}/s</span>
+      {dropped > 0 && (
+        <span className="text-xs text-faint">
+          the latest {ITEMS_MAX.toLocaleString("en")} are kept
+        </span>
+      )}
+    </>
+  );
+}
+
+function LeftOut({ query }: { query: Query }) {
+  if (query.result === "records") return null;
+  return (
+    <Notice tone="info" className="m-2">
+      Live shows the records before <DataLine text={tablePart(query)} className="font-mono" />.{" "}
+      <Link to="/explore" search={{ q: query.text }} className="font-medium underline">
+        Run all of it in Explore
+      </Link>
+    </Notice>
   );
 }
 

@@ -10,8 +10,9 @@ import {
   noneOf,
   removeTerm,
   replaceTerm,
+  selectionOf,
   shellQuote,
-  termFor,
+  withValues,
 } from "./edit";
 
 /** A query as the server describes it, from its clauses. Each of their terms is one word. */
@@ -82,7 +83,7 @@ describe("an added condition", () => {
 
 describe("a term", () => {
   const without = (query: Query, field: string) => {
-    const term = termFor(query, field, "1");
+    const term = selectionOf(query, field)?.term;
     return term && removeTerm(query, term);
   };
 
@@ -101,9 +102,35 @@ describe("a term", () => {
 
   it("is replaced in its place", () => {
     const query = described(["x a:1 y"]);
-    const term = termFor(query, "a", "1");
+    const term = selectionOf(query, "a")?.term;
     expect(term && replaceTerm(query, term, "-a:1")).toBe("x -a:1 y");
     expect([hasConditionOn(query, ["a"]), hasConditionOn(query, ["x"])]).toEqual([true, false]);
+  });
+});
+
+describe("the values of a field", () => {
+  /** `a:(x OR ...)` with the tokens of its values. */
+  const listed = (...literals: string[]): Query => {
+    const query = undescribed(`a:(${literals.join(" OR ")})`);
+    const tokens = literals.map((one) => {
+      const start = query.text.indexOf(one, 3);
+      return { start, end: start + one.length, kind: "value" as const };
+    });
+    const whole = { start: 0, end: query.text.length };
+    const terms = [{ ...whole, negated: false, field: "a", value: null }];
+    return { ...query, tokens, clauses: [{ ...whole, has_or: false, terms }] };
+  };
+
+  it("are added to one term, and the last one takes it away", () => {
+    expect(withValues(described(["x"]), "a", ["1"])).toBe("x a:1");
+    expect(withValues(described(["a:1 x"]), "a", ["1", "b c"])).toBe('a:(1 OR "b c") x');
+    expect(withValues(listed("1", "2"), "a", ["2"])).toBe("a:2");
+    expect(withValues(described(["a:1 x"]), "a", [])).toBe("x");
+  });
+
+  it("are read only from a list that means exactly them", () => {
+    expect(selectionOf(listed("1", '"b \\"c"'), "a")?.values).toEqual(["1", 'b "c']);
+    expect(selectionOf(listed("1", "b*"), "a")).toBeUndefined();
   });
 });
 

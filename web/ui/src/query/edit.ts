@@ -14,6 +14,11 @@ export function quote(value: string): string {
   return `"${value.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
 
+/** Undoes `literal`. */
+function unquote(text: string): string {
+  return text.startsWith('"') ? text.slice(1, -1).replaceAll(/\\(["\\])/g, "$1") : text;
+}
+
 /** A value, quoted when it could be read otherwise. */
 export function literal(value: string): string {
   const bare = /^[A-Za-z0-9_][\w.@-]*$/.test(value) && !/^(AND|OR|NOT)$/.test(value);
@@ -90,11 +95,38 @@ export function requiredTerms(query: Query): QueryTerm[] {
   return query.clauses.flatMap((clause) => (clause.has_or ? [] : clause.terms));
 }
 
-/** The term by which a query requires this value of a field. */
-export function termFor(query: Query, field: string, value: string): QueryTerm | undefined {
-  return requiredTerms(query).find(
-    (term) => !term.negated && term.field === field && term.value === value,
-  );
+/** `field:a`, or `field:(a OR b)`. */
+export function anyOf(field: string, values: readonly string[]): string {
+  const literals = values.map(literal).join(" OR ");
+  return values.length === 1 ? `${field}:${literals}` : `${field}:(${literals})`;
+}
+
+/** The values that a query allows for a field, and the term that says so. */
+export interface Selection {
+  term: QueryTerm;
+  values: string[];
+}
+
+/** Finds a term with one value, or with a list as `anyOf` writes it. */
+export function selectionOf(query: Query, field: string): Selection | undefined {
+  for (const term of requiredTerms(query)) {
+    if (term.negated || term.field !== field) continue;
+    if (term.value !== null) return { term, values: [term.value] };
+    const values = query.tokens
+      .filter(({ start, end }) => start >= term.start && end <= term.end)
+      .filter(({ kind }) => kind === "value" || kind === "text")
+      .map(({ start, end }) => unquote(query.text.slice(start, end)));
+    if (anyOf(field, values) === textOf(query, term)) return { term, values };
+  }
+  return undefined;
+}
+
+/** The query with exactly these values of a field; with none, it allows all. */
+export function withValues(query: Query, field: string, values: readonly string[]): string {
+  const term = selectionOf(query, field)?.term;
+  if (values.length === 0) return term ? removeTerm(query, term) : query.text;
+  const wanted = anyOf(field, values);
+  return term ? replaceTerm(query, term, wanted) : addCondition(query, wanted);
 }
 
 export function textOf({ text }: Query, { start, end }: QueryTerm): string {

@@ -1,13 +1,13 @@
 // Log records and spans one by one: headings, columns of one's own, either order, long lines
 // wrapped or cut.
 
-import { useMemo } from "react";
+import { useMemo, type ReactNode } from "react";
 import type { LogOrSpan } from "../api";
-import { DataLine } from "../components/Data";
 import type { Filter } from "../components/RecordFields";
 import { CompletenessNote, LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
+import { EarlierResults } from "../explore/EarlierResults";
 import { Nothing } from "../explore/Nothing";
 import { levelOf } from "../level";
 import type { Query } from "../query/described";
@@ -15,20 +15,13 @@ import { recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
-import { messageOf } from "../text/value";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
-import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { fieldOf, madeField, prefixLength, reasonOf } from "./message";
+import { fieldOf, madeField } from "./message";
 import { RecordDetail } from "./RecordDetail";
+import { LevelOrKind, MadeFields, Message } from "./RecordMessage";
 import { useRecords, type Found } from "./useRecords";
-
-export const DEFAULT_COLUMNS = ["service", "level"];
-
-/** The columns until the reader chooses others. `body` is the message, which is always shown. */
-export function defaultColumns(madeBySteps: readonly string[]): string[] {
-  return [...new Set([...DEFAULT_COLUMNS, ...madeBySteps])].filter((name) => name !== "body");
-}
 
 interface RecordsViewProps {
   query: Query;
@@ -38,6 +31,8 @@ interface RecordsViewProps {
   placeKey: string;
   onOrder: (order: "asc" | "desc") => void;
   onFilter: Filter;
+  /** A remark above the records. */
+  children?: ReactNode;
 }
 
 export function RecordsView({
@@ -48,6 +43,7 @@ export function RecordsView({
   placeKey,
   onOrder,
   onFilter,
+  children,
 }: RecordsViewProps) {
   const { zone } = useScope();
   const found = useRecords(query, order);
@@ -58,7 +54,9 @@ export function RecordsView({
   if (found.pending) return <LoadingRows />;
   if (found.records.length === 0) return <Nothing what="records" />;
   return (
-    <div className="flex min-w-0 flex-1 flex-col">
+    <div className="flex min-w-0 flex-1 flex-col" aria-busy={found.stale}>
+      <EarlierResults isShown={found.stale} />
+      {children}
       <Notes notes={found.notes} />
       <DataTable
         label="Records"
@@ -91,9 +89,9 @@ export function RecordsView({
 }
 
 function endOf({ more, cut, records }: Found): string {
-  const count = records.length.toLocaleString("en");
+  const count = counted(records.length, "record");
   if (more) return "Loading more";
-  return cut ? `The first ${count} records in this order` : `${count} records · End of results`;
+  return cut ? `The first ${count} in this order` : `${count} · End of results`;
 }
 
 function useColumns(
@@ -108,8 +106,8 @@ function useColumns(
   const width = timeColumnWidth([records[0]?.timestamp, records.at(-1)?.timestamp], zone);
   return useMemo(() => {
     const own = names.map((name): Column<LogOrSpan> => ({
-      id: name,
-      title: TITLES[name] ?? name,
+      id: `field ${name}`,
+      title: TITLES.get(name) ?? visibleText(name),
       width:
         name === "service"
           ? "minmax(90px, 150px)"
@@ -141,56 +139,17 @@ function useColumns(
 }
 
 /** Fields of our own; all others are named as they were sent. */
-const TITLES: Record<string, string> = {
-  service: "Service",
-  level: "Level",
-  name: "Name",
-  status: "Status",
-};
+const TITLES = new Map([
+  ["service", "Service"],
+  ["level", "Level"],
+  ["name", "Name"],
+  ["status", "Status"],
+]);
 
 function FieldCell({ record, name }: { record: LogOrSpan; name: string }) {
   if (name === "service") return <ServiceName name={record.service ?? ""} />;
-  if (name === "level") {
-    const level = levelOf(record);
-    if (level !== "none") return <LevelWord level={level} />;
-    return (
-      <span className="text-xs text-faint">
-        {(record.span_kind ?? (record.kind === "span" ? "span" : "")).toLowerCase()}
-      </span>
-    );
-  }
+  if (name === "level") return <LevelOrKind record={record} />;
   return <bdi title={visibleText(fieldOf(record, name))}>{visibleText(fieldOf(record, name))}</bdi>;
-}
-
-interface MessageProps {
-  record: LogOrSpan;
-  words: readonly string[];
-  wrap?: boolean;
-  /** Whether an error is red. */
-  loud?: boolean;
-}
-
-export function Message({ record, words, wrap = false, loud = true }: MessageProps) {
-  const isBad = ["error", "fatal"].includes(levelOf(record));
-  const reason = record.kind === "span" ? reasonOf(record) : "";
-  const text = messageOf(record).slice(prefixLength(record));
-  return (
-    <span className={wrap ? "block py-1 whitespace-pre-wrap" : ""}>
-      <span className={record.kind === "log" ? "font-mono text-xs" : "font-medium"}>
-        <DataLine text={text} words={words} className={isBad && loud ? "text-error" : ""} />
-      </span>
-      {record.duration_ns !== undefined && (
-        <span className="ml-2 text-xs text-muted tabular-nums">
-          {formatDuration(record.duration_ns)}
-        </span>
-      )}
-      {reason && (
-        <span className="ml-2 text-error">
-          <DataLine text={reason} words={words} />
-        </span>
-      )}
-    </span>
-  );
 }
 
 function NarrowRecord({ record, query }: { record: LogOrSpan; query: Query }) {
@@ -209,16 +168,4 @@ function NarrowRecord({ record, query }: { record: LogOrSpan; query: Query }) {
       </div>
     </div>
   );
-}
-
-/** The fields that steps gave a record, where there is no room for columns. */
-export function MadeFields({ record, names }: { record: LogOrSpan; names: readonly string[] }) {
-  const shown = names.filter((name) => name !== "body" && madeField(record, name) !== "");
-  return shown.map((name) => (
-    <DataLine
-      key={name}
-      text={`${name}=${madeField(record, name)}`}
-      className="mr-2 font-mono text-xs text-info"
-    />
-  ));
 }

@@ -17,26 +17,31 @@ const LEVEL =
 const NUMBER = /^\[?\d+\]?[ \t]+/;
 const LOGGER = /^[A-Za-z_][\w-]*(?:\.[\w$-]+)+:?[ \t]+/;
 const BRACKETS = /^\[([^\]]*)\][ \t]*/;
+const LABELLED = /^[A-Za-z_.-]*id[:=] ?([\w-]+),?[ \t]+/i;
 
 /**
  * The length of the time, level, process, logger and ids that stand before the text of a log line.
  */
 export function prefixLength(record: LogOrSpan): number {
+  if (record.kind !== "log") return 0;
   const text = messageOf(record);
-  if (record.kind !== "log" || !(TIME.test(text) || LEVEL.test(text))) return 0;
-  const ids = [record.trace_id, record.span_id, ...(record.request_ids ?? [])].filter(
+  const ids = [record.trace_id, record.span_id, ...record.request_ids].filter(
     (id) => id !== undefined,
   );
+  // Without a time or a level before them, a number and a dotted name are part of the text.
+  const forms = TIME.test(text) || LEVEL.test(text) ? [TIME, LEVEL, NUMBER, LOGGER] : [];
   let rest = text;
   for (;;) {
-    const brackets = BRACKETS.exec(rest);
-    const known = brackets && ids.some((id) => brackets[1]?.includes(id));
-    const part = known
-      ? brackets
-      : [TIME, LEVEL, NUMBER, LOGGER].map((form) => form.exec(rest)).find(Boolean);
-    if (!part || part[0].length === rest.length) return text.length - rest.length;
-    rest = rest.slice(part[0].length);
+    const part = ownIds(rest, ids) ?? forms.map((form) => form.exec(rest)?.[0]).find(Boolean);
+    if (!part || part.length === rest.length) return text.length - rest.length;
+    rest = rest.slice(part.length);
   }
+}
+
+/** `[req-1 user]` or `TraceID: 4bf9` at the beginning of a text, if it has one of these ids. */
+function ownIds(text: string, ids: readonly string[]): string | undefined {
+  const [part, inner = ""] = BRACKETS.exec(text) ?? LABELLED.exec(text) ?? [];
+  return ids.some((id) => inner.includes(id)) ? part : undefined;
 }
 
 /** Why a record is an error, where its message does not say so. */

@@ -24,6 +24,8 @@ export interface Found {
   /** What the server says about the query. */
   notes: readonly string[];
   pending: boolean;
+  /** The records are those of the query before. */
+  stale: boolean;
   more: boolean;
   /** There may be more records, but no further page. */
   cut: boolean;
@@ -59,6 +61,7 @@ export function useRecords(described: Query, byTime: "asc" | "desc"): Found {
     completeness: worstOf(pages ?? []),
     notes: pages?.[0]?.notes ?? [],
     pending: query.isPending,
+    stale: query.isPlaceholderData,
     more: query.hasNextPage,
     cut: sorted && keys.size === SORTED_RECORDS,
     error: query.error,

@@ -39,7 +39,7 @@ export function timeColumnWidth(times: readonly (string | undefined)[], zone: Zo
     return instant ? [clockAt(instant, zone).date] : [];
   });
   if (dates.every((date) => date === today)) return "92px";
-  return dates.every((date) => isThisYear(date, zone)) ? "132px" : "168px";
+  return dates.every((date) => isThisYear(date, zone)) ? "136px" : "176px";
 }
 
 function isThisYear(date: string, zone: Zone): boolean {

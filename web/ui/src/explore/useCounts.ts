@@ -1,0 +1,40 @@
+// The numbers on the tabs of Explore.
+
+import { useQuery } from "@tanstack/react-query";
+import { aggregate, patterns } from "../api";
+import { numberOf } from "../charts/numbers";
+import { recordsPart } from "../query/edit";
+import { useScope } from "../scope/ScopeProvider";
+import { useVolume } from "./useVolume";
+
+/** Counting requests stitches all of them. Beyond this, a number on a tab is not worth the work. */
+const COUNTED_RECORDS_MAX = 50_000;
+
+export type Counts = Record<"journeys" | "records" | "patterns", number | undefined>;
+
+/** A number is missing while it is counted, and where counting takes too long. */
+export function useCounts(): Counts {
+  const { query, times, asOf } = useScope();
+  const q = recordsPart(query);
+  const volume = useVolume(query);
+  const records = volume.stale ? undefined : volume.value?.total;
+  const options = {
+    enabled: records !== undefined && records <= COUNTED_RECORDS_MAX,
+    retry: false,
+  };
+  const journeys = useQuery({
+    queryKey: ["journey-count", q, times, asOf],
+    queryFn: async ({ signal }) => {
+      const { rows } = await aggregate({ q: `${q} | journeys | count()`, ...times }, signal);
+      return numberOf(rows[0]?.[0]) ?? 0;
+    },
+    ...options,
+  });
+  const kinds = useQuery({
+    queryKey: ["pattern-count", q, times, asOf],
+    queryFn: async ({ signal }) =>
+      (await patterns({ q, ...times, limit: 1, buckets: 1 }, signal)).total,
+    ...options,
+  });
+  return { journeys: journeys.data, records, patterns: kinds.data };
+}

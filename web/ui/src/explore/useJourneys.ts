@@ -1,0 +1,35 @@
+// The requests of the scope, page by page.
+
+import { useInfiniteQuery } from "@tanstack/react-query";
+import { journeys, type ApiError, type JourneysAnswer, type JourneysSort } from "../api";
+import { recordsPart } from "../query/edit";
+import { useScope } from "../scope/ScopeProvider";
+
+const PAGE_JOURNEYS = 30;
+
+export type FoundJourneys = ReturnType<typeof useJourneys>;
+
+export function useJourneys(sort: JourneysSort, enabled: boolean) {
+  const { query, times, asOf } = useScope();
+  const q = recordsPart(query);
+  return useInfiniteQuery<
+    JourneysAnswer,
+    ApiError,
+    { pages: JourneysAnswer[] },
+    unknown[],
+    string | undefined
+  >({
+    queryKey: ["journeys", q, times, asOf, sort],
+    initialPageParam: undefined,
+    queryFn: ({ pageParam, signal }) =>
+      journeys({ q, ...times, sort, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
+    getNextPageParam: (page) => page.next_cursor ?? undefined,
+    placeholderData: (before) => before,
+    enabled,
+  });
+}
+
+/** Whether the answer is that no match belongs to a request. */
+export function hasNoJourneys({ data, hasNextPage }: FoundJourneys): boolean {
+  return !!data && !hasNextPage && data.pages.every((page) => page.journeys.length === 0);
+}

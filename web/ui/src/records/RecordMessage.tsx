@@ -1,0 +1,61 @@
+// What a row shows of a record: its words, its level, and the fields that steps gave it.
+
+import type { LogOrSpan } from "../api";
+import { DataLine } from "../components/Data";
+import { LevelWord } from "../components/Tags";
+import { levelOf } from "../level";
+import { messageOf } from "../text/value";
+import { formatDuration } from "../time/duration";
+import { madeField, prefixLength, reasonOf } from "./message";
+
+interface MessageProps {
+  record: LogOrSpan;
+  words: readonly string[];
+  wrap?: boolean;
+  /** Whether an error is red. */
+  loud?: boolean;
+}
+
+export function Message({ record, words, wrap = false, loud = true }: MessageProps) {
+  const isBad = ["error", "fatal"].includes(levelOf(record));
+  const reason = record.kind === "span" ? reasonOf(record) : "";
+  const text = messageOf(record).slice(prefixLength(record));
+  return (
+    <span className={wrap ? "block py-1 whitespace-pre-wrap" : ""}>
+      <span className={record.kind === "log" ? "font-mono text-xs" : "font-medium"}>
+        <DataLine text={text} words={words} className={isBad && loud ? "text-error" : ""} />
+      </span>
+      {record.duration_ns !== undefined && (
+        <span className="ml-2 text-xs text-muted tabular-nums">
+          {formatDuration(record.duration_ns)}
+        </span>
+      )}
+      {reason && (
+        <span className="ml-2 text-error">
+          <DataLine text={reason} words={words} />
+        </span>
+      )}
+    </span>
+  );
+}
+
+/** The level of a log, or the kind of a span that did not fail. */
+export function LevelOrKind({ record }: { record: LogOrSpan }) {
+  const level = levelOf(record);
+  if (level !== "none") return <LevelWord level={level} />;
+  if (record.kind === "log") return null;
+  const kind = record.span_kind ?? "unspecified";
+  return <span className="text-xs text-faint">{kind === "unspecified" ? "span" : kind}</span>;
+}
+
+/** The fields that steps gave a record, where there is no room for columns. */
+export function MadeFields({ record, names }: { record: LogOrSpan; names: readonly string[] }) {
+  const shown = names.filter((name) => name !== "body" && madeField(record, name) !== "");
+  return shown.map((name) => (
+    <DataLine
+      key={name}
+      text={`${name}=${madeField(record, name)}`}
+      className="mr-2 font-mono text-xs text-info"
+    />
+  ));
+}
