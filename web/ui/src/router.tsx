@@ -9,6 +9,7 @@ import {
   retainSearchParams,
 } from "@tanstack/react-router";
 import { client } from "./api/client";
+import { JOURNEY_NAMES, type JourneyParams } from "./journey/params";
 import { describing } from "./query/described";
 import { ALL_TIME, defaultFrom, SCOPE_NAMES, type ScopeSearch } from "./scope/scope";
 import { NotFound } from "./shell/NotFound";
@@ -101,21 +102,6 @@ const serviceRoute = createRoute({
   beforeLoad: withRange,
 });
 
-const JOURNEY_NAMES = [
-  "tz",
-  "sel",
-  "view",
-  "logs",
-  "inferred",
-  "corrected",
-  "find",
-  "zoom",
-  "fold",
-  "with",
-] as const;
-
-export type JourneyParams = Texts<(typeof JOURNEY_NAMES)[number]>;
-
 const journeyRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/journey/$id",
@@ -151,6 +137,13 @@ const statusRoute = createRoute({
   validateSearch: (search: Search) => pick(search, ["tz"]),
 });
 
+const setupRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/setup",
+  component: lazyRouteComponent(() => import("./welcome/Welcome")),
+  validateSearch: (search: Search) => pick(search, ["tz"]),
+});
+
 export const router = createRouter({
   routeTree: rootRoute.addChildren([
     indexRoute,
@@ -163,6 +156,7 @@ export const router = createRouter({
     sqlRoute,
     alertsRoute,
     statusRoute,
+    setupRoute,
   ]),
   defaultPreload: "intent",
   defaultErrorComponent: PageFailure,

@@ -1,7 +1,7 @@
 // Journeys: all records of one request in one tree, and lists of them.
 
 import { address, get, type Scoped, type Times } from "./http";
-import type { Schemas } from "./schema";
+import type { AnswerOf, Schemas } from "./schema";
 
 export type JourneyService = Schemas["JourneyService"];
 export type Inference = Schemas["Inference"];
@@ -13,6 +13,7 @@ export type Skeleton = Schemas["Skeleton"];
 export type JourneySummary = Schemas["JourneySummary"];
 export type JourneysAnswer = Schemas["JourneysAnswer"];
 export type TimeSpentAnswer = Schemas["TimeSpentAnswer"];
+export type JourneyDiff = AnswerOf<"get", "/api/v1/journey/{id}/diff">;
 export type IdsAnswer = Schemas["IdsAnswer"];
 
 export type JourneysSort = "newest" | "slowest";
@@ -66,6 +67,11 @@ export function journey(p: JourneyParameters, signal?: AbortSignal): Promise<Jou
     { id: p.id, inferred: p.inferred, corrected: p.corrected, limit: p.limit, cursor: p.cursor },
     signal,
   );
+}
+
+/** A journey beside another one step by step. Without `other`, the server picks a normal one. */
+export function journeyDiff(id: string, other: string, signal?: AbortSignal): Promise<JourneyDiff> {
+  return get("/api/v1/journey/{id}/diff", { id, with: other }, signal);
 }
 
 /** The whole tree without attributes and texts. */

@@ -14,8 +14,9 @@ export type Cause = Schemas["Cause"];
 /** Percentiles of a large range are then off by at most 0.4 %. */
 const fast = ({ q, start, end }: Scoped) => ({ q, start, end, approximate: true });
 
-export function services(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswer> {
-  return get("/api/v1/services", fast(p), signal);
+/** The services, each compared with the time before the range. */
+export function servicesByChange(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswer> {
+  return get("/api/v1/services", { ...fast(p), baseline: "previous" }, signal);
 }
 
 export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnswer> {

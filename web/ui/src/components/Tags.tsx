@@ -2,30 +2,36 @@
 
 import type { Completeness } from "../api";
 import type { Level } from "../level";
-import { serviceColor } from "../services/color";
+import { useServiceColor } from "../services/ServiceColors";
 import { visibleText } from "../text/visible";
 import { Icon } from "../design/Icon";
 
-export function ServiceName({
-  name,
-  inferred = false,
-  className = "",
-}: {
+interface ServiceNameProps {
   name: string;
   inferred?: boolean;
+  /** Whether a long name takes further lines. Otherwise it is cut. */
+  wraps?: boolean;
   className?: string;
-}) {
-  const dot = inferred
-    ? { borderColor: serviceColor(name) }
-    : { background: serviceColor(name), borderColor: serviceColor(name) };
+}
+
+export function ServiceName(props: ServiceNameProps) {
+  const { name, inferred = false, wraps = false, className = "" } = props;
+  const color = useServiceColor()(name);
+  const dot = inferred ? { borderColor: color } : { background: color, borderColor: color };
+  const text = visibleText(name) || "(no service)";
   return (
-    <span className={`inline-flex min-w-0 items-center gap-1.5 ${className}`}>
+    <span className={`service-name inline-flex min-w-0 items-center gap-1.5 ${className}`}>
       <span
         aria-hidden="true"
         className={`size-2 shrink-0 rounded-[2.5px] border-[1.5px] ${inferred ? "border-dashed" : ""}`}
         style={dot}
       />
-      <bdi className="truncate">{visibleText(name) || "(no service)"}</bdi>
+      <bdi
+        className={wraps ? "line-clamp-3 wrap-anywhere whitespace-normal" : "truncate"}
+        title={text}
+      >
+        {text}
+      </bdi>
     </span>
   );
 }

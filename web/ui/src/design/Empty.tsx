@@ -12,7 +12,7 @@ interface EmptyProps {
 export function Empty({ title, whole = false, children }: EmptyProps) {
   const Heading = whole ? "h1" : "h2";
   return (
-    <div className="mx-auto w-full max-w-xl px-6 py-10">
+    <div data-empty className="mx-auto w-full max-w-xl px-6 py-10">
       <Heading className="text-lg font-semibold">{title}</Heading>
       {children && <div className="mt-2 space-y-3 text-muted">{children}</div>}
     </div>

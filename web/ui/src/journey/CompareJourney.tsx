@@ -1,77 +1,32 @@
-// This journey beside a normal one of the same root: steps that are new, missing or slower.
+// This journey beside a normal one of the same kind: steps that are new, missing or slower.
 
 import { useQuery } from "@tanstack/react-query";
-import { aggregate, journey, search, type ApiError, type Journey, type JourneyHead } from "../api";
+import { journeyDiff, type ApiError, type JourneyDiff } from "../api";
+import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
-import { numberOf } from "../charts/numbers";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
-import { condition, allOf } from "../query/edit";
 import { shortenId } from "../ids/recognise";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
-import { differencesOf, type StepDifference } from "./difference";
-import { FLAG_MISSING, nameOf, serviceOf, type JourneyModel } from "./model";
+
+type Step = JourneyDiff["steps"][number];
 
 interface CompareJourneyProps {
-  head: JourneyHead;
-  model: JourneyModel;
+  id: string;
   /** The id of the other journey, where the reader chose it. */
   other: string;
   onOther: (id: string) => void;
 }
 
-const NODES_MAX = 10_000;
-const HOUR_MS = 3_600_000;
-
-/** A request of the same root near in time, without errors, that took as long as most. */
-async function normalOne(
-  head: JourneyHead,
-  service: string,
-  name: string,
-  signal: AbortSignal,
-): Promise<string | null> {
-  const near = Date.parse(head.start);
-  const times = {
-    start: new Date(near - 3 * HOUR_MS).toISOString(),
-    end: new Date(near + 3 * HOUR_MS).toISOString(),
-  };
-  const same = allOf(
-    "is:root",
-    condition("service", service),
-    condition("name", name),
-    "-status:error",
-  );
-  const median = numberOf(
-    (await aggregate({ q: `${same} | p50(duration)`, ...times }, signal)).rows[0]?.[0],
-  );
-  if (median === null) return null;
-  const micros = (nanos: number) => `${Math.round(nanos / 1e3)}us`;
-  const q = allOf(same, `duration:(>=${micros(median * 0.8)} <=${micros(median * 1.25)})`);
-  const { records } = await search({ q, ...times, limit: 20 }, signal);
-  return (
-    records.find((record) => record.trace_id && !(head.trace_ids ?? []).includes(record.trace_id))
-      ?.trace_id ?? null
-  );
-}
-
-export function CompareJourney({ head, model, other, onOther }: CompareJourneyProps) {
-  const root = model.flags.findIndex((flags) => (flags & FLAG_MISSING) === 0);
-  const [service, name] = root < 0 ? ["", ""] : [serviceOf(model, root), nameOf(model, root)];
-  const query = useQuery<{ here: Journey; there: Journey } | null, ApiError>({
-    queryKey: ["compare-journeys", head.id, other, service, name],
-    queryFn: async ({ signal }) => {
-      const id = other || (await normalOne(head, service, name, signal));
-      if (!id) return null;
-      const load = (which: string) =>
-        journey({ id: which, inferred: true, corrected: false, limit: NODES_MAX }, signal);
-      const [here, there] = await Promise.all([load(head.id), load(id)]);
-      return { here, there };
-    },
+export function CompareJourney({ id, other, onOther }: CompareJourneyProps) {
+  const { data, error, isPending, refetch } = useQuery<JourneyDiff, ApiError>({
+    queryKey: ["journey-diff", id, other],
+    queryFn: ({ signal }) => journeyDiff(id, other, signal),
     retry: false,
   });
-  if (query.isPending) return <LoadingRows />;
+  if (isPending) return <LoadingRows />;
   return (
     <div className="min-h-0 flex-1 overflow-y-auto p-4">
       <form
@@ -81,16 +36,17 @@ export function CompareJourney({ head, model, other, onOther }: CompareJourneyPr
           onOther(String(new FormData(event.currentTarget).get("other") ?? "").trim());
         }}
       >
-        <span>Compared with</span>
-        {query.data && (
-          <JourneyLink id={query.data.there.id} className="link font-mono text-xs">
-            {shortenId(query.data.there.id)}
-          </JourneyLink>
+        {data?.other && (
+          <span className="mr-2">
+            Compared with {other === "" && "a normal request of the same kind, "}
+            <JourneyLink id={data.other.id} className="link font-mono text-xs underline">
+              {shortenId(visibleText(data.other.id))}
+            </JourneyLink>
+          </span>
         )}
-        <span>{other === "" ? "a normal request of the same kind" : ""}</span>
         <input
           name="other"
-          className="field w-64 font-mono"
+          className="field w-56 font-mono"
           aria-label="ID of another journey"
           placeholder="Paste another ID"
           defaultValue={other}
@@ -104,20 +60,19 @@ export function CompareJourney({ head, model, other, onOther }: CompareJourneyPr
           </button>
         )}
       </form>
-      {query.error && <Failure error={query.error} />}
-      {query.data === null && (
+      {error && <Failure error={error} retry={() => void refetch()} />}
+      {data?.other && <Differences diff={data} otherNanos={data.other.duration_ns} />}
+      {data && !data.other && (
         <p className="text-muted">
-          No other successful request of {visibleText(service)} {visibleText(name)} within three
-          hours. Paste an ID to compare with.
+          No successful request of the same kind was found. Paste an ID to compare with.
         </p>
       )}
-      {query.data && <Differences here={query.data.here} there={query.data.there} />}
     </div>
   );
 }
 
-function Differences({ here, there }: { here: Journey; there: Journey }) {
-  const all = differencesOf(here.nodes, there.nodes);
+function Differences({ diff, otherNanos }: { diff: JourneyDiff; otherNanos: number }) {
+  const nanos = diff.this.duration_ns;
   return (
     <section className="panel p-3" aria-label="Differences">
       <table className="plain-table">
@@ -125,19 +80,21 @@ function Differences({ here, there }: { here: Journey; there: Journey }) {
           <tr>
             <th scope="col">Step</th>
             <th scope="col">This</th>
-            <th scope="col">Other</th>
+            <th scope="col" className="max-sm:hidden">
+              Other
+            </th>
             <th scope="col">Difference</th>
           </tr>
         </thead>
         <tbody>
           <tr className="font-semibold">
             <td>Whole request</td>
-            <td>{formatDuration(here.duration_ns)}</td>
-            <td>{formatDuration(there.duration_ns)}</td>
-            <td>{formatSigned(here.duration_ns - there.duration_ns)}</td>
+            <td>{formatDuration(nanos)}</td>
+            <td className="max-sm:hidden">{formatDuration(otherNanos)}</td>
+            <td>{formatSigned(nanos - otherNanos)}</td>
           </tr>
-          {all.map((step) => (
-            <Row key={`${step.service} ${step.name}`} step={step} />
+          {diff.steps.map((step) => (
+            <Row key={`${step.service}\n${step.name}`} step={step} />
           ))}
         </tbody>
       </table>
@@ -146,25 +103,28 @@ function Differences({ here, there }: { here: Journey; there: Journey }) {
   );
 }
 
-function Row({ step }: { step: StepDifference }) {
-  const { here, there } = step;
-  const cell = ({ count, nanos }: StepDifference["here"]) =>
-    count === 0 ? "–" : `${count > 1 ? `${count} × ` : ""}${formatDuration(nanos)}`;
+function timeOf({ count, self_time_ns }: Step["this"]): string {
+  if (count === 0) return "–";
+  return `${formatDuration(self_time_ns)}${count > 1 ? ` in ${count}` : ""}`;
+}
+
+function Row({ step }: { step: Step }) {
+  const { this: here, other: there } = step;
   const word = there.count === 0 ? "only here" : here.count === 0 ? "missing here" : "";
-  const slower = here.nanos > there.nanos * 1.5 && here.nanos - there.nanos > 1e6;
   return (
     <tr>
       <td>
-        <span className="flex min-w-0 items-center gap-2">
-          <ServiceName name={step.service} className="shrink-0" />
-          <bdi className="truncate text-muted">{visibleText(step.name)}</bdi>
+        <span className="flex items-center gap-x-2 max-lg:flex-wrap">
+          <ServiceName name={step.service} className="max-w-full shrink-0" />
+          <DataLine text={step.name} className="truncate text-muted" />
           {word && <span className="badge">{word}</span>}
+          {here.errors > there.errors && <span className="font-medium text-error">failed</span>}
         </span>
       </td>
-      <td>{cell(here)}</td>
-      <td className="text-muted">{cell(there)}</td>
-      <td className={slower ? "font-semibold text-warn" : "text-muted"}>
-        {formatSigned(here.nanos - there.nanos)}
+      <td>{timeOf(here)}</td>
+      <td className="text-muted max-sm:hidden">{timeOf(there)}</td>
+      <td className={step.is_slower ? "font-semibold text-warn" : "text-muted"}>
+        {formatSigned(here.self_time_ns - there.self_time_ns)}
       </td>
     </tr>
   );

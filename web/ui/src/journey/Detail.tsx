@@ -216,8 +216,8 @@ function About({ node }: { node: JourneyNode }) {
     <div className="space-y-2">
       {node.missing && (
         <Notice tone="warn">
-          Spans below name this span as their parent, but it was never received: not sent, sampled
-          away, or still on its way.
+          This parent of the spans below was not received. It was not sent, was dropped by sampling,
+          or is still on its way.
         </Notice>
       )}
       {node.inferred && (
@@ -227,7 +227,7 @@ function About({ node }: { node: JourneyNode }) {
               ? "Several places fit"
               : node.span || isRequest(node.node_id)
                 ? "Place inferred"
-                : "Sends logs only: placed by inference"}
+                : "No spans: placed by its logs"}
             , confidence {Math.round(node.inferred.confidence * 100)} %
           </p>
           <p className="data">{visibleText(node.inferred.reason)}</p>

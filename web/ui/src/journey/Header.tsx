@@ -15,6 +15,8 @@ import { parseInstant } from "../time/instant";
 import { TimeCell } from "../time/TimeCell";
 import { FLAG_MISSING, nameOf, serviceOf, type JourneyModel } from "./model";
 import { untilPause } from "./ownTime";
+import { counted, totalOf } from "./summary";
+import { SummaryMenu } from "./SummaryMenu";
 
 interface HeaderProps {
   head: JourneyHead;
@@ -33,9 +35,7 @@ export function Header({ head, model, loading, finished, reload }: HeaderProps) 
       : nameOf(model, root) === "logs only"
         ? serviceOf(model, root)
         : nameOf(model, root);
-  const sum = (of: "spans" | "logs" | "errors") =>
-    head.services.reduce((total, service) => total + service[of], 0);
-  const errors = sum("errors");
+  const errors = totalOf(head, "errors");
   return (
     <header className="journey-head">
       <Link
@@ -55,12 +55,13 @@ export function Header({ head, model, loading, finished, reload }: HeaderProps) 
         <TimeCell time={head.start} zone={zone} exact />
       </span>
       <span className="text-sm text-muted tabular-nums max-sm:hidden">
-        {counted(sum("spans"), "span")} · {counted(sum("logs"), "log")} ·{" "}
+        {counted(totalOf(head, "spans"), "span")} · {counted(totalOf(head, "logs"), "log")} ·{" "}
         <span className={errors > 0 ? "font-medium text-error" : ""}>
           {counted(errors, "error")}
         </span>
       </span>
       <Ids head={head} />
+      <SummaryMenu title={name} head={head} />
       <Missing head={head} loading={loading} finished={finished} reload={reload} />
     </header>
   );
@@ -79,9 +80,6 @@ function Duration({ head }: { head: JourneyHead }) {
     </>
   );
 }
-
-const counted = (count: number, what: string) =>
-  `${count.toLocaleString("en")} ${what}${count === 1 ? "" : "s"}`;
 
 /** An id padded with zeros is the same id. */
 const core = (id: string) => id.toLowerCase().replaceAll("-", "").replace(/^0+/, "");

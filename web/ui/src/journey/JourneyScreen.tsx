@@ -4,10 +4,12 @@ import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router"
 import { useCallback, useMemo } from "react";
 import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
-import type { JourneyParams } from "../router";
 import { useScope } from "../scope/ScopeProvider";
+import { slotsAmong } from "../services/color";
+import { ServiceColors } from "../services/ServiceColors";
 import { visibleText } from "../text/visible";
 import { JourneyView } from "./JourneyView";
+import type { JourneyParams } from "./params";
 import { useJourney, type JourneyState } from "./useJourney";
 
 export function JourneyScreen() {
@@ -21,9 +23,14 @@ export function JourneyScreen() {
     [navigate],
   );
   const address = useMemo(() => ({ id, params, change }), [id, params, change]);
-  if (state.loaded)
-    return <JourneyView key={id} loaded={state.loaded} state={state} address={address} />;
-  return state.error ? <Failed id={id} state={state} /> : <Loading id={id} />;
+  const services = state.loaded?.head.services;
+  const slotOf = useMemo(() => slotsAmong(services?.map((one) => one.name) ?? []), [services]);
+  if (!state.loaded) return state.error ? <Failed id={id} state={state} /> : <Loading id={id} />;
+  return (
+    <ServiceColors value={slotOf}>
+      <JourneyView key={id} loaded={state.loaded} state={state} address={address} />
+    </ServiceColors>
+  );
 }
 
 function Loading({ id }: { id: string }) {

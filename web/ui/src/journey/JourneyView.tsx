@@ -1,22 +1,31 @@
 // A loaded journey, and everything the reader can do with it.
 
 import { useNavigate } from "@tanstack/react-router";
-import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+import {
+  useCallback,
+  useContext,
+  useEffect,
+  useLayoutEffect,
+  useMemo,
+  useRef,
+  useState,
+} from "react";
 import { Notice } from "../design/Notice";
 import { useScope } from "../scope/ScopeProvider";
+import { ServiceColors } from "../services/ServiceColors";
 import { onThemeChange } from "../theme/theme";
 import { CompareJourney } from "./CompareJourney";
 import { Detail } from "./Detail";
 import { errorRows, findRows, stepThrough } from "./find";
 import { Header } from "./Header";
 import "./journey.css";
-import type { JourneyParams } from "../router";
 import { NodeSource, type LoadedJourney } from "./load";
 import { LogView } from "./LogView";
 import { buildMarks } from "./marks";
 import type { JourneyModel } from "./model";
 import { Overview } from "./Overview";
 import { untilPause } from "./ownTime";
+import type { JourneyParams } from "./params";
 import { keyOfRow, rowOfKey } from "./rowKey";
 import { nodeOfRow, type LogMode } from "./rows";
 import { Stage } from "./stage";
@@ -150,8 +159,7 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
       {view === "log" && <LogView head={head} model={model} onFilter={filter} />}
       {view === "compare" && (
         <CompareJourney
-          head={head}
-          model={model}
+          id={head.id}
           other={params.with ?? ""}
           onOther={(id) => change({ with: id })}
         />
@@ -231,6 +239,7 @@ function useStage(model: JourneyModel): Stage {
   const stage = useRef<Stage | null>(null);
   stage.current ??= new Stage();
   const current = stage.current;
+  current.slotOf = useContext(ServiceColors);
   useLayoutEffect(() => current.view.setBounds(model.from, model.until), [current, model]);
   useEffect(() => onThemeChange(() => current.recolor()), [current]);
   return current;

@@ -2,7 +2,6 @@
 // another.
 
 import { useLayoutEffect, useRef } from "react";
-import { serviceSlot } from "../services/color";
 import { FLAG_ERROR, FLAG_INFERRED, LEVEL_ERROR, type JourneyModel } from "./model";
 import { prepareCanvas, type Stage } from "./stage";
 
@@ -73,7 +72,7 @@ function paintOverview(
   const rowHeight = (HEIGHT - 10) / count;
   const thickness = Math.max(1, Math.min(4, rowHeight - 0.5));
   const colors = model.serviceNames.map((name) =>
-    name ? (stage.palette.services[serviceSlot(name)] ?? "") : stage.palette.lineStrong,
+    name ? (stage.palette.services[stage.slotOf(name)] ?? "") : stage.palette.lineStrong,
   );
   for (let node = 0; node < count; node += 1) {
     const left = x(model.start[node] ?? 0);

@@ -5,9 +5,10 @@ import type { ClockOffset, JourneyService } from "../api";
 import { ServiceName } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
-import { serviceColor } from "../services/color";
+import { useServiceColor } from "../services/ServiceColors";
 import { visibleText } from "../text/visible";
-import { formatDuration, formatSigned } from "../time/duration";
+import { formatSigned } from "../time/duration";
+import { bySelfTime, timeText } from "./serviceTime";
 
 interface TimeByServiceProps {
   services: readonly JourneyService[];
@@ -17,13 +18,10 @@ interface TimeByServiceProps {
   onFocus: (service: string | null) => void;
 }
 
-export function bySelfTime(services: readonly JourneyService[]): JourneyService[] {
-  return services.toSorted((a, b) => b.self_time_ns - a.self_time_ns || b.logs - a.logs);
-}
-
 const NAMED = 3;
 
 export function TimeByService({ services, clock, corrected, focus, onFocus }: TimeByServiceProps) {
+  const serviceColor = useServiceColor();
   const order = bySelfTime(services);
   const total = order.reduce((sum, one) => sum + one.self_time_ns, 0) || 1;
   const others = order.length - NAMED;
@@ -84,10 +82,6 @@ export function TimeByService({ services, clock, corrected, focus, onFocus }: Ti
   );
 }
 
-export function timeText(service: JourneyService): string {
-  return `${service.inferred ? "~" : ""}${formatDuration(service.self_time_ns)}`;
-}
-
 /** Less is noise of the estimate. */
 const SKEW_SHOWN_NANOS = 500_000;
 
@@ -102,6 +96,7 @@ function Skewed({ clock }: { clock: readonly ClockOffset[] }) {
 }
 
 function AllServices({ services, clock, corrected, focus, onFocus }: TimeByServiceProps) {
+  const serviceColor = useServiceColor();
   const most = Math.max(1, ...services.map((one) => one.self_time_ns));
   return (
     <div

@@ -6,7 +6,7 @@ import { LevelWord } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
 import { prefixLength } from "../records/message";
-import { serviceColor } from "../services/color";
+import { useServiceColor } from "../services/ServiceColors";
 import { messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
@@ -108,7 +108,7 @@ function Words({ row, context, isOpen }: { row: number; context: RowContext; isO
 }
 
 function Dot({ service, inferred }: { service: string; inferred: boolean }) {
-  const color = serviceColor(service);
+  const color = useServiceColor()(service);
   return (
     <i
       aria-hidden="true"

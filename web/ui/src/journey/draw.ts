@@ -1,7 +1,6 @@
 // Paints the bars of rows: a span with the ticks of its logs, the moment of a log, a group of alike
 // spans.
 
-import { serviceSlot } from "../services/color";
 import { formatDuration } from "../time/duration";
 import type { AlikeGroup } from "./alike";
 import {
@@ -108,7 +107,7 @@ function colorOf(stage: Stage, model: JourneyModel, node: number): string {
   const name = model.serviceNames[model.service[node] ?? 0] ?? "";
   return name === ""
     ? stage.palette.faint
-    : (stage.palette.services[serviceSlot(name)] ?? stage.palette.accent);
+    : (stage.palette.services[stage.slotOf(name)] ?? stage.palette.accent);
 }
 
 function paintNode(

@@ -1,5 +1,6 @@
 // What all bars share: the view, the colours, the width. Rows register how they are painted.
 
+import { serviceSlot, type SlotOf } from "../services/color";
 import { timeStep } from "../time/duration";
 import { readPalette, type Palette } from "./palette";
 import { ViewRange } from "./view";
@@ -7,6 +8,7 @@ import { ViewRange } from "./view";
 export class Stage {
   readonly view = new ViewRange();
   palette: Palette = readPalette();
+  slotOf: SlotOf = serviceSlot;
   /** CSS pixels of the column with the bars. */
   width = 0;
   /** Whether durations are written beside the bars. */

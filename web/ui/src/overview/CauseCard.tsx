@@ -3,9 +3,9 @@
 import { Link } from "@tanstack/react-router";
 import type { Cause, WhyAnswer } from "../api";
 import { JourneyLink } from "../components/JourneyLink";
-import { ServiceName } from "../components/Tags";
 import { Spark } from "../design/Spark";
 import { useScope } from "../scope/ScopeProvider";
+import { ServiceLink } from "../services/ServiceLink";
 import { visibleText } from "../text/visible";
 import { clockAt, instantOfMillis } from "../time/instant";
 
@@ -46,7 +46,7 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   return (
     <article className="incident panel" data-kind={cause.kind}>
       <h2 className="flex min-w-0 flex-wrap items-baseline gap-x-2 font-semibold">
-        <ServiceName name={cause.service} />
+        <ServiceLink name={cause.service} wraps className="font-semibold hover:underline" />
         <span className={cause.kind === "errors" ? "text-error" : "text-warn"}>{cause.kind}</span>
         <span className="text-sm font-normal text-muted tabular-nums">
           {cause.ended

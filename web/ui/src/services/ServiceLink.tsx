@@ -2,18 +2,26 @@ import { Link } from "@tanstack/react-router";
 import { ServiceName } from "../components/Tags";
 import { useScope } from "../scope/ScopeProvider";
 
+interface ServiceLinkProps {
+  name: string;
+  logsOnly?: boolean;
+  /** Whether a long name takes further lines. */
+  wraps?: boolean;
+  className?: string;
+}
+
 /** A link to the page of a service, with the scope. */
-export function ServiceLink({ name, logsOnly = false }: { name: string; logsOnly?: boolean }) {
+export function ServiceLink(props: ServiceLinkProps) {
+  const { name, logsOnly = false, wraps = false, className = "row-link" } = props;
   const { search } = useScope();
-  const { q: _q, ...rest } = search;
   return (
     <Link
       to="/services/$name"
       params={{ name }}
-      search={rest}
-      className="row-link min-w-0 truncate font-medium"
+      search={search}
+      className={`flex min-w-0 font-medium ${className}`}
     >
-      <ServiceName name={name} inferred={logsOnly} />
+      <ServiceName name={name} inferred={logsOnly} wraps={wraps} />
     </Link>
   );
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { hashName, SLOT_COUNT, serviceSlot, slotColor } from "./color";
+import { hashName, SLOT_COUNT, serviceSlot, slotColor, slotsAmong } from "./color";
 
 it("hashes as the terminal does", () => {
   // The test vectors of FNV-1a.
@@ -13,6 +13,16 @@ it("gives a name the same colour whatever was seen before", () => {
   expect(names.toReversed().map(serviceSlot).toReversed()).toEqual(first);
   expect(new Set(first).size).toBeGreaterThan(20);
   expect(Math.max(...first)).toBeLessThan(SLOT_COUNT);
+});
+
+it("gives the services of one journey different colours", () => {
+  expect(serviceSlot("inventory")).toBe(serviceSlot("shipping"));
+  const others = Array.from({ length: SLOT_COUNT - 2 }, (_, i) => `service-${i}`);
+  const names = ["shipping", "inventory", ...others];
+  const slots = names.map(slotsAmong(names));
+  expect(new Set(slots).size).toBe(SLOT_COUNT);
+  expect(names.map(slotsAmong(names.toReversed()))).toEqual(slots);
+  expect(slotsAmong(["gateway", "orders"])("orders")).toBe(serviceSlot("orders"));
 });
 
 it("has a colour for every slot", () => {

@@ -1,5 +1,6 @@
 // The colour of a service follows from its name alone: the same in every browser, on every page, in
-// every link. Twelve hues in three shades keep most neighbours apart.
+// every link. Twelve hues in three shades keep most neighbours apart. Where two services of one
+// journey have the same colour, one of them gets another in that journey.
 
 export const COLOR_COUNT = 12;
 const SHADES = 3;
@@ -23,6 +24,24 @@ export function serviceSlot(name: string): number {
     slots.set(name, slot);
   }
   return slot;
+}
+
+export type SlotOf = (name: string) => number;
+
+/** Slots for services that are seen together. They do not depend on the order of `names`. */
+export function slotsAmong(names: readonly string[]): SlotOf {
+  const taken = new Set(names.map(serviceSlot));
+  const takenHues = new Set([...taken].map((slot) => slot % COLOR_COUNT));
+  const isHueTaken = (slot: number) => Number(takenHues.has(slot % COLOR_COUNT));
+  const free = Array.from({ length: SLOT_COUNT }, (_, slot) => slot)
+    .filter((slot) => !taken.has(slot))
+    .sort((a, b) => isHueTaken(a) - isHueTaken(b));
+  const moved = new Map<string, number | undefined>();
+  for (const name of names.toSorted()) {
+    // The first name of a slot keeps it.
+    if (!taken.delete(serviceSlot(name))) moved.set(name, free.shift());
+  }
+  return (name) => moved.get(name) ?? serviceSlot(name);
 }
 
 /** The CSS colour of a slot: the hue itself, nearer to the text, nearer to the page. */

@@ -6,9 +6,19 @@ import type { ServiceSummary } from "../api";
 export const REQUESTS = "is:request";
 export const FAILED_REQUESTS = "is:failed";
 
+/** What is counted of a service: the conditions for all of it, and for the part that failed. */
+export interface Counted {
+  noun: "requests" | "records";
+  all: string;
+  failed: string;
+}
+
+export const OF_REQUESTS: Counted = { noun: "requests", all: REQUESTS, failed: FAILED_REQUESTS };
+export const OF_RECORDS: Counted = { noun: "records", all: "", failed: "has:error" };
+
 /** What the pages show of a service: its requests, or without any, its records. */
 export interface Numbers {
-  ofRequests: boolean;
+  counted: Counted;
   /** Per second. */
   rate: number;
   /** 0 to 1. */
@@ -18,13 +28,19 @@ export interface Numbers {
   p99: number | null;
 }
 
-export function numbersOf(service: ServiceSummary): Numbers {
+export function numbersOf(service: NonNullable<ServiceSummary["before"]>): Numbers {
   return {
-    ofRequests: service.requests > 0,
+    counted: service.requests > 0 ? OF_REQUESTS : OF_RECORDS,
     rate: service.requests > 0 ? service.request_rate : service.rate,
     errorShare: service.failed_share ?? service.error_ratio,
     p50: service.request_p50_ns,
     p95: service.request_p95_ns,
     p99: service.request_p99_ns,
   };
+}
+
+/** The numbers of the time before, if they count the same thing. */
+export function numbersBefore(service: ServiceSummary): Numbers | null {
+  const before = service.before ? numbersOf(service.before) : null;
+  return before?.counted === numbersOf(service).counted ? before : null;
 }

@@ -38,8 +38,8 @@ export function SignIn() {
           needle
         </h1>
         <p className="mt-3 text-muted">
-          This server answers to those who show a token. On its machine,{" "}
-          <code className="font-mono">needle token create --scope read</code> makes one.
+          Sign in with a token. To create one, run{" "}
+          <code className="font-mono">needle token create --scope read</code> on the server.
         </p>
         <label htmlFor="token" className="mt-4 block text-sm font-medium">
           Token

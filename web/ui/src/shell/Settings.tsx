@@ -1,5 +1,6 @@
 // The content of the settings menu: zone, theme, density; help, and the way out.
 
+import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { Icon } from "../design/Icon";
 import { Segments } from "../design/Segments";
@@ -32,7 +33,7 @@ export default function Settings({ close, onHelp }: { close: () => void; onHelp:
       <Setting name="Rows">
         <Segments label="Rows" options={DENSITIES} value={density} onChange={setDensity} />
       </Setting>
-      <div className="flex gap-2 border-t border-line pt-3">
+      <div className="flex flex-wrap gap-2 border-t border-line pt-3">
         <button
           type="button"
           className="button"
@@ -43,6 +44,9 @@ export default function Settings({ close, onHelp }: { close: () => void; onHelp:
         >
           <Icon name="help" /> Help and keys
         </button>
+        <Link to="/setup" search={{}} className="button" onClick={close}>
+          Send data
+        </Link>
         <SignOut />
       </div>
     </div>

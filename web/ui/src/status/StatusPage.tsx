@@ -2,6 +2,7 @@
 // left.
 
 import { useQuery } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
 import { metrics, status, type ApiError, type ServerStatus } from "../api";
 import { Failure, Notice } from "../design/Notice";
 import { Meter } from "../design/Meter";
@@ -89,6 +90,9 @@ function Listeners({ answer }: { answer: ServerStatus }) {
           ))}
         </tbody>
       </table>
+      <Link to="/setup" search={{}} className="link panel-more">
+        How to send data
+      </Link>
     </section>
   );
 }

@@ -1,6 +1,8 @@
-// The first page of an empty store: where needle listens, what to send, and each sign of life.
+// The set-up page: where needle listens, what to send, and what has arrived. An empty store opens
+// with it.
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { sendLog, status, type ServerStatus } from "../api";
 import { CopyButton } from "../design/Copy";
@@ -8,8 +10,9 @@ import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { visibleText } from "../text/visible";
+import { Checklist, CHECKLIST_KEY } from "./Checklist";
 import { snippets } from "./snippets";
-import { STORE_KEY } from "./useStoreIsEmpty";
+import { STORE_KEY, useStoreIsEmpty } from "./useStoreIsEmpty";
 
 const POLL_MS = 2_000;
 
@@ -19,6 +22,7 @@ export default function Welcome() {
     queryFn: ({ signal }) => status(signal),
     refetchInterval: POLL_MS,
   });
+  const isEmpty = useStoreIsEmpty();
   const port = (name: string) =>
     query.data?.listeners
       .find((one) => one.name === name)
@@ -27,7 +31,9 @@ export default function Welcome() {
   return (
     <div className="min-h-0 flex-1 overflow-y-auto">
       <div className="mx-auto max-w-3xl px-4 py-10 sm:px-6">
-        <h1 className="text-xl font-semibold tracking-tight">Send the first record</h1>
+        <h1 className="text-xl font-semibold tracking-tight">
+          {isEmpty ? "Send the first record" : "Send data"}
+        </h1>
         <p className="mt-1 max-w-xl text-muted">
           Traces, logs, or only log lines with a request ID: needle shows each request as one
           journey through all services.
@@ -35,7 +41,8 @@ export default function Welcome() {
         <Ports grpc={port("otlp-grpc")} http={port("otlp-http")} />
         <Snippets grpcPort={port("otlp-grpc") ?? "4317"} />
         <Refused status={query.data} />
-        <Waiting failed={query.isError} />
+        <Waiting isEmpty={isEmpty} failed={query.isError} />
+        <Checklist />
       </div>
     </div>
   );
@@ -102,7 +109,8 @@ function Refused({ status: answer }: { status: ServerStatus | undefined }) {
   );
 }
 
-function Waiting({ failed }: { failed: boolean }) {
+function Waiting({ isEmpty, failed }: { isEmpty: boolean; failed: boolean }) {
+  const navigate = useNavigate();
   const client = useQueryClient();
   const [problem, setProblem] = useState("");
   const send = async () => {
@@ -114,19 +122,24 @@ function Waiting({ failed }: { failed: boolean }) {
         message: "first light",
         request_id: "req-000001",
       });
-      await client.invalidateQueries({ queryKey: STORE_KEY });
+      // Other pages show this one only while the store is empty.
+      await navigate({ to: "/setup", search: {} });
+      for (const queryKey of [STORE_KEY, CHECKLIST_KEY])
+        void client.invalidateQueries({ queryKey });
     } catch (cause) {
       setProblem(cause instanceof Error ? cause.message : String(cause));
     }
   };
   return (
     <div className="mt-6 flex flex-wrap items-center gap-3">
-      <span className="inline-flex items-center gap-2 text-muted" role="status">
-        <span className={failed ? "text-error" : "spin text-accent"}>
-          <Icon name={failed ? "broken" : "refresh"} />
+      {(isEmpty || failed) && (
+        <span className="inline-flex items-center gap-2 text-muted" role="status">
+          <span className={failed ? "text-error" : "spin text-accent"}>
+            <Icon name={failed ? "broken" : "refresh"} />
+          </span>
+          {failed ? "Can't reach needle. Retrying." : "Waiting for the first record."}
         </span>
-        {failed ? "Can't reach needle. Retrying." : "Waiting for the first record."}
-      </span>
+      )}
       <button type="button" className="button" onClick={() => void send()}>
         Send a test record
       </button>

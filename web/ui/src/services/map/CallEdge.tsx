@@ -5,7 +5,7 @@ import { BaseEdge, getBezierPath, type Edge, type EdgeProps } from "@xyflow/reac
 export type CallEdgeType = Edge<{ labelAt: "caller" | "callee" }, "call">;
 
 /** From the box to the middle of the label. */
-const LABEL_PIXELS = 44;
+const LABEL_PIXELS = 40;
 
 export function CallEdge({ data, label, style, markerEnd, ...ends }: EdgeProps<CallEdgeType>) {
   const [path] = getBezierPath(ends);

@@ -1,0 +1,103 @@
+// Three charts of a service side by side: how much, how often wrong, how slow.
+
+import { useMemo } from "react";
+import { aggregate, histogram, type Scoped } from "../api";
+import { formatCount, formatNanos } from "../charts/axes";
+import { LinesChart } from "../charts/LinesChart";
+import { timeSeriesOf, wholeSteps, type TimeSeries } from "../charts/numbers";
+import { Failure } from "../design/Notice";
+import { allOf } from "../query/edit";
+import { useScope } from "../scope/ScopeProvider";
+import { useAnswer } from "../scope/useAnswer";
+import { OF_REQUESTS, type Counted } from "./requests";
+
+const BUCKETS = 70;
+
+const COUNT = { columns: ["all"], colors: ["svc-0"], format: formatCount };
+const FAILED = { columns: ["failed"], colors: ["error-bar"], format: formatCount };
+const LATENCY = {
+  columns: ["p50", "p95", "p99"],
+  colors: ["svc-1", "svc-6", "svc-4"],
+  format: formatNanos,
+};
+
+async function load(scoped: Scoped, { failed }: Counted, signal: AbortSignal) {
+  // The server fits the buckets to the records if the range is open.
+  const { interval_ns } = await histogram({ ...scoped, buckets: BUCKETS }, signal);
+  const percentiles = LATENCY.columns.map((name) => `${name}(duration) as ${name}`);
+  const numbers = ["count() as all", `count(where ${failed}) as failed`, ...percentiles];
+  const every = `every ${Math.max(1, Math.round(interval_ns / 1e9))}s fill`;
+  const q = `${scoped.q} | ${numbers.join(", ")} ${every}`;
+  const table = await aggregate({ ...scoped, q }, signal);
+  return timeSeriesOf(table, { time: 0, groups: [], numbers: numbers.map((_, i) => i + 1) });
+}
+
+export function ServiceCharts({ q, counted }: { q: string; counted: Counted }) {
+  const { data, error, refetch } = useAnswer("charts", allOf(q, counted.all), (scoped, signal) =>
+    load(scoped, counted, signal),
+  );
+  if (error && !data) return <Failure error={error} retry={() => void refetch()} />;
+  const [all, failed, latency] =
+    counted === OF_REQUESTS
+      ? ["Requests", "Failed requests", "Latency of requests"]
+      : ["Records", "Errors", "Duration of records"];
+  return (
+    <div className="grid grid-cols-1 gap-4 lg:grid-cols-3">
+      <Chart {...COUNT} title={all} course={data} empty={`No ${counted.noun}`} />
+      <Chart {...FAILED} title={failed} course={data} empty="No errors" />
+      <Chart {...LATENCY} title={latency} course={data} empty="No durations" />
+    </div>
+  );
+}
+
+interface ChartProps {
+  title: string;
+  course: TimeSeries | null | undefined;
+  /** The series of `course` that it shows. */
+  columns: string[];
+  colors: string[];
+  format: (value: number) => string;
+  empty: string;
+}
+
+function Chart({ title, course, columns, colors, format, empty }: ChartProps) {
+  const { times, zone, go } = useScope();
+  const range = useMemo<[number, number] | null>(
+    () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
+    [times],
+  );
+  const lines = useMemo(() => {
+    if (!course) return null;
+    const series = columns.flatMap((name) => course.series.filter((one) => one.name === name));
+    if (!series.some((one) => one.values.some(Boolean))) return null;
+    return range ? wholeSteps({ ...course, series }, range) : { ...course, series };
+  }, [course, columns, range]);
+  return (
+    <section className="panel min-w-0 p-3" aria-label={title} aria-busy={course === undefined}>
+      <h2 className="panel-title mb-1">{title}</h2>
+      <div className="h-[190px]">
+        {lines ? (
+          <LinesChart
+            label={title}
+            xs={lines.xs}
+            series={lines.series}
+            colors={colors}
+            format={format}
+            range={range}
+            zone={zone}
+            height={160}
+            onChoose={(chosen) => {
+              if (!chosen) return;
+              go({
+                from: new Date(chosen.from * 1000).toISOString(),
+                to: new Date(chosen.until * 1000).toISOString(),
+              });
+            }}
+          />
+        ) : (
+          course !== undefined && <p className="pt-14 text-center text-muted">{empty}</p>
+        )}
+      </div>
+    </section>
+  );
+}

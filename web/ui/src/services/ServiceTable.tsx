@@ -1,0 +1,128 @@
+// All services in a table, at first by their change for the worse.
+
+import { useSearch } from "@tanstack/react-router";
+import type { ServiceSummary } from "../api";
+import { DataTable, type Column, type Sorting } from "../design/DataTable";
+import { useScope } from "../scope/ScopeProvider";
+import { formatAgo } from "../time/duration";
+import { ErrorsCell, LatencyCell, RateCell } from "./cells";
+import { describeChange, describeNumbers, formatLatency, rateTitle } from "./format";
+import { numbersOf } from "./requests";
+import { ServiceLink } from "./ServiceLink";
+import { useTrends, type Trend } from "./trends";
+
+type ServiceColumn = Column<ServiceSummary>;
+
+export function ServiceTable({ services }: { services: ServiceSummary[] }) {
+  const { search, go } = useScope();
+  const { sort } = useSearch({ from: "/services" });
+  const trendOf = useTrends(services);
+  const sorting: Sorting = sort
+    ? { id: sort.replace("-", ""), desc: sort.startsWith("-") }
+    : { id: "change", desc: true };
+  return (
+    <DataTable
+      label="Services"
+      columns={[NAME, CHANGE, ...numberColumns(rateTitle(services), trendOf), LAST_RECORD]}
+      rows={services}
+      rowKey={(service) => service.name}
+      placeKey={`services ${JSON.stringify(search)}`}
+      sorting={sorting}
+      onSort={({ id, desc }) => go({ sort: `${desc ? "-" : ""}${id}` })}
+      narrow={(service) => (
+        <div className="space-y-0.5">
+          <ServiceLink name={service.name} logsOnly={service.spans === 0} wraps />
+          <p className="text-xs text-muted tabular-nums">{describeNumbers(service)}</p>
+          <p className="text-xs text-error tabular-nums">{describeChange(service)}</p>
+        </div>
+      )}
+      footer={
+        <span>
+          {services.length} {services.length === 1 ? "service" : "services"}. Errors and latency are
+          those of requests; a service without any shows its records. Change is against the time
+          before, of the same length. Percentiles of many requests are off by at most 0.4 %.
+        </span>
+      }
+    />
+  );
+}
+
+const NAME: ServiceColumn = {
+  id: "service",
+  title: "Service",
+  width: "minmax(140px, 2fr)",
+  sortBy: (service) => service.name,
+  cell: ({ name, spans }) => (
+    <span className="flex items-center gap-2">
+      <ServiceLink name={name} logsOnly={spans === 0} />
+      {spans === 0 && <span className="text-xs text-faint">no spans</span>}
+    </span>
+  ),
+};
+
+const CHANGE: ServiceColumn = {
+  id: "change",
+  title: "Change",
+  width: "minmax(0, 1fr)",
+  wideOnly: true,
+  sortBy: (service) => service.change ?? 0,
+  cell: (service) => (
+    <span className="text-muted" title={describeChange(service)}>
+      {describeChange(service)}
+    </span>
+  ),
+};
+
+const LAST_RECORD: ServiceColumn = {
+  id: "seen",
+  title: "Last record",
+  width: "88px",
+  numeric: true,
+  wideOnly: true,
+  sortBy: (service) => service.last_seen,
+  cell: (service) => formatAgo(Date.now() - Date.parse(service.last_seen)),
+};
+
+function percentileColumn(id: "p50" | "p99"): ServiceColumn {
+  return {
+    id,
+    title: id,
+    width: "64px",
+    numeric: true,
+    wideOnly: true,
+    sortBy: (service) => numbersOf(service)[id],
+    cell: (service) => formatLatency(numbersOf(service)[id]),
+  };
+}
+
+function numberColumns(
+  title: string,
+  trendOf: (service: ServiceSummary) => Trend | undefined,
+): ServiceColumn[] {
+  const withTrend = { width: "140px", numeric: true };
+  return [
+    {
+      ...withTrend,
+      id: "rate",
+      title,
+      sortBy: (service) => numbersOf(service).rate,
+      cell: (service) => <RateCell service={service} trend={trendOf(service)} title={title} />,
+    },
+    {
+      ...withTrend,
+      id: "errors",
+      title: "Errors",
+      sortBy: (service) => numbersOf(service).errorShare,
+      cell: (service) => <ErrorsCell service={service} trend={trendOf(service)} />,
+    },
+    percentileColumn("p50"),
+    {
+      ...withTrend,
+      id: "p95",
+      title: "p95",
+      sortBy: (service) => numbersOf(service).p95,
+      cell: (service) => <LatencyCell service={service} trend={trendOf(service)} />,
+    },
+    percentileColumn("p99"),
+  ];
+}

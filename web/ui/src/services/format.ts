@@ -1,0 +1,48 @@
+// The numbers of a service as text.
+
+import type { ServiceSummary } from "../api";
+import { formatDuration } from "../time/duration";
+import { numbersBefore, numbersOf, OF_RECORDS } from "./requests";
+
+export function formatRate(rate: number): string {
+  if (rate === 0) return "0";
+  if (rate >= 100) return Math.round(rate).toLocaleString("en");
+  return rate >= 1 ? rate.toFixed(1) : rate >= 0.01 ? rate.toFixed(2) : "< 0.01";
+}
+
+export function formatShare(share: number): string {
+  const percent = share * 100;
+  return percent === 0
+    ? "0 %"
+    : percent < 0.1
+      ? "< 0.1 %"
+      : `${Number(percent.toFixed(percent < 10 ? 1 : 0))} %`;
+}
+
+export function formatLatency(nanos: number | null): string {
+  return nanos === null ? "–" : formatDuration(nanos);
+}
+
+/** "0.5 requests/s · 2 % errors · p95 40 ms" */
+export function describeNumbers(service: ServiceSummary): string {
+  const { counted, rate, errorShare, p95 } = numbersOf(service);
+  const parts = [`${formatRate(rate)} ${counted.noun}/s`, `${formatShare(errorShare)} errors`];
+  return [...parts, ...(p95 === null ? [] : [`p95 ${formatDuration(p95)}`])].join(" · ");
+}
+
+/** What has changed for the worse; empty if nothing has. */
+export function describeChange(service: ServiceSummary): string {
+  const [now, before] = [numbersOf(service), numbersBefore(service)];
+  if (!before) return "";
+  const errors = `errors ${formatShare(before.errorShare)} → ${formatShare(now.errorShare)}`;
+  const latency = `p95 ${formatLatency(before.p95)} → ${formatLatency(now.p95)}`;
+  return [service.has_more_errors && errors, service.is_slower && latency]
+    .filter(Boolean)
+    .join(", ");
+}
+
+/** The heading of a column of rates. A row that counts something else says so. */
+export function rateTitle(services: readonly ServiceSummary[]): "Requests/s" | "Records/s" {
+  const hasNoRequests = (service: ServiceSummary) => numbersOf(service).counted === OF_RECORDS;
+  return services.length > 0 && services.every(hasNoRequests) ? "Records/s" : "Requests/s";
+}
