@@ -72,9 +72,8 @@ fn a_rule_is_made_from_a_query_and_fires() {
     run_in_browser("alerts", &[("NEEDLE_URL", &server.url())]);
 }
 
-#[test]
-#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
-fn the_incidents_of_the_demo_are_found_without_typing() {
+/// Starts `needle demo`, and returns it with its URL.
+fn start_demo() -> (Process, String) {
     let any_port = "127.0.0.1:0";
     let arguments = ["demo", "--http", any_port, "--otlp-http", any_port, "--otlp-grpc", any_port];
     let demo = Process::spawn(&mut needle(&arguments));
@@ -83,5 +82,49 @@ fn the_incidents_of_the_demo_are_found_without_typing() {
         demo.stdout().contains("Ctrl-C").then_some(())
     });
     let url = format!("http://{}", demo.address("http"));
+    (demo, url)
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn the_incidents_of_the_demo_are_found_without_typing() {
+    let (_demo, url) = start_demo();
     run_in_browser("stories", &[("NEEDLE_URL", &url)]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_the_demo() {
+    let (_demo, url) = start_demo();
+    run_in_browser("kinds", &[("NEEDLE_URL", &url), ("KIND", "demo")]);
+}
+
+/// Visits every page after a generator of `web/ui/e2e/kinds` has filled a server.
+fn check_every_page(kind: &str) {
+    let server = Server::start();
+    run_in_browser("kinds", &[("NEEDLE_URL", &server.url()), ("KIND", kind)]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_logs_without_ids() {
+    check_every_page("plain-logs");
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_logs_with_request_ids() {
+    check_every_page("logs-with-ids");
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_spans_without_kinds() {
+    check_every_page("bare-spans");
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_300_services() {
+    check_every_page("many-services");
 }

@@ -30,6 +30,9 @@ try {
     await page
       .getByRole("heading", { name: "Send the first record" })
       .waitFor({ state: "detached" });
+    const arrived = page.getByRole("list", { name: "What has arrived" }).getByRole("listitem");
+    await arrived.filter({ hasText: "Request IDs in logs" }).getByText("Received").waitFor();
+    await arrived.filter({ hasText: "Traces" }).getByText("None yet").waitFor();
     await page.getByRole("link", { name: "Explore" }).click();
     const row = page.getByRole("table", { name: "Journeys" }).getByRole("link").first();
     await row.click();

@@ -16,9 +16,7 @@ function hand() {
       clicks += 1;
       await locator.click();
     },
-    get clicks() {
-      return clicks;
-    },
+    assertAtMost: (most) => assert.ok(clicks >= 1 && clicks <= most, `${clicks} clicks`),
   };
 }
 
@@ -48,24 +46,25 @@ try {
   });
 
   await onPage("slow for a while: from the overview to two slow shards", async (page) => {
-    const { click, ...counted } = hand();
+    const user = hand();
     await page.goto(base);
     const card = incident(page, "inventory")
       .filter({ hasText: "slow" })
       .filter({ hasText: "db.shard" });
     await card.waitFor();
-    await click(card.getByRole("link", { name: "What differs?" }));
+    await user.click(card.getByRole("link", { name: "What differs?" }));
     await page
       .getByText(/db\.shard is (6 or 7|7 or 6) in \d+ %/)
       .first()
       .waitFor();
-    assert.ok(counted.clicks <= 4);
+    user.assertAtMost(4);
   });
 
   await onPage("errors after a release: the version and the flag are named", async (page) => {
+    const user = hand();
     await page.goto(base);
     const card = incident(page, "orders").filter({ hasText: "errors" });
-    await card.getByRole("link", { name: "What differs?" }).click();
+    await user.click(card.getByRole("link", { name: "What differs?" }));
     const origin = page
       .getByRole("main")
       .locator("section")
@@ -77,25 +76,28 @@ try {
     const text = await origin.innerText();
     assert.match(text, /2\.8\.0/);
     assert.match(text, /feature\.new_tax/);
+    user.assertAtMost(4);
   });
 
   await onPage("a service that only logs took the time, and is first", async (page) => {
+    const user = hand();
     await page.goto(base);
     const card = incident(page, "legacy-auth");
-    await card.getByRole("link", { name: "Slow requests" }).click();
-    await page.getByRole("table", { name: "Journeys" }).getByRole("link").first().click();
+    await user.click(card.getByRole("link", { name: "Slow requests" }));
+    await user.click(page.getByRole("table", { name: "Journeys" }).getByRole("link").first());
     const first = page
       .getByRole("region", { name: "Where the time went" })
       .getByRole("listitem")
       .first();
     await first.waitFor();
     assert.match(await first.innerText(), /legacy-auth\s*~[12]\.\d+ s/);
-    await first.getByRole("button").click();
-    await tree(page).getByRole("row").filter({ hasText: "legacy-auth" }).first().click();
+    await user.click(first.getByRole("button"));
+    await user.click(tree(page).getByRole("row").filter({ hasText: "legacy-auth" }).first());
     await page
       .getByRole("complementary", { name: "Details" })
       .getByText("waiting for the lock")
       .waitFor();
+    user.assertAtMost(4);
   });
 
   await onPage("live at fifty records a second: the row that was meant opens", async (page) => {

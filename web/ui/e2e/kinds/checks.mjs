@@ -1,0 +1,92 @@
+// What holds for every page.
+
+import assert from "node:assert/strict";
+import { assertFits, base, poll } from "../browser.mjs";
+
+const LOADING = "[aria-busy=true], [role=status][aria-label=Loading]";
+
+/** Opens pages, and waits until they have all their answers. */
+export function visitor(page) {
+  const waiting = new Set();
+  let asked = 0;
+  page.on("request", (request) => {
+    // A tail never ends.
+    if (request.resourceType() === "eventsource" || request.url().includes("/v1/tail")) return;
+    waiting.add(request);
+    asked += 1;
+  });
+  page.on("requestfinished", (request) => waiting.delete(request));
+  page.on("requestfailed", (request) => waiting.delete(request));
+  const isDrawn = async (loading) => {
+    await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+    await new Promise((done) => requestIdleCallback(done));
+    return document.querySelector("main *") !== null && document.querySelector(loading) === null;
+  };
+  const settled = () =>
+    poll("all answers", async () => {
+      const before = asked;
+      return waiting.size === 0 && (await page.evaluate(isDrawn, LOADING)) && asked === before;
+    });
+  const open = async (path) => {
+    await page.goto(`${base}${path}`);
+    await settled();
+  };
+  return { open, settled };
+}
+
+/** The frame clips, so the parts that scroll up and down are measured too. */
+export async function assertNoOverflow(page) {
+  const { width } = page.viewportSize();
+  await assertFits(page, `${width} px`);
+  const wider = await page.evaluate(() =>
+    [...document.querySelectorAll("body, main, main .overflow-y-auto, .data-table, .panel")]
+      .filter((element) => element.scrollWidth > element.clientWidth + 1)
+      .map((element) => `${element.cloneNode().outerHTML} has ${element.scrollWidth} px`),
+  );
+  assert.deepEqual(wider, [], `content is wider than its place at ${width} px`);
+}
+
+/** About six letters. */
+const NAME_PIXELS_MIN = 40;
+const FONT_PIXELS_MIN = 11;
+
+export async function assertNamesVisible(page, { required }) {
+  const names = await page.locator("main .service-name bdi").evaluateAll((all) =>
+    all
+      .filter((name) => name.checkVisibility())
+      .map((name) => {
+        const { width, height } = name.getBoundingClientRect();
+        const font = parseFloat(getComputedStyle(name).fontSize);
+        // The map is zoomed.
+        const zoom = name.closest(".react-flow") ? height / name.offsetHeight : 1;
+        const isCut = name.scrollWidth > name.clientWidth;
+        return { text: name.textContent, width, isCut, font: font * zoom };
+      }),
+  );
+  const unreadable = names.filter(
+    ({ width, isCut, font }) => (isCut && width < NAME_PIXELS_MIN) || font < FONT_PIXELS_MIN - 0.2,
+  );
+  const at = `at ${page.viewportSize().width} px`;
+  assert.deepEqual(unreadable.slice(0, 3), [], `names can't be read ${at}`);
+  assert.ok(!required || names.length > 0, `no service is named ${at}`);
+}
+
+const WAYS_MAX = 3;
+
+/** A page shows its content, or says that it is empty. Its first offer then leads to content. */
+export async function assertLeadsOn(page, visit, shows) {
+  const main = page.getByRole("main");
+  const empty = main.locator("[data-empty]");
+  await (shows ? main.locator(shows).or(empty) : empty).first().waitFor({ timeout: 20_000 });
+  const seen = [];
+  while ((await empty.count()) > 0) {
+    seen.push(page.url());
+    assert.ok(seen.length <= WAYS_MAX, `empty pages lead to empty pages: ${seen.join(" ")}`);
+    const ways = empty.locator("a, button");
+    assert.ok((await ways.count()) > 0, `no way on: ${await empty.first().innerText()}`);
+    await ways.first().click();
+    await page.waitForURL((url) => !seen.includes(url.href), { timeout: 20_000 });
+    await visit.settled();
+  }
+  assert.deepEqual(await main.getByRole("alert").allInnerTexts(), [], "the page shows a failure");
+}
