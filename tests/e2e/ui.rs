@@ -72,6 +72,13 @@ fn a_rule_is_made_from_a_query_and_fires() {
     run_in_browser("alerts", &[("NEEDLE_URL", &server.url())]);
 }
 
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn pages_refresh_and_show_errors_releases_and_boards() {
+    let server = Server::start();
+    run_in_browser("daily", &[("NEEDLE_URL", &server.url())]);
+}
+
 /// Starts `needle demo`, and returns it with its URL.
 fn start_demo() -> (Process, String) {
     let any_port = "127.0.0.1:0";

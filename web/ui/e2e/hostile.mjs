@@ -196,6 +196,27 @@ try {
   await assertInert("services");
   console.log("ok  services");
 
+  await page.goto(`${base}/errors?from=all`);
+  await page.getByRole("table", { name: "Error groups" }).locator(".table-item").first().waitFor();
+  assert.ok((await openAllRows()) > 0, "error groups were opened");
+  await assertInert("errors");
+  console.log("ok  errors");
+
+  const name = "<img src=x onerror=hostile=1>";
+  const panels = ["probe:*", "probe:* | count() by service | limit 20"].flatMap((query) =>
+    ["chart", "table", "number"].map((show) => ({ title: `${name} ${show}`, query, show })),
+  );
+  const board = `boards/${encodeURIComponent(name)}`;
+  const saved = await context.request.put(`${base}/api/v1/${board}`, { data: { panels } });
+  assert.ok(saved.ok(), await saved.text());
+  for (const path of ["boards", board]) {
+    await page.goto(`${base}/${path}?from=all`);
+    await page.getByText(name).first().waitFor();
+    await page.getByRole("status", { name: "Loading" }).first().waitFor({ state: "detached" });
+    await assertInert(path);
+  }
+  console.log("ok  boards");
+
   for (const id of [whole, ...journeys]) {
     await page.goto(`${base}/journey/${encodeURIComponent(id)}`);
     await treeRows.first().waitFor();

@@ -102,6 +102,30 @@ const serviceRoute = createRoute({
   beforeLoad: withRange,
 });
 
+const errorsRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/errors",
+  component: lazyPage(() => import("./errors/ErrorsPage"), "ErrorsPage"),
+  validateSearch: validated("sort", "order", "limit"),
+  beforeLoad: withRange,
+});
+
+const boardsRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/boards",
+  component: lazyPage(() => import("./boards/BoardsPage"), "BoardsPage"),
+  validateSearch: validated(),
+  beforeLoad: withRange,
+});
+
+const boardRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/boards/$name",
+  component: lazyPage(() => import("./boards/BoardPage"), "BoardPage"),
+  validateSearch: validated(),
+  beforeLoad: withRange,
+});
+
 const journeyRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/journey/$id",
@@ -151,6 +175,9 @@ export const router = createRouter({
     exploreRoute,
     servicesRoute,
     serviceRoute,
+    errorsRoute,
+    boardsRoute,
+    boardRoute,
     journeyRoute,
     liveRoute,
     sqlRoute,

@@ -30,6 +30,8 @@ export async function pagesOf(service, times) {
     services: { path: scoped("/services"), shows: row, names: true },
     map: { path: scoped("/services", { view: "map" }), shows: ".map-call" },
     service: { path: scoped(`/services/${service}`), shows: "canvas", names: true },
+    errors: { path: scoped("/errors"), shows: row, names: true },
+    boards: { path: scoped("/boards"), shows: "h1" },
     ...(journey && {
       journey: { path: ofJourney("timeline"), shows: "[role=treegrid]", names: true },
       "journey-log": { path: ofJourney("log"), shows: row, names: true },

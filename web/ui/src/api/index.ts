@@ -1,6 +1,8 @@
 // The HTTP API as the browser sees it: its types, and one function for each route.
 
 export * from "./alerts";
+export * from "./boards";
+export * from "./errors";
 export * from "./http";
 export * from "./journeys";
 export * from "./query";

@@ -20,6 +20,8 @@ interface LinesChartProps {
   zone: Zone;
   height?: number;
   legend?: boolean;
+  /** The query whose releases are marked, if it is not that of the scope. */
+  releasesOf?: string;
   onChoose?: (chosen: Chosen | null) => void;
 }
 
@@ -74,6 +76,7 @@ export function LinesChart(props: LinesChartProps) {
         data={data}
         height={height}
         describe={describe}
+        releasesOf={props.releasesOf}
         onHover={setHovered}
         onChoose={onChoose}
       />

@@ -6,6 +6,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import "./charts.css";
 import { onThemeChange } from "../theme/theme";
+import { ReleaseMarks, type PlotArea } from "./ReleaseMarks";
 import { selectByTouch } from "./touch";
 
 /** The part of a chart that was chosen, in the units of its scales. */
@@ -35,6 +36,8 @@ interface PlotProps {
   describe: (index: number | null) => string;
   /** The chosen part, which is drawn again after a refresh. */
   chosen?: Chosen | null | undefined;
+  /** The query whose releases are marked, if it is not that of the scope. */
+  releasesOf?: string | undefined;
   onHover?: (index: number | null) => void;
   onChoose?: ((chosen: Chosen | null) => void) | undefined;
 }
@@ -42,13 +45,40 @@ interface PlotProps {
 const DRAG_PIXELS_MIN = 4;
 
 export function Plot(props: PlotProps) {
-  const { label, options, data, height, boxes = false, describe } = props;
+  const { label, data, height, describe } = props;
+  const { root, plot, at, area } = usePlot(props);
+  const count = data[0].length;
+  return (
+    <div className="relative">
+      <div
+        ref={root}
+        className="plot"
+        style={{ height }}
+        role="slider"
+        tabIndex={0}
+        aria-label={`${label}. Arrows move, Shift and arrows widen, Enter chooses.`}
+        aria-valuemin={0}
+        aria-valuemax={Math.max(0, count - 1)}
+        aria-valuenow={at ?? Math.max(0, count - 1)}
+        aria-valuetext={describe(at)}
+        onKeyDown={(event) =>
+          plot.current && onPlotKey(event, plot.current, () => props.onChoose?.(null))
+        }
+      />
+      {area && <ReleaseMarks area={area} q={props.releasesOf} />}
+    </div>
+  );
+}
+
+/** Keeps a uPlot in `root`. `at` is the index below the cursor. */
+function usePlot(props: PlotProps) {
+  const { options, data, height, boxes = false, chosen } = props;
   const root = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const latest = useRef(props);
   latest.current = props;
   const [at, setAt] = useState<number | null>(null);
-  const [area, setArea] = useState<ReturnType<typeof areaOf> | null>(null);
+  const [area, setArea] = useState<PlotArea | null>(null);
   const themeRuns = useThemeRuns();
 
   useEffect(() => {
@@ -98,31 +128,11 @@ export function Plot(props: PlotProps) {
   }, [options, height, boxes, themeRuns]);
 
   useEffect(() => plot.current?.setData(data), [data]);
-  const { chosen } = props;
   useEffect(() => {
     if (plot.current && area && chosen !== undefined) drawChosen(plot.current, chosen);
   }, [chosen, area]);
 
-  const count = data[0].length;
-  return (
-    <div className="relative">
-      <div
-        ref={root}
-        className="plot"
-        style={{ height }}
-        role="slider"
-        tabIndex={0}
-        aria-label={`${label}. Arrows move, Shift and arrows widen, Enter chooses.`}
-        aria-valuemin={0}
-        aria-valuemax={Math.max(0, count - 1)}
-        aria-valuenow={at ?? Math.max(0, count - 1)}
-        aria-valuetext={describe(at)}
-        onKeyDown={(event) =>
-          plot.current && onPlotKey(event, plot.current, () => props.onChoose?.(null))
-        }
-      />
-    </div>
-  );
+  return { root, plot, at, area };
 }
 
 function useThemeRuns(): number {
@@ -131,7 +141,7 @@ function useThemeRuns(): number {
   return runs;
 }
 
-function areaOf({ bbox, scales, data: [xs] }: uPlot) {
+function areaOf({ bbox, scales, data: [xs] }: uPlot): PlotArea {
   return {
     left: bbox.left / uPlot.pxRatio,
     width: bbox.width / uPlot.pxRatio,

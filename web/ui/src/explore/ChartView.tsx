@@ -157,7 +157,7 @@ function Numbers({ answer, roles, placeKey }: NumbersProps) {
 }
 
 /** Durations have a chart of their own, because they share no axis with other numbers. */
-function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: boolean }) {
+export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: boolean }) {
   const { answer, roles, ofDurations } = props;
   const { times, zone } = useScope();
   const lines = useMemo(() => {

@@ -2,6 +2,7 @@
 
 import type { ReactNode } from "react";
 import { CreateAlert } from "../alerts/CreateAlert";
+import { AddToBoard } from "../boards/AddToBoard";
 import { Icon } from "../design/Icon";
 import { Tabs } from "../design/Tabs";
 import { useNarrow } from "../design/useMedia";
@@ -52,6 +53,7 @@ export function ExploreBar({ tab, showsFilters, onFilters, children }: ExploreBa
       <Tabs label="View" tabs={tabs} value={tab} onChange={(view) => go({ view })} />
       <div className="ml-auto flex items-center gap-1 py-1 max-sm:order-2 sm:gap-2">
         {children}
+        <AddToBoard view={tab} />
         <CreateAlert q={q} />
       </div>
     </div>

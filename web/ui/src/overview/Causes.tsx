@@ -4,6 +4,7 @@ import { Link } from "@tanstack/react-router";
 import { CreateAlert } from "../alerts/CreateAlert";
 import { why, type WhyAnswer } from "../api";
 import { Failure, Notice } from "../design/Notice";
+import { ErrorsLink } from "../errors/ErrorsLink";
 import { narrowable, recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
@@ -25,6 +26,7 @@ export function Causes() {
           </h1>
           <QueryNote />
         </div>
+        <ErrorsLink q={recordsPart(query)} />
         <CreateAlert q={recordsPart(query)} why />
       </header>
       {error && <Failure error={error} retry={() => void refetch()} />}

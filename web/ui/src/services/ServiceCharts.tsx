@@ -5,6 +5,7 @@ import { aggregate, histogram, type Scoped } from "../api";
 import { formatCount, formatNanos } from "../charts/axes";
 import { LinesChart } from "../charts/LinesChart";
 import { timeSeriesOf, wholeSteps, type TimeSeries } from "../charts/numbers";
+import { zoomTo } from "../charts/Plot";
 import { Failure } from "../design/Notice";
 import { allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
@@ -43,15 +44,16 @@ export function ServiceCharts({ q, counted }: { q: string; counted: Counted }) {
       : ["Records", "Errors", "Duration of records"];
   return (
     <div className="grid grid-cols-1 gap-4 lg:grid-cols-3">
-      <Chart {...COUNT} title={all} course={data} empty={`No ${counted.noun}`} />
-      <Chart {...FAILED} title={failed} course={data} empty="No errors" />
-      <Chart {...LATENCY} title={latency} course={data} empty="No durations" />
+      <Chart {...COUNT} title={all} q={q} course={data} empty={`No ${counted.noun}`} />
+      <Chart {...FAILED} title={failed} q={q} course={data} empty="No errors" />
+      <Chart {...LATENCY} title={latency} q={q} course={data} empty="No durations" />
     </div>
   );
 }
 
 interface ChartProps {
   title: string;
+  q: string;
   course: TimeSeries | null | undefined;
   /** The series of `course` that it shows. */
   columns: string[];
@@ -60,7 +62,7 @@ interface ChartProps {
   empty: string;
 }
 
-function Chart({ title, course, columns, colors, format, empty }: ChartProps) {
+function Chart({ title, q, course, columns, colors, format, empty }: ChartProps) {
   const { times, zone, go } = useScope();
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
@@ -86,13 +88,8 @@ function Chart({ title, course, columns, colors, format, empty }: ChartProps) {
             range={range}
             zone={zone}
             height={160}
-            onChoose={(chosen) => {
-              if (!chosen) return;
-              go({
-                from: new Date(chosen.from * 1000).toISOString(),
-                to: new Date(chosen.until * 1000).toISOString(),
-              });
-            }}
+            releasesOf={q}
+            onChoose={(chosen) => chosen && go(zoomTo(chosen))}
           />
         ) : (
           course !== undefined && <p className="pt-14 text-center text-muted">{empty}</p>

@@ -7,6 +7,7 @@ import { ServiceName } from "../components/Tags";
 import { Empty } from "../design/Empty";
 import { Icon } from "../design/Icon";
 import { LoadingRows } from "../design/Loading";
+import { ErrorsLink } from "../errors/ErrorsLink";
 import { allOf, condition, narrowable, recordsPart } from "../query/edit";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { ALL_TIME } from "../scope/scope";
@@ -144,6 +145,7 @@ function Actions({ service, q }: ServiceProps) {
       <Link to="/live" search={{ q: live }} className="button">
         <Icon name="play" /> Live
       </Link>
+      {service.errors > 0 && <ErrorsLink q={q} />}
       {service.errors + service.failed_requests > 0 && (
         <Link
           to="/explore"

@@ -11,6 +11,8 @@ export const PAGES = [
   { to: "/overview", name: "Overview" },
   { to: "/explore", name: "Explore" },
   { to: "/services", name: "Services" },
+  { to: "/errors", name: "Errors" },
+  { to: "/boards", name: "Boards" },
   { to: "/alerts", name: "Alerts" },
   { to: "/live", name: "Live" },
   { to: "/sql", name: "SQL" },

@@ -1,0 +1,75 @@
+// Makes a panel of the query on Explore.
+
+import { useNavigate } from "@tanstack/react-router";
+import { useState } from "react";
+import { boards, NEW_BOARD, saveBoard, type Panel } from "../api";
+import { Icon } from "../design/Icon";
+import { tableRequest } from "../explore/table";
+import { recordsPart } from "../query/edit";
+import { useScope, type Scope } from "../scope/ScopeProvider";
+import { visibleText } from "../text/visible";
+import { NameField } from "./FormDialog";
+import { PanelDialog } from "./PanelDialog";
+import { useBoards } from "./useBoards";
+
+export function AddToBoard({ view }: { view: string }) {
+  const scope = useScope();
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <button type="button" className="button" title="Add to board" onClick={() => setOpen(true)}>
+        <Icon name="board" />
+        <span className="max-lg:sr-only">Add to board</span>
+      </button>
+      {isOpen && <AddDialog panel={panelOf(scope, view)} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+/** The panel that comes closest to what a view of Explore shows. */
+function panelOf(scope: Scope, view: string): Panel {
+  const records = recordsPart(scope.query);
+  if (view === "patterns") return { title: "", query: `${records} | patterns`, show: "table" };
+  if (view === "chart") return { title: "", query: tableRequest(scope).q, show: "chart" };
+  return { title: "", query: records, show: view === "records" ? "table" : "chart" };
+}
+
+function AddDialog({ panel, onClose }: { panel: Panel; onClose: () => void }) {
+  const { q: _q, ...search } = useScope().search;
+  const navigate = useNavigate();
+  const names = useBoards().data?.map((board) => board.name) ?? [];
+  const [chosen, setChosen] = useState<string | null>(null);
+  const [typed, setTyped] = useState("");
+  const existing = chosen ?? names[0] ?? "";
+  const name = existing || typed.trim();
+  const save = async (added: Panel) => {
+    const stored = (await boards()).find((board) => board.name === name);
+    return saveBoard(name, [...(stored?.panels ?? []), added], stored?.version ?? NEW_BOARD);
+  };
+  return (
+    <PanelDialog
+      title="Add to board"
+      panel={panel}
+      save={save}
+      onSaved={() => void navigate({ to: "/boards/$name", params: { name }, search })}
+      onClose={onClose}
+    >
+      <label className="block text-sm font-medium">
+        Board
+        <select
+          className="field mt-1 w-full font-normal"
+          value={existing}
+          onChange={(event) => setChosen(event.target.value)}
+        >
+          {names.map((one) => (
+            <option key={one} value={one}>
+              {visibleText(one)}
+            </option>
+          ))}
+          <option value="">New board…</option>
+        </select>
+      </label>
+      {existing === "" && <NameField label="Name of the board" value={typed} onChange={setTyped} />}
+    </PanelDialog>
+  );
+}

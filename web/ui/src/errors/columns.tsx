@@ -1,0 +1,91 @@
+// The row of an error group, on a wide screen and on a phone.
+
+import type { ErrorGroup } from "../api";
+import { DataLine } from "../components/Data";
+import { ServiceName } from "../components/Tags";
+import type { Column } from "../design/DataTable";
+import { Spark } from "../design/Spark";
+import type { Zone } from "../time/instant";
+import { TimeCell, timeColumnWidth } from "../time/TimeCell";
+
+export function groupColumns(groups: readonly ErrorGroup[], zone: Zone): Column<ErrorGroup>[] {
+  const time = (id: string, title: string, of: (group: ErrorGroup) => string) => ({
+    id,
+    title,
+    width: timeColumnWidth(groups.map(of), zone),
+    numeric: true,
+    sortBy: of,
+    cell: (group: ErrorGroup) => <TimeCell time={of(group)} zone={zone} />,
+  });
+  return [
+    {
+      id: "error",
+      title: "Error",
+      width: "minmax(0, 1fr)",
+      cell: (group) => <Summary group={group} />,
+    },
+    {
+      id: "service",
+      title: "Service",
+      width: "minmax(80px, 16%)",
+      sortBy: (group) => group.service,
+      cell: (group) => <ServiceName name={group.service} className="max-w-full" />,
+    },
+    {
+      id: "count",
+      title: "Count",
+      width: "72px",
+      numeric: true,
+      sortBy: (group) => group.count,
+      cell: (group) => group.count.toLocaleString("en"),
+    },
+    {
+      id: "trend",
+      title: "Trend",
+      width: "96px",
+      cell: (group) => <Spark values={group.trend} tone="error" />,
+    },
+    {
+      id: "version",
+      title: "First version",
+      width: "96px",
+      wideOnly: true,
+      cell: (group) => <DataLine text={group.first_version ?? "–"} className="text-muted" />,
+    },
+    time("first", "First seen", (group) => group.first_seen),
+    time("last", "Last seen", (group) => group.last_seen),
+  ];
+}
+
+function Summary({ group }: { group: ErrorGroup }) {
+  return (
+    <div className="py-1.5">
+      <p className="flex items-center gap-2">
+        {group.is_new && <span className="badge">New</span>}
+        <span className="truncate">
+          {group.type && <DataLine text={group.type} className="mr-2 font-semibold" />}
+          <DataLine text={group.message || (group.type ? "" : "(no message)")} />
+        </span>
+      </p>
+      {group.location && (
+        <p className="truncate font-mono text-xs text-faint">
+          <DataLine text={group.location} />
+        </p>
+      )}
+    </div>
+  );
+}
+
+export function NarrowGroup({ group, zone }: { group: ErrorGroup; zone: Zone }) {
+  return (
+    <div className="text-sm">
+      <Summary group={group} />
+      <p className="flex items-center gap-3 text-xs text-muted tabular-nums">
+        <ServiceName name={group.service} className="flex-1" />
+        <span className="shrink-0">{group.count.toLocaleString("en")} ×</span>
+        <Spark values={group.trend} tone="error" className="h-4 w-14 shrink-0" />
+        <TimeCell time={group.last_seen} zone={zone} />
+      </p>
+    </div>
+  );
+}
