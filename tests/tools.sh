@@ -14,12 +14,12 @@ command -v less >/dev/null || need less
 if [ "$goal" = interop ]; then
     command -v javac >/dev/null || need default-jdk-headless
     [ -e /usr/share/java/logback-classic.jar ] || need liblogback-java
-    command -v nginx >/dev/null || [ -x /usr/sbin/nginx ] || need nginx
     command -v prometheus-alertmanager >/dev/null || need prometheus-alertmanager
 fi
 command -v npm >/dev/null || need npm
 command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql
 command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || need pgbouncer
+command -v nginx >/dev/null || [ -x /usr/sbin/nginx ] || need nginx
 command -v curl >/dev/null || need curl
 command -v chromium >/dev/null || command -v google-chrome >/dev/null || need chromium
 

@@ -135,3 +135,15 @@ fn every_page_works_on_spans_without_kinds() {
 fn every_page_works_on_300_services() {
     check_every_page("many-services");
 }
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn the_ui_works_behind_nginx_below_a_path() {
+    let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let external = format!("http://{}/tools/needle", free.local_addr().unwrap());
+    let server = Server::start_with(&["--external-url", &external]);
+    let token = crate::guard::token(&server, "admin", "default");
+    drop(free);
+    let variables = [("NEEDLE_URL", &*external), ("UPSTREAM", &server.url()), ("TOKEN", &token)];
+    run_in_browser("proxy", &variables);
+}

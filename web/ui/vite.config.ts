@@ -8,6 +8,11 @@ const proxy = Object.fromEntries(["/api", "/metrics"].map((path) => [path, { tar
 
 export default defineConfig({
   base: "/",
+  // Only the page has absolute addresses, so that the server can move the UI below a path.
+  experimental: {
+    renderBuiltUrl: (file: string, { hostType }: { hostType: string }) =>
+      hostType === "html" ? `/${file}` : { relative: true },
+  },
   plugins: [react(), tailwindcss()],
   server: { proxy },
   preview: { proxy },

@@ -13,14 +13,20 @@ const TRACE = "4bf92f3577b34da6a3ce929d0e0e4736";
 const REQUEST = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
 
 /** Valid values of the parameters that a route requires, by name. */
-const REQUIRED = { id: TRACE, name: "service", prefix: TRACE.slice(0, 8), q: "level:error" };
+const REQUIRED = {
+  id: TRACE,
+  name: "service",
+  prefix: TRACE.slice(0, 8),
+  q: "level:error",
+  pick: "failed",
+};
 
 const RULE = { name: "errors", query: "level:error | count() by service", labels: { a: "b" } };
 
 /** The calls of a route beside the plain one. Each has the status that it must get. */
 const CALLS = {
   "get /api/v1/search": [
-    { query: { limit: 1 } },
+    { query: { limit: 1, fields: "service,duration" } },
     { query: { q: "nowhere:1" } },
     { query: { q: "(" }, status: 400 },
   ],
@@ -35,7 +41,24 @@ const CALLS = {
   "get /api/v1/latency": [{ query: { q: "nothing" } }],
   "get /api/v1/patterns": [{ query: { since: "1" } }, { query: { q: "nothing" } }],
   "get /api/v1/compare": [{ query: { q: "name:SELECT" } }],
-  "get /api/v1/journeys": [{ query: { sort: "slowest" } }],
+  "get /api/v1/compare/plan": [{ query: { q: "", pick: "slowest" } }],
+  "get /api/v1/journeys": [{ query: { sort: "slowest", fields: "db.system" } }],
+  "get /api/v1/journey/{id}/diff": [
+    { query: { with: REQUEST } },
+    { query: { with: "no-such-id-1234" }, status: 404 },
+  ],
+  "get /api/v1/services": [
+    { query: { baseline: "previous", start: new Date(Date.now() - 30_000).toISOString() } },
+  ],
+  "get /api/v1/context": [{ query: { time: "1" }, status: 404 }],
+  "get /api/v1/ids/in-text": [
+    { query: { text: `see ${TRACE}` } },
+    { query: { text: TRACE.slice(0, 8) } },
+  ],
+  "put /api/v1/boards/{name}": [
+    { body: { panels: [{ title: "Errors", query: "has:error", show: "chart" }] } },
+    { body: { panels: [], version: 0 }, status: 409 },
+  ],
   "get /api/v1/journey/{id}": [
     { query: { corrected: true, limit: 2 } },
     { path: { id: "no-such-id-1234" }, status: 404 },
@@ -127,6 +150,9 @@ async function sendJourney() {
   ]) {
     assert.equal((await request({ method: "post", path }, { body })).status, 200);
   }
+  const [record] = (await (await request({ method: "get", path: "/api/v1/search" }, {})).json())
+    .records;
+  Object.assign(REQUIRED, { record_id: record.record_id, time: record.timestamp });
 }
 
 function request({ method, path, parameters = [] }, call) {

@@ -8,6 +8,7 @@ import {
   redirect,
   retainSearchParams,
 } from "@tanstack/react-router";
+import { BASE, moveBelowBase } from "./api/base";
 import { client } from "./api/client";
 import { JOURNEY_NAMES, type JourneyParams } from "./journey/params";
 import { describing } from "./query/described";
@@ -168,7 +169,10 @@ const setupRoute = createRoute({
   validateSearch: (search: Search) => pick(search, ["tz"]),
 });
 
+moveBelowBase();
+
 export const router = createRouter({
+  basepath: BASE || "/",
   routeTree: rootRoute.addChildren([
     indexRoute,
     overviewRoute,

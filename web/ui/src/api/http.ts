@@ -1,5 +1,6 @@
 // Requests to the HTTP API: addresses, exact integers, errors that name what is wrong.
 
+import { BASE } from "./base";
 import { noteAnswer } from "./partial";
 import type { AnswerOf, BodyOf, Method, ParametersOf, PathWith } from "./schema";
 
@@ -113,7 +114,7 @@ export function address<P extends PathWith<"get">>(
 
 /** Puts each parameter at its place in the path, or else into the query string. */
 function fill(template: string, parameters: object): string {
-  let path = template;
+  let path = BASE + template;
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) {
     if (template.includes(`{${name}}`)) path = path.replace(`{${name}}`, encodeURIComponent(value));

@@ -1,5 +1,6 @@
 // The server itself: sessions, status, saved searches, SQL.
 
+import { BASE } from "./base";
 import { errorOf, get, parseJson, send } from "./http";
 import type { Attributes, TableAnswer } from "./records";
 import type { Schemas } from "./schema";
@@ -32,7 +33,7 @@ export function status(signal?: AbortSignal): Promise<ServerStatus> {
 
 /** The metrics of the server by name, summed over their labels. */
 export async function metrics(signal?: AbortSignal): Promise<Map<string, number>> {
-  const response = await fetch("/metrics", { signal: signal ?? null });
+  const response = await fetch(`${BASE}/metrics`, { signal: signal ?? null });
   const text = await response.text();
   if (!response.ok) throw errorOf(response.status, text);
   const sums = new Map<string, number>();
@@ -68,7 +69,7 @@ export async function sqlFile(
 }
 
 async function sqlResponse(query: string, accept: string, signal?: AbortSignal): Promise<Response> {
-  const response = await fetch("/api/v1/sql", {
+  const response = await fetch(`${BASE}/api/v1/sql`, {
     method: "POST",
     headers: { "content-type": "application/json", accept },
     body: JSON.stringify({ query }),

@@ -1,5 +1,6 @@
 // Asks for the journey of the address while the page itself is still loading.
 
+import { BASE } from "../api/base";
 import { journey, type Journey } from "../api";
 
 export interface LoadParameters {
@@ -14,7 +15,7 @@ const FIRST_PAGE_NODES = 1_000;
 let ahead: { question: string; answer: Promise<Journey> } | undefined;
 
 export function askAhead(): void {
-  const id = /^\/journey\/([^/%]+)$/.exec(location.pathname)?.[1];
+  const id = /^\/journey\/([^/%]+)$/.exec(location.pathname.slice(BASE.length))?.[1];
   if (id === undefined) return;
   void import("./JourneyScreen");
   const search = new URLSearchParams(location.search);

@@ -1,5 +1,6 @@
 // The same answer as a link, a command and a request.
 
+import { absolute } from "../api/base";
 import { aggregateAddress, journeyAddress, searchAddress } from "../api";
 import type { CopyChoice } from "../design/Copy";
 import { tableRequest } from "../explore/table";
@@ -18,8 +19,7 @@ export function shareChoices(path: string, search: URLSearchParams, scope: Share
 
 /** A relative range means another time tomorrow: the first link keeps what is on the screen. */
 function links(path: string, search: URLSearchParams, { range, times }: Shared): CopyChoice[] {
-  const address = (query: URLSearchParams) =>
-    `${location.origin}${path}${query.size > 0 ? `?${query}` : ""}`;
+  const address = (query: URLSearchParams) => absolute(query.size > 0 ? `${path}?${query}` : path);
   if (!search.has("from") || range.to !== "" || times.start === undefined) {
     return [{ label: "Link", text: address(search) }];
   }

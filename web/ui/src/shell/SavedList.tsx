@@ -3,6 +3,7 @@
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRouter, useRouterState } from "@tanstack/react-router";
 import { useState } from "react";
+import { BASE } from "../api/base";
 import { deleteSearch, savedSearches, saveSearch } from "../api";
 import { Icon } from "../design/Icon";
 import { useScope } from "../scope/ScopeProvider";
@@ -26,7 +27,7 @@ export default function SavedList({ close }: { close: () => void }) {
             className="menu-item min-w-0 flex-col items-start gap-0"
             onClick={() => {
               close();
-              router.history.push(one.link);
+              router.history.push(BASE + one.link);
             }}
           >
             <bdi className="w-full truncate font-medium">{visibleText(one.name)}</bdi>

@@ -3,6 +3,7 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
+import { BASE } from "../api/base";
 import { metrics, status, type ApiError, type ServerStatus } from "../api";
 import { Failure, Notice } from "../design/Notice";
 import { Meter } from "../design/Meter";
@@ -187,7 +188,7 @@ function Received() {
       </dl>
       <p className="mt-2 text-sm text-muted">
         All metrics for Prometheus:{" "}
-        <a href="/metrics" className="link">
+        <a href={`${BASE}/metrics`} className="link">
           /metrics
         </a>
         .

@@ -4,6 +4,7 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
+import { absolute } from "../api/base";
 import { sendLog, status, type ServerStatus } from "../api";
 import { CopyButton } from "../design/Copy";
 import { Icon } from "../design/Icon";
@@ -68,7 +69,7 @@ function Ports({ grpc, http }: { grpc: string | undefined; http: string | undefi
 }
 
 function Snippets({ grpcPort }: { grpcPort: string }) {
-  const all = snippets(location.hostname, location.origin, grpcPort);
+  const all = snippets(location.hostname, absolute(""), grpcPort);
   const [chosen, setChosen] = useState(all[0]?.name ?? "");
   const snippet = all.find((one) => one.name === chosen) ?? all[0];
   if (!snippet) return null;
