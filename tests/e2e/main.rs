@@ -25,6 +25,7 @@ mod doctor;
 mod duckdb;
 mod edge_cases;
 mod encrypted;
+mod errors;
 mod export;
 mod follow;
 mod guard;

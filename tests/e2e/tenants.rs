@@ -123,6 +123,7 @@ fn no_response_of_any_route_contains_a_record_of_the_other_tenant() {
     for caller in &callers {
         saves_a_search(&server, caller);
         saves_a_rule(&server, caller);
+        saves_a_board(&server, caller);
     }
     for caller in &callers {
         calls_every_route(&server, caller);
@@ -163,6 +164,17 @@ fn saves_a_search(server: &Server, caller: &Caller) {
         .unwrap();
 }
 
+fn saves_a_board(server: &Server, caller: &Caller) {
+    ureq::put(format!("{}/api/v1/boards/mine", server.url()))
+        .header("authorization", format!("Bearer {}", caller.token))
+        .send_json(json!({"panels": [{"title": caller.mark, "query": "", "show": "number"}]}))
+        .unwrap();
+    assert_eq!(
+        caller.sees(server, "/api/v1/boards")["boards"][0]["panels"][0]["title"],
+        caller.mark
+    );
+}
+
 fn saves_a_rule(server: &Server, caller: &Caller) {
     ureq::put(format!("{}/api/v1/alerts/rules/mine", server.url()))
         .header("authorization", format!("Bearer {}", caller.token))
@@ -193,6 +205,10 @@ fn alerts_and_assists_with_its_own(server: &Server, caller: &Caller) {
 
 /// Calls each route that the router describes. A new route fails until it answers here.
 fn calls_every_route(server: &Server, caller: &Caller) {
+    let record =
+        caller.sees(server, "/api/v1/search?q=level%3Aerror&limit=1")["records"][0].clone();
+    let [id, time] = ["record_id", "timestamp"].map(|key| record[key].to_string().replace('"', ""));
+    let around = format!("?record_id={id}&time={time}&same=service");
     for (method, path) in crate::routes::described() {
         let parameters = match (method.as_str(), path.as_str()) {
             // The other steps of the test call these.
@@ -200,9 +216,14 @@ fn calls_every_route(server: &Server, caller: &Caller) {
             | ("POST", "/api/v1/logs" | "/api/v1/sql" | "/api/v1/admin/flush")
             | ("POST", "/api/v1/alerts/preview" | "/mcp")
             | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
+            | ("PUT", "/api/v1/boards/{name}")
             | ("DELETE", "/api/v1/records") => continue,
             (_, "/api/v1/aggregate") => "?q=*%7Ccount()%20by%20service",
             (_, "/api/v1/compare") => "?q=level%3Aerror",
+            (_, "/api/v1/compare/plan") => "?pick=failed",
+            (_, "/api/v1/context") => &around,
+            (_, "/api/v1/errors") => "?limit=1000",
+            (_, "/api/v1/journey/{id}/diff") => "?with=shared-4",
             (_, "/api/v1/ids") => "?prefix=belongs-to-",
             _ => "",
         };
