@@ -67,6 +67,14 @@ fn queries_with_steps_are_typed_shown_and_narrowed() {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn ids_columns_and_the_lines_around_a_record_are_found() {
+    let settings = repository().join("web/ui/e2e/explore.toml");
+    let server = Server::start_with(&["--config", settings.to_str().unwrap()]);
+    run_in_browser("explore", &[("NEEDLE_URL", &server.url())]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn a_rule_is_made_from_a_query_and_fires() {
     let server = Server::start();
     run_in_browser("alerts", &[("NEEDLE_URL", &server.url())]);

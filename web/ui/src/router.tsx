@@ -83,7 +83,7 @@ const exploreRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/explore",
   component: lazyPage(() => import("./explore/ExplorePage"), "ExplorePage"),
-  validateSearch: validated("view", "sort", "order", "cols", "wrap", "of", "pick"),
+  validateSearch: validated("view", "sort", "order", "cols", "rcols", "wrap", "of", "pick"),
   beforeLoad: withRange,
 });
 
@@ -132,6 +132,13 @@ const journeyRoute = createRoute({
   path: "/journey/$id",
   component: lazyPage(() => import("./journey/JourneyScreen"), "JourneyScreen"),
   validateSearch: (search: Search): JourneyParams => pick(search, JOURNEY_NAMES),
+});
+
+const recordRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/record/$id",
+  component: lazyPage(() => import("./records/RecordPage"), "RecordPage"),
+  validateSearch: (search: Search) => pick(search, ["tz", "at", "same"]),
 });
 
 const liveRoute = createRoute({
@@ -183,6 +190,7 @@ export const router = createRouter({
     boardsRoute,
     boardRoute,
     journeyRoute,
+    recordRoute,
     liveRoute,
     sqlRoute,
     alertsRoute,

@@ -29,7 +29,7 @@ export class ApiError extends Error {
 const LONG_INTEGER = /[:,[]\s*-?\d{16}/;
 
 /** The fields that hold what senders sent. Only their types allow a bigint. */
-const SENT_VALUES = new Set(["attributes", "body", "resource", "rows", "scope"]);
+const SENT_VALUES = new Set(["attributes", "body", "fields", "resource", "rows", "scope"]);
 
 /** Parses JSON. Integers that senders sent stay exact, as a bigint where a number cannot. */
 export function parseJson(text: string): unknown {

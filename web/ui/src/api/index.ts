@@ -10,3 +10,4 @@ export * from "./records";
 export type { Schemas, Value } from "./schema";
 export * from "./server";
 export * from "./services";
+export * from "./settings";

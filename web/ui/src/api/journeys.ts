@@ -12,45 +12,28 @@ export type Journey = Schemas["Journey"];
 export type Skeleton = Schemas["Skeleton"];
 export type JourneySummary = Schemas["JourneySummary"];
 export type JourneysAnswer = Schemas["JourneysAnswer"];
-export type TimeSpentAnswer = Schemas["TimeSpentAnswer"];
 export type JourneyDiff = AnswerOf<"get", "/api/v1/journey/{id}/diff">;
-export type IdsAnswer = Schemas["IdsAnswer"];
+export type IdsInText = Schemas["IdsInText"];
 
 export type JourneysSort = "newest" | "slowest";
 
 export interface JourneysParameters extends Scoped {
   sort?: JourneysSort;
+  /** Names whose values each journey gets in `fields`. */
+  fields?: readonly string[];
   limit: number;
   cursor?: string | undefined;
 }
 
 export function journeys(p: JourneysParameters, signal?: AbortSignal): Promise<JourneysAnswer> {
   const { q, start, end, sort, cursor } = p;
-  return get("/api/v1/journeys", { q, start, end, sort, cursor, limit: p.limit }, signal);
+  const fields = p.fields?.join(",");
+  return get("/api/v1/journeys", { q, start, end, fields, sort, cursor, limit: p.limit }, signal);
 }
 
-export function timeSpent(
-  p: Scoped & { limit?: number },
-  signal?: AbortSignal,
-): Promise<TimeSpentAnswer> {
-  return get(
-    "/api/v1/journeys/time",
-    { q: p.q, start: p.start, end: p.end, limit: p.limit },
-    signal,
-  );
-}
-
-/** The ids that a text asks for, and its parts. */
-export function idsInQuery(q: string): Promise<Schemas["QueryDescription"]> {
-  return get("/api/v1/query", { q });
-}
-
-/** Ids by their first 8 or more characters. */
-export function idsByPrefix(
-  p: Times & { prefix: string },
-  signal?: AbortSignal,
-): Promise<IdsAnswer> {
-  return get("/api/v1/ids", { prefix: p.prefix, start: p.start, end: p.end }, signal);
+/** The stored ids that a typed or pasted text means; none if it is a query. */
+export function idsInText(text: string, { start, end }: Times): Promise<IdsInText> {
+  return get("/api/v1/ids/in-text", { text, start, end });
 }
 
 export interface JourneyParameters {

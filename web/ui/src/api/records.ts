@@ -1,7 +1,7 @@
 // Log records and spans: what they have, how many there are, what they have in common.
 
 import { address, get, type Scoped, type Times } from "./http";
-import type { Schemas } from "./schema";
+import type { ParametersOf, Schemas } from "./schema";
 
 export type Attributes = Schemas["Attributes"];
 export type SpanEvent = Schemas["Event"];
@@ -20,16 +20,31 @@ export type PatternsAnswer = Schemas["PatternsAnswer"];
 export type ValueDifference = Schemas["ValueDifference"];
 export type FieldDifference = Schemas["FieldDifference"];
 export type CompareAnswer = Schemas["CompareAnswer"];
+export type ComparePlan = Schemas["ComparePlan"];
+export type ContextAnswer = Schemas["ContextAnswer"];
 
 export interface SearchParameters extends Scoped {
   cursor?: string | undefined;
   limit: number;
   order?: "asc" | "desc";
+  /** Names whose values each record gets in `fields`. */
+  fields?: readonly string[];
 }
 
 export function search(p: SearchParameters, signal?: AbortSignal): Promise<SearchAnswer> {
   const { q, start, end, cursor, order = "desc" } = p;
-  return get("/api/v1/search", { q, start, end, limit: p.limit, cursor, order }, signal);
+  const named = p.fields?.join(",");
+  return get(
+    "/api/v1/search",
+    { q, start, end, limit: p.limit, cursor, order, fields: named },
+    signal,
+  );
+}
+
+export type ContextParameters = ParametersOf<"get", "/api/v1/context">;
+
+export function context(p: ContextParameters, signal?: AbortSignal): Promise<ContextAnswer> {
+  return get("/api/v1/context", p, signal);
 }
 
 /** The address of a search, for a curl line. */
@@ -112,6 +127,14 @@ export interface CompareParameters extends Scoped {
 export function compare(p: CompareParameters, signal?: AbortSignal): Promise<CompareAnswer> {
   const { q, baseline, start, end, limit } = p;
   return get("/api/v1/compare", { q, baseline, start, end, limit }, signal);
+}
+
+export function comparePlan(
+  p: Scoped & { of: string; pick: string },
+  signal?: AbortSignal,
+): Promise<ComparePlan> {
+  const { q, of, pick, start, end } = p;
+  return get("/api/v1/compare/plan", { q, of, pick, start, end }, signal);
 }
 
 const TAIL_BACKFILL_RECORDS = 50;

@@ -1,6 +1,6 @@
 // Which values are more frequent among the selected records than among the others.
 
-import { useQuery } from "@tanstack/react-query";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import {
   compare,
@@ -11,37 +11,39 @@ import {
 } from "../api";
 import { Meter } from "../design/Meter";
 import { Failure } from "../design/Notice";
-import { canFilter, condition } from "../query/edit";
+import { describing, undescribed } from "../query/described";
+import { addCondition, canFilter, condition } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
-import { baselineQuery, selectedQuery, surplusOf, tellingValues, type Choice } from "./comparison";
+import type { Sides } from "./plan";
+
+const VALUES_MAX = 4;
 
 interface FieldDifferencesProps {
-  choice: Choice;
-  /** Puts a condition into the query. */
-  onFilter?: ((condition: string) => void) | undefined;
+  sides: Sides;
   /** Fields shown at first. */
   fields?: number;
 }
 
-const VALUES_MAX = 4;
-
-export function useDifferences(choice: Choice | null) {
-  const { times, asOf } = useScope();
-  return useQuery<CompareAnswer, ApiError>({
-    queryKey: ["compare", choice, times, asOf],
-    queryFn: ({ signal }) => {
-      const { q, of, pick } = choice ?? { q: "", of: "", pick: "" };
-      const baseline = baselineQuery({ q, of, pick });
-      return compare({ q: selectedQuery({ q, of, pick }), baseline, ...times }, signal);
-    },
-    enabled: choice !== null,
-    retry: false,
-  });
+/** Shows the selected records that also fulfil a condition. */
+function useNarrowing({ selected }: Sides): (condition: string) => void {
+  const { go } = useScope();
+  const client = useQueryClient();
+  return async (added) => {
+    const query = await client.fetchQuery(describing(selected)).catch(() => undescribed(selected));
+    go({ q: addCondition(query, added), view: "", of: "", pick: "" });
+  };
 }
 
-export function FieldDifferences({ choice, onFilter, fields = 6 }: FieldDifferencesProps) {
-  const query = useDifferences(choice);
+export function FieldDifferences({ sides, fields = 6 }: FieldDifferencesProps) {
+  const { times, asOf } = useScope();
+  const query = useQuery<CompareAnswer, ApiError>({
+    queryKey: ["compare", sides.selected, sides.baseline, times, asOf],
+    queryFn: ({ signal }) =>
+      compare({ q: sides.selected, baseline: sides.baseline, ...times }, signal),
+    retry: false,
+  });
+  const onFilter = useNarrowing(sides);
   const [limit, setLimit] = useState(fields);
   if (query.error) return <Failure error={query.error} retry={() => void query.refetch()} />;
   if (!query.data)
@@ -55,8 +57,9 @@ export function FieldDifferences({ choice, onFilter, fields = 6 }: FieldDifferen
   if (selected === 0 || baseline === 0) {
     return (
       <p className="text-sm text-muted">
-        There is nothing to compare with: {selected.toLocaleString("en")} selected,{" "}
-        {baseline.toLocaleString("en")} others.
+        {selected === 0
+          ? "No match is among the selected ones. Try another choice, or a longer time range."
+          : `All ${selected.toLocaleString("en")} matches are selected, so none is left to compare with. Remove a condition from the query.`}
       </p>
     );
   }
@@ -83,12 +86,19 @@ export function FieldDifferences({ choice, onFilter, fields = 6 }: FieldDifferen
         </button>
       )}
       {unique.length > 0 && (
-        <p className="text-xs text-faint">
+        <p className="data text-xs text-faint">
           Left out as nearly unique: {unique.slice(0, 6).join(", ")}
         </p>
       )}
     </div>
   );
+}
+
+/** The server scores each value. Below this, the two bars look alike. */
+const SCORE_MIN = 0.02;
+
+function tellingValues(field: FieldDifference): ValueDifference[] {
+  return field.values.filter((value) => value.score > SCORE_MIN && value.value !== null);
 }
 
 const percent = (part: number, of: number) => `${Math.round((part / Math.max(1, of)) * 100)} %`;
@@ -102,7 +112,7 @@ function Sentence({ field }: { field: FieldDifference }) {
     values.reduce((all, value) => all + of(value), 0);
   const names = values.map((value) => visibleText(value.value ?? ""));
   return (
-    <p className="text-base">
+    <p className="data text-base">
       <b className="font-semibold">{visibleText(field.field)}</b> is{" "}
       <b className="font-semibold">
         {names.length > 1 ? `${names.slice(0, -1).join(", ")} or ${names.at(-1)}` : names[0]}
@@ -127,9 +137,9 @@ function Difference({
   onFilter,
 }: {
   field: FieldDifference;
-  onFilter?: ((condition: string) => void) | undefined;
+  onFilter: (condition: string) => void;
 }) {
-  const values = field.values.toSorted((a, b) => surplusOf(b) - surplusOf(a));
+  const values = field.values.toSorted((a, b) => b.score - a.score);
   return (
     <li className="difference">
       <h4 className="truncate pt-1 font-mono text-xs text-muted" title={visibleText(field.field)}>
@@ -143,7 +153,7 @@ function Difference({
             </bdi>
             <Share part={value.selected} of={value.selected_total} tone="accent" label="selected" />
             <Share part={value.baseline} of={value.baseline_total} tone="quiet" label="others" />
-            {onFilter && value.value !== null && canFilter(field.field) && (
+            {value.value !== null && canFilter(field.field) && (
               <span className="difference-actions">
                 <button
                   type="button"

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { wordsOf } from "./words";
 
-const said = (of: string, pick: string) => wordsOf({ q: "", of, pick }, "UTC");
+const said = (of: string, pick: string) => wordsOf({ of, pick }, "UTC");
 
 test("what the pages choose is said in words", () => {
   const time = "timestamp:(>=2026-12-18T14:12:00.000Z <2026-12-18T14:24:30.000Z)";

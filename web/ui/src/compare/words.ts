@@ -4,7 +4,7 @@ import { REQUESTS } from "../services/requests";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { clockAt, parseInstant, type Zone } from "../time/instant";
-import type { Choice } from "./comparison";
+import type { Choice } from "./plan";
 
 const REQUESTS_TO = /^service:"?([^"\s]+)"? is:request$/;
 
@@ -40,6 +40,7 @@ export function wordsOf({ of, pick }: Choice, zone: Zone): string | null {
 function conditionInWords(field: string, tests: readonly string[], zone: Zone): string | null {
   const [from, until] = [tests[0]?.replace(/^>=/, "") ?? "", tests[1]?.replace(/^</, "") ?? ""];
   if (field === "status" && from === "error") return "that failed";
+  if (field === "has" && from === "error") return "with an error";
   if (field === "is" && from === "failed") return "that failed";
   if (field === "duration") {
     const [low, high] = [nanosOf(from), nanosOf(until)];
@@ -55,10 +56,10 @@ function conditionInWords(field: string, tests: readonly string[], zone: Zone): 
   return null;
 }
 
-/** The pages write durations in microseconds. */
+/** The pages and the server write durations in microseconds or nanoseconds. */
 function nanosOf(text: string): number | null {
-  const micros = /^(\d+)us$/.exec(text)?.[1];
-  return micros === undefined ? null : Number(micros) * 1000;
+  const [, digits, unit] = /^(\d+)(us|ns)$/.exec(text) ?? [];
+  return digits === undefined ? null : Number(digits) * (unit === "us" ? 1000 : 1);
 }
 
 function clockOf(text: string, zone: Zone): string | null {

@@ -1,17 +1,16 @@
-// Every field of a record, with what can be done with it: filter for, exclude, copy.
+// Every field of a record, in sections.
 
 import type { ReactNode } from "react";
 import type { Attributes, LogOrSpan, SpanEvent, Value } from "../api";
-import { canFilter, condition } from "../query/edit";
 import { visibleText } from "../text/visible";
 import { jsonText, sortedEntries, valueText } from "../text/value";
 import { CopyButton } from "../design/Copy";
 import { DataBlock } from "./Data";
-import { Icon } from "../design/Icon";
+import { Field, type Filter } from "./Field";
 import { JourneyLink } from "./JourneyLink";
 import { Notice } from "../design/Notice";
 
-export type Filter = (added: string) => void;
+export type { Filter };
 
 interface RecordFieldsProps {
   record: LogOrSpan;
@@ -27,12 +26,18 @@ export function RecordFields({ record, onFilter }: RecordFieldsProps) {
         </div>
         <div className="space-y-4">
           <AttributeSection
+            record={record}
             title="Resource"
-            attributes={record.resource}
+            attributes={{ "service.name": record.service, ...record.resource }}
             prefix="resource."
             onFilter={onFilter}
           />
-          <AttributeSection title="Scope" attributes={record.scope} onFilter={onFilter} />
+          <AttributeSection
+            record={record}
+            title="Scope"
+            attributes={record.scope}
+            onFilter={onFilter}
+          />
           <More record={record} onFilter={onFilter} />
         </div>
       </div>
@@ -48,13 +53,26 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
       {ids.length > 0 && (
         <Section title="IDs">
           {ids.map(([name, field, id]) => (
-            <Field key={name + id} name={name} value={id} query={field} onFilter={onFilter}>
+            <Field
+              record={record}
+              key={name + id}
+              name={name}
+              value={id}
+              query={field}
+              keys={name.startsWith("parent") ? [] : [`${field}_id`]}
+              onFilter={onFilter}
+            >
               <JourneyLink id={id}>{visibleText(id)}</JourneyLink>
             </Field>
           ))}
         </Section>
       )}
-      <AttributeSection title="Attributes" attributes={record.attributes} onFilter={onFilter} />
+      <AttributeSection
+        record={record}
+        title="Attributes"
+        attributes={record.attributes}
+        onFilter={onFilter}
+      />
       <Dropped record={record} />
       {(record.events?.length ?? 0) > 0 && (
         <Section title="Events">
@@ -67,6 +85,7 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
         <Section title="Links">
           {record.links?.map((link) => (
             <Field
+              record={record}
               key={`${link.trace_id}${link.span_id}`}
               name="linked trace"
               value={link.trace_id ?? ""}
@@ -111,7 +130,7 @@ function More({ record, onFilter }: RecordFieldsProps) {
   return (
     <Section title="More">
       {present.map(([name, value]) => (
-        <Field key={name} name={name} value={value} onFilter={onFilter} />
+        <Field record={record} key={name} name={name} value={value} onFilter={onFilter} />
       ))}
     </Section>
   );
@@ -138,23 +157,30 @@ export function Section({ title, children }: { title: string; children: ReactNod
   );
 }
 
-interface AttributeSectionProps {
+interface AttributeSectionProps extends RecordFieldsProps {
   title: string;
   attributes: Attributes | undefined;
   prefix?: string;
-  onFilter: Filter;
 }
 
-function AttributeSection({ title, attributes, prefix = "", onFilter }: AttributeSectionProps) {
+function AttributeSection({
+  record,
+  title,
+  attributes,
+  prefix = "",
+  onFilter,
+}: AttributeSectionProps) {
   const entries = sortedEntries(attributes);
   if (entries.length === 0) return null;
   return (
     <Section title={title}>
       {entries.map(([key, value]) => (
         <Field
+          record={record}
           key={key}
           name={key}
           value={valueText(value)}
+          keys={key === "service.name" ? [key, "service"] : [key]}
           {...(isPlain(value) && title !== "Scope"
             ? { query: key === "service.name" ? "service" : prefix + key }
             : {})}
@@ -167,68 +193,6 @@ function AttributeSection({ title, attributes, prefix = "", onFilter }: Attribut
 
 function isPlain(value: Value): boolean {
   return typeof value !== "object";
-}
-
-interface FieldProps {
-  name: string;
-  value: string;
-  /** The name of the field in the query language; without it there is no filter. */
-  query?: string;
-  onFilter: Filter;
-  children?: ReactNode;
-}
-
-export function Field({ name, value, query, onFilter, children }: FieldProps) {
-  const filterable = query !== undefined && canFilter(query) && value.length < 500;
-  return (
-    <div className="group/field relative grid min-h-7 grid-cols-[minmax(96px,min(38%,240px))_1fr] items-start gap-x-3 px-2.5 py-0.5 hover:bg-hover pointer-coarse:grid-cols-[1fr_auto]">
-      <dt className="data py-0.5 font-mono text-sm text-muted pointer-coarse:col-span-2 pointer-coarse:pb-0 pointer-coarse:text-xs">
-        {visibleText(name)}
-      </dt>
-      <dd className="data min-w-0 py-0.5 font-mono text-sm">
-        {children ?? <DataBlock text={value} />}
-      </dd>
-      <dd className="absolute top-0.5 right-1 flex rounded-md bg-hover opacity-0 group-focus-within/field:opacity-100 group-hover/field:opacity-100 pointer-coarse:static pointer-coarse:bg-transparent pointer-coarse:opacity-100">
-        {filterable && query !== undefined && (
-          <>
-            <FieldAction
-              icon="plus"
-              label={`Filter for ${name}`}
-              act={() => onFilter(condition(query, value))}
-            />
-            <FieldAction
-              icon="minus"
-              label={`Exclude ${name}`}
-              act={() => onFilter(condition(query, value, true))}
-            />
-          </>
-        )}
-        <CopyButton text={value} label={`Copy ${visibleText(name)}`} />
-      </dd>
-    </div>
-  );
-}
-
-function FieldAction({
-  icon,
-  label,
-  act,
-}: {
-  icon: "plus" | "minus";
-  label: string;
-  act: () => void;
-}) {
-  return (
-    <button
-      type="button"
-      className="icon-button size-6"
-      aria-label={visibleText(label)}
-      title={visibleText(label)}
-      onClick={act}
-    >
-      <Icon name={icon} size={13} />
-    </button>
-  );
 }
 
 function EventFields({ event }: { event: SpanEvent }) {

@@ -14,7 +14,7 @@ import { QueryFailure } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { AnswerTable } from "./AnswerTable";
-import { EarlierResults } from "./EarlierResults";
+import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "./Nothing";
 import { STEPS, tableRequest, tableSteps } from "./table";
 import { useFields } from "./useFields";

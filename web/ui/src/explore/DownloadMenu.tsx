@@ -14,24 +14,29 @@ interface DownloadMenuProps {
   sort: JourneysSort;
   order: "asc" | "desc";
   recordColumns: readonly string[];
+  requestColumns: readonly string[];
 }
 
-export function DownloadMenu({ view, sort, order, recordColumns }: DownloadMenuProps) {
+export function DownloadMenu({
+  view,
+  sort,
+  order,
+  recordColumns,
+  requestColumns,
+}: DownloadMenuProps) {
   const scope = useScope();
   const scoped = { q: recordsPart(scope.query), ...scope.times };
   const download = useMutation({ mutationFn: (save: () => Promise<Saved>) => save() });
-  const [records, requests] = [
-    { ...scoped, order },
-    { ...scoped, sort },
-  ];
+  const records = { ...scoped, order };
+  const requests = { ...scoped, sort, fields: requestColumns };
   const files: Record<string, () => Promise<Saved>> = {
     ...(view === "chart" && { "Table as CSV": () => saveTable(tableRequest(scope)) }),
     ...(view === "journeys" && {
       "Requests as CSV": () => saveRequests(requests, "csv"),
       "Requests as JSON lines": () => saveRequests(requests, "ndjson"),
     }),
-    "Records as CSV": () => saveRecords(records, recordColumns, "csv"),
-    "Records as JSON lines": () => saveRecords(records, [], "ndjson"),
+    "Records as CSV": () => saveRecords({ ...records, fields: recordColumns }, "csv"),
+    "Records as JSON lines": () => saveRecords(records, "ndjson"),
   };
   const isLacking = download.isError || download.data?.isWhole === false;
   const said = download.isPending ? "Reading…" : (download.error?.message ?? download.data?.words);

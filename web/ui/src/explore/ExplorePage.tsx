@@ -4,9 +4,10 @@ import { useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useState } from "react";
 import { CompareView } from "../compare/CompareView";
 import { DataLine } from "../components/Data";
+import { ListColumns } from "../components/Field";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
-import { addCondition, narrowable, recordsPart, withoutTable } from "../query/edit";
+import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { QueryProblem } from "../query/QueryProblem";
 import { viewFor } from "../query/useAsk";
 import { RecordsView } from "../records/RecordsView";
@@ -51,7 +52,8 @@ function useShown() {
   const wanted = chosen ?? viewFor(query);
   const sort = address.sort === "slowest" ? "slowest" : "newest";
   const recordColumns = useColumnChoice("records");
-  const journeys = useJourneys(sort, wanted === "journeys");
+  const requestColumns = useColumnChoice("requests");
+  const journeys = useJourneys(sort, requestColumns.names, wanted === "journeys");
   // Records without ids belong to no request. They are shown in place of an empty list.
   const view: View = wanted === "journeys" && hasNoJourneys(journeys) ? "records" : wanted;
   return {
@@ -59,6 +61,7 @@ function useShown() {
     tab: chosen ?? view,
     journeys,
     recordColumns,
+    requestColumns,
     sort,
     order: address.order === "asc" ? "asc" : "desc",
     wrap: address.wrap === "1",
@@ -102,18 +105,28 @@ function Results() {
       </ExploreBar>
       <div className="relative flex min-h-0 flex-1">
         <Facets open={filters} />
-        <Content {...shown} />
+        <ListColumns value={shown.recordColumns}>
+          <Content {...shown} />
+        </ListColumns>
       </div>
     </div>
   );
 }
 
-function Tools({ view, sort, order, wrap, recordColumns }: Shown) {
+function Tools({ view, sort, order, wrap, recordColumns, requestColumns }: Shown) {
   const { go } = useScope();
   return (
     <>
       {view === "journeys" && (
-        <Segments label="Sort" options={SORTS} value={sort} onChange={(one) => go({ sort: one })} />
+        <>
+          <Segments
+            label="Sort"
+            options={SORTS}
+            value={sort}
+            onChange={(one) => go({ sort: one })}
+          />
+          <ColumnsMenu choice={requestColumns} />
+        </>
       )}
       {view === "records" && (
         <>
@@ -128,7 +141,13 @@ function Tools({ view, sort, order, wrap, recordColumns }: Shown) {
           <ColumnsMenu choice={recordColumns} />
         </>
       )}
-      <DownloadMenu view={view} sort={sort} order={order} recordColumns={recordColumns.names} />
+      <DownloadMenu
+        view={view}
+        sort={sort}
+        order={order}
+        recordColumns={recordColumns.names}
+        requestColumns={requestColumns.names}
+      />
     </>
   );
 }
@@ -141,6 +160,7 @@ function Content(shown: Shown) {
       return (
         <JourneysView
           found={shown.journeys}
+          fields={shown.requestColumns.names}
           sort={shown.sort}
           onSort={(sort) => go({ sort })}
           placeKey={placeKey}
@@ -179,12 +199,6 @@ function Content(shown: Shown) {
         </Suspense>
       );
     case "compare":
-      return (
-        <CompareView
-          choice={{ q: narrowable(query), of: shown.of, pick: shown.pick }}
-          onChoice={(of, pick) => go({ of, pick })}
-          onFilter={(condition) => go({ q: condition, view: "journeys", of: "", pick: "" })}
-        />
-      );
+      return <CompareView choice={{ of: shown.of, pick: shown.pick }} />;
   }
 }

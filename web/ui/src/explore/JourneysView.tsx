@@ -10,27 +10,30 @@ import { LoadingRows } from "../design/Loading";
 import { Meter } from "../design/Meter";
 import { Failure } from "../design/Notice";
 import { Notes } from "../query/Notes";
+import { fieldColumn, FieldPairs } from "../records/fieldColumn";
 import { useScope } from "../scope/ScopeProvider";
 import { serviceColor } from "../services/color";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { EarlierResults } from "./EarlierResults";
+import { EarlierResults } from "../query/EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
 import type { FoundJourneys } from "./useJourneys";
 
 interface JourneysViewProps {
   found: FoundJourneys;
+  /** The fields that are columns. */
+  fields: readonly string[];
   sort: JourneysSort;
   onSort: (sort: JourneysSort) => void;
   placeKey: string;
 }
 
-export function JourneysView({ found: query, sort, onSort, placeKey }: JourneysViewProps) {
+export function JourneysView({ found: query, fields, sort, onSort, placeKey }: JourneysViewProps) {
   const pages = query.data?.pages;
   const rows = useMemo(() => pages?.flatMap((page) => page.journeys) ?? [], [pages]);
-  const columns = useColumns(rows);
+  const columns = useColumns(rows, fields);
   if (query.error && rows.length === 0)
     return (
       <div className="p-4">
@@ -53,7 +56,7 @@ export function JourneysView({ found: query, sort, onSort, placeKey }: JourneysV
         onSort={({ id }) => onSort(id === "duration" ? "slowest" : "newest")}
         sortedByServer
         detail={(row) => <JourneyPeek id={row.id} />}
-        narrow={(row) => <NarrowRow row={row} />}
+        narrow={(row) => <NarrowRow row={row} fields={fields} />}
         onEnd={() => {
           if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
         }}
@@ -72,7 +75,10 @@ export function JourneysView({ found: query, sort, onSort, placeKey }: JourneysV
   );
 }
 
-function useColumns(rows: readonly JourneySummary[]): readonly Column<JourneySummary>[] {
+function useColumns(
+  rows: readonly JourneySummary[],
+  fields: readonly string[],
+): readonly Column<JourneySummary>[] {
   const { zone } = useScope();
   const width = timeColumnWidth([rows[0]?.start, rows.at(-1)?.start], zone);
   return useMemo(() => {
@@ -91,6 +97,7 @@ function useColumns(rows: readonly JourneySummary[]): readonly Column<JourneySum
         width: "minmax(180px, 1.2fr)",
         cell: (row) => <RequestCell row={row} />,
       },
+      ...fields.map(fieldColumn<JourneySummary>),
       {
         id: "duration",
         title: "Duration",
@@ -118,21 +125,21 @@ function useColumns(rows: readonly JourneySummary[]): readonly Column<JourneySum
       {
         id: "why",
         title: "First error",
-        width: "minmax(0, 1.6fr)",
+        width: "minmax(96px, 1.6fr)",
         cell: (row) => <FirstError row={row} />,
       },
     ];
-  }, [rows, zone, width]);
+  }, [rows, fields, zone, width]);
 }
 
-/** The root's service stands before its operation. */
-function rootOf({ root, services }: JourneySummary): { service: string; name: string } {
+/** The root's service stands before its operation. A request of logs has a title instead. */
+function rootOf({ root, services, title }: JourneySummary): { service: string; name: string } {
   const service =
     services
       .filter((one) => `${root} `.startsWith(`${one} `))
       .sort()
       .at(-1) ?? "";
-  return { service, name: root.slice(service.length).trim() };
+  return { service, name: title ?? root.slice(service.length).trim() };
 }
 
 function RequestCell({ row }: { row: JourneySummary }) {
@@ -188,7 +195,7 @@ function FirstError({ row }: { row: JourneySummary }) {
   );
 }
 
-function NarrowRow({ row }: { row: JourneySummary }) {
+function NarrowRow({ row, fields }: { row: JourneySummary; fields: readonly string[] }) {
   const { zone } = useScope();
   const { service, name } = rootOf(row);
   return (
@@ -205,6 +212,7 @@ function NarrowRow({ row }: { row: JourneySummary }) {
           <FirstError row={row} />
         </span>
       </div>
+      <FieldPairs row={row} names={fields} />
     </div>
   );
 }

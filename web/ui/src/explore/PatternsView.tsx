@@ -15,7 +15,7 @@ import { QueryFailure } from "../query/QueryProblem";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
-import { EarlierResults } from "./EarlierResults";
+import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "./Nothing";
 
 interface PatternsViewProps {

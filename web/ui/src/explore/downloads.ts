@@ -30,13 +30,13 @@ const REQUESTS = { noun: "request", page: 1_000, max: 10_000 };
 
 export async function saveRecords(
   wanted: Omit<SearchParameters, "limit">,
-  columns: readonly string[],
   format: Format,
 ): Promise<Saved> {
   const { rows, saved } = await readPages(RECORDS, async (cursor, limit) => {
     const page = await search({ ...wanted, limit, cursor });
     return { ...page, rows: page.records };
   });
+  const columns = wanted.fields ?? [];
   save(rows, "records", format, ["time", ...columns, "message"], (record) => [
     record.timestamp,
     ...columns.map((name) => fieldOf(record, name)),
@@ -53,14 +53,16 @@ export async function saveRequests(
     const page = await journeys({ ...wanted, limit, cursor });
     return { ...page, rows: page.journeys };
   });
-  const head = ["start", "id", "request", "duration_ns", "errors", "first_error"];
+  const columns = wanted.fields ?? [];
+  const head = ["start", "id", "request", "duration_ns", "errors", "first_error", ...columns];
   save(rows, "requests", format, head, (row) => [
     row.start,
     row.id,
-    row.root,
+    row.title ?? row.root,
     String(row.duration_ns),
     String(row.errors),
     row.first_error?.text ?? "",
+    ...columns.map((name) => fieldOf(row, name)),
   ]);
   return saved;
 }

@@ -1,7 +1,9 @@
 // Which fields are columns of a list. The reader's choice stands in the address.
 
+import { useQuery } from "@tanstack/react-query";
 import { useSearch } from "@tanstack/react-router";
 import { useMemo } from "react";
+import { uiSettings } from "../api";
 import { useScope } from "../scope/ScopeProvider";
 
 export interface ColumnChoice {
@@ -13,15 +15,21 @@ export interface ColumnChoice {
   reset: (() => void) | undefined;
 }
 
+/** Those of the settings and of the steps follow them. */
 const RECORD_COLUMNS = ["service", "level"];
 /** In the address: no column. An empty parameter would be left out, and mean the defaults. */
 const NONE = ",";
 
-export function useColumnChoice(_list: "records"): ColumnChoice {
+export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   const { query, go } = useScope();
-  const parameter = "cols";
+  const parameter = list === "records" ? "cols" : "rcols";
   const chosen = useSearch({ from: "/explore" })[parameter];
-  const defaults = useMemo(() => distinct([...RECORD_COLUMNS, ...query.fields]), [query.fields]);
+  const settings = useQuery(uiSettings).data;
+  const defaults = useMemo(() => {
+    if (list === "requests") return distinct(settings?.request_columns ?? []);
+    const given = settings?.record_columns ?? [];
+    return distinct([...RECORD_COLUMNS, ...given, ...query.fields]);
+  }, [list, settings, query.fields]);
   const names = useMemo(
     () => (chosen === undefined ? defaults : distinct(chosen.split(","))),
     [chosen, defaults],

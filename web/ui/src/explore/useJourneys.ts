@@ -9,7 +9,7 @@ const PAGE_JOURNEYS = 30;
 
 export type FoundJourneys = ReturnType<typeof useJourneys>;
 
-export function useJourneys(sort: JourneysSort, enabled: boolean) {
+export function useJourneys(sort: JourneysSort, fields: readonly string[], enabled: boolean) {
   const { query, times, asOf } = useScope();
   const q = recordsPart(query);
   return useInfiniteQuery<
@@ -19,10 +19,10 @@ export function useJourneys(sort: JourneysSort, enabled: boolean) {
     unknown[],
     string | undefined
   >({
-    queryKey: ["journeys", q, times, asOf, sort],
+    queryKey: ["journeys", q, times, asOf, sort, fields],
     initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
-      journeys({ q, ...times, sort, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
+      journeys({ q, ...times, sort, fields, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
     getNextPageParam: (page) => page.next_cursor ?? undefined,
     placeholderData: (before) => before,
     enabled,

@@ -7,7 +7,7 @@ import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
-import { shortenId } from "../ids/recognise";
+import { shortenId } from "../ids/shorten";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
 

@@ -10,6 +10,7 @@ import { Notice } from "../design/Notice";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
+import { RecordLinks } from "../records/RecordLinks";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
@@ -133,6 +134,7 @@ export function Detail({
             {row >= 0 && <Gaps gaps={marks.gaps.get(row) ?? []} />}
             {log && <Message log={log} />}
             <ExactTime timestamp={record?.timestamp ?? node?.start ?? ""} zone={zone} />
+            {record && <RecordLinks record={record} />}
             {record && <RecordFields record={record} onFilter={onFilter} />}
           </>
         )}

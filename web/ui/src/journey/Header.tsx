@@ -7,7 +7,7 @@ import { DataLine } from "../components/Data";
 import { CopyButton } from "../design/Copy";
 import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
-import { shortenId } from "../ids/recognise";
+import { shortenId } from "../ids/shorten";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";

@@ -6,6 +6,7 @@ import { DataBlock, DataLine } from "../components/Data";
 import { RecordFields, type Filter } from "../components/RecordFields";
 import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
+import { RecordLinks } from "../records/RecordLinks";
 import { messageOf } from "../text/value";
 import { formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
@@ -88,6 +89,7 @@ function OneLog({ model, log, correctedBy, onFilter }: OneLogProps) {
           <div className="font-mono text-sm">
             <DataBlock text={messageOf(log) || "(no message)"} />
           </div>
+          <RecordLinks record={log} />
           <RecordFields record={log} onFilter={onFilter} />
         </div>
       )}

@@ -1,16 +1,20 @@
 // Several ids fit what was typed: which one is meant?
 
 import { useEffect, useRef } from "react";
-import type { IdChoice } from "../ids/lookup";
+import type { IdsInText } from "../api";
 import { useHotkeys } from "../keys/hotkeys";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 
-interface IdChoicesProps {
-  ids: readonly IdChoice[];
-  more: boolean;
+interface IdChoicesProps extends IdsInText {
   onOpen: (id: string) => void;
   onSearch: () => void;
   close: () => void;
+}
+
+/** What tells an id from the others. */
+function about({ records, kind, service }: IdsInText["ids"][number]): string {
+  return [records && counted(records, "record"), kind, service].filter(Boolean).join(" · ");
 }
 
 export function IdChoices({ ids, more, onOpen, onSearch, close }: IdChoicesProps) {
@@ -21,10 +25,10 @@ export function IdChoices({ ids, more, onOpen, onSearch, close }: IdChoicesProps
     <div
       role="dialog"
       aria-label="IDs found"
-      className="pop absolute inset-x-0 top-full z-50 mt-1 p-1"
+      className="pop absolute inset-x-0 top-full z-50 mt-1 max-h-[70vh] overflow-y-auto p-1"
     >
       <p className="px-2 py-1 text-sm text-muted">
-        {more ? `The ${ids.length} most recent IDs that fit` : `${ids.length} IDs fit`}
+        {more ? `${ids.length} of the IDs that fit` : `${ids.length} IDs fit`}
       </p>
       {ids.map((one, i) => (
         <button
@@ -38,7 +42,9 @@ export function IdChoices({ ids, more, onOpen, onSearch, close }: IdChoicesProps
           }}
         >
           <bdi className="truncate font-mono">{visibleText(one.id)}</bdi>
-          <span className="shrink-0 text-xs text-muted">{visibleText(one.about)}</span>
+          <span className="max-w-[45%] shrink-0 truncate text-xs text-muted">
+            {visibleText(about(one))}
+          </span>
         </button>
       ))}
       <button type="button" className="menu-item text-muted" onClick={onSearch}>

@@ -2,8 +2,8 @@
 
 import { useNavigate, useRouterState } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useRef, useState } from "react";
+import { idsInText, type IdsInText } from "../api";
 import { Icon } from "../design/Icon";
-import type { IdChoice } from "../ids/lookup";
 import { useScope } from "../scope/ScopeProvider";
 import { Colored } from "./Colored";
 import { rememberQuery } from "./history";
@@ -12,15 +12,16 @@ import { SUGGESTIONS_ID, suggestionId, SuggestionList } from "./SuggestionList";
 import { useAsk } from "./useAsk";
 import { useCompletion } from "./useCompletion";
 
-// The first page needs neither the lookup of ids nor their list.
+// The first page does not need the list of ids.
 const IdChoices = lazy(async () => ({ default: (await import("./IdChoices")).IdChoices }));
 
 export function QueryBox() {
   const scope = useScope();
   const [draft, setDraft] = useState(scope.q);
-  const [choices, setChoices] = useState<{ ids: IdChoice[]; more: boolean } | null>(null);
+  const [choices, setChoices] = useState<IdsInText | null>(null);
   const [looking, setLooking] = useState(false);
   const box = useRef<HTMLTextAreaElement>(null);
+  const runs = useRef(0);
   const completion = useCompletion(box, draft, setDraft);
   const { open, search } = useOpen();
   useEffect(() => setDraft(scope.q), [scope.q]);
@@ -29,14 +30,15 @@ export function QueryBox() {
     completion.close();
     setChoices(null);
     setLooking(true);
+    const number = (runs.current += 1);
     // Without an answer the text is searched for, and the page says what is wrong.
-    const meant = await import("../ids/lookup")
-      .then(({ meantId }) => meantId(text, scope.times))
-      .catch(() => null);
+    const found = text.trim() ? await idsInText(text, scope.times).catch(() => null) : null;
+    if (number !== runs.current) return;
     setLooking(false);
-    if (meant === null) search(text);
-    else if ("open" in meant) open(meant.open);
-    else setChoices({ ids: meant.choose, more: meant.more });
+    const [first, second] = found?.ids ?? [];
+    if (!first) search(text);
+    else if (second) setChoices(found);
+    else open(first.id);
   };
   const suggesting = completion.suggestions.length > 0;
   return (

@@ -7,7 +7,6 @@ import {
   condition,
   hasConditionOn,
   narrowable,
-  noneOf,
   removeTerm,
   replaceTerm,
   selectionOf,
@@ -138,7 +137,6 @@ it("joins conditions so that all hold", () => {
   expect(allOf(narrowable(described(["a OR b"])), "", undefined, "c")).toBe("(a OR b) c");
   const sorted = narrowable(described(["a ", "| sort n "], "| count()"));
   expect([allOf(sorted), allOf(sorted, "c")]).toEqual([sorted, "a | sort n | where c"]);
-  expect(noneOf(" a b ")).toBe("-(a b)");
 });
 
 it("quotes for a shell", () => {

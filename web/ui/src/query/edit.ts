@@ -69,10 +69,6 @@ export function allOf(...conditions: readonly (string | undefined)[]): string {
   return [givesWay ? first.slice(0, -" *".length) : first, ...added].join(" ");
 }
 
-export function noneOf(conditions: string): string {
-  return `-(${conditions.trim()})`;
-}
-
 const joined = (...parts: string[]) =>
   parts
     .map((part) => part.trim())

@@ -4,39 +4,48 @@ import type { LogOrSpan } from "../api";
 import { DataBlock } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { RecordFields, type Filter } from "../components/RecordFields";
-import { CopyButton } from "../design/Copy";
+import { CopyAction, CopyButton } from "../design/Copy";
 import { Icon } from "../design/Icon";
 import { condition } from "../query/edit";
 import { formattedJson, jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { clockAt, offsetMinutes, parseInstant, type Zone } from "../time/instant";
 import { journeyIdOf } from "./message";
+import { RecordLinks } from "./RecordLinks";
 
 interface RecordDetailProps {
   record: LogOrSpan;
   words: readonly string[];
   zone: Zone;
   onFilter: Filter;
+  /** The page of a record needs no link to itself, and has no list to align with. */
+  isOnItsPage?: boolean;
 }
 
-export function RecordDetail({ record, words, zone, onFilter }: RecordDetailProps) {
+export function RecordDetail({ record, words, zone, onFilter, isOnItsPage }: RecordDetailProps) {
   const id = journeyIdOf(record);
   const message = messageOf(record);
   return (
-    <div className="space-y-4 px-4 pt-3 pb-5 sm:pl-11">
+    <div className={`space-y-4 px-4 pt-3 pb-5 ${isOnItsPage ? "" : "sm:pl-11"}`}>
       <div className="flex flex-wrap items-center gap-1.5">
         {id && (
           <JourneyLink id={id} className="button button-primary">
             <Icon name="journey" /> Open journey
           </JourneyLink>
         )}
+        {isOnItsPage ? (
+          <CopyAction label="Copy link" text={() => location.href} />
+        ) : (
+          <RecordLinks record={record} />
+        )}
         {record.service && (
           <button
             type="button"
-            className="button"
+            className="button max-w-full"
             onClick={() => onFilter(condition("service", record.service ?? ""))}
           >
-            <Icon name="filter" /> Only {visibleText(record.service)}
+            <Icon name="filter" />{" "}
+            <span className="truncate">Only {visibleText(record.service)}</span>
           </button>
         )}
         <span className="ml-auto flex items-center text-sm text-muted">

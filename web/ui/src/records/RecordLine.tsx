@@ -22,6 +22,7 @@ interface RecordLineProps {
   isStop: boolean;
   isOpen: boolean;
   onToggle: () => void;
+  onFocus?: () => void;
 }
 
 export function RecordLine(props: RecordLineProps) {
@@ -42,6 +43,7 @@ export function RecordLine(props: RecordLineProps) {
         type="button"
         className="table-toggle self-start"
         aria-expanded={isOpen}
+        onFocus={props.onFocus}
         tabIndex={props.isStop ? 0 : -1}
         aria-label={isOpen ? "Fold" : "Unfold"}
         onClick={(event) => {

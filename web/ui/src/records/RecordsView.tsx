@@ -7,7 +7,7 @@ import type { Filter } from "../components/RecordFields";
 import { CompletenessNote, LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
-import { EarlierResults } from "../explore/EarlierResults";
+import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "../explore/Nothing";
 import { levelOf } from "../level";
 import type { Query } from "../query/described";
@@ -16,11 +16,10 @@ import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
-import { visibleText } from "../text/visible";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { fieldOf, madeField } from "./message";
+import { fieldColumn, FieldPairs } from "./fieldColumn";
 import { RecordDetail } from "./RecordDetail";
-import { LevelOrKind, MadeFields, Message } from "./RecordMessage";
+import { LevelOrKind, Message } from "./RecordMessage";
 import { useRecords, type Found } from "./useRecords";
 
 interface RecordsViewProps {
@@ -46,7 +45,7 @@ export function RecordsView({
   children,
 }: RecordsViewProps) {
   const { zone } = useScope();
-  const found = useRecords(query, order);
+  const found = useRecords(query, order, columns);
   const { words, sorted } = query;
   const shown = useColumns(columns, query, wrap, found.records);
   if (found.error && found.records.length === 0)
@@ -73,7 +72,7 @@ export function RecordsView({
         detail={(record) => (
           <RecordDetail record={record} words={words} zone={zone} onFilter={onFilter} />
         )}
-        narrow={(record) => <NarrowRecord record={record} query={query} />}
+        narrow={(record) => <NarrowRecord record={record} words={words} columns={columns} />}
         onEnd={found.loadMore}
         footer={
           <span className="inline-flex flex-wrap justify-center gap-x-3">
@@ -96,7 +95,7 @@ function endOf({ more, cut, records }: Found): string {
 
 function useColumns(
   names: readonly string[],
-  { words, fields }: Query,
+  { words }: Query,
   wrap: boolean,
   records: readonly LogOrSpan[],
 ) {
@@ -105,22 +104,9 @@ function useColumns(
   const allBad = records.length > 0 && records.every((record) => levelOf(record) === "error");
   const width = timeColumnWidth([records[0]?.timestamp, records.at(-1)?.timestamp], zone);
   return useMemo(() => {
-    const own = names.map((name): Column<LogOrSpan> => ({
-      id: `field ${name}`,
-      title: TITLES.get(name) ?? visibleText(name),
-      width:
-        name === "service"
-          ? "minmax(90px, 150px)"
-          : name === "level"
-            ? "64px"
-            : "minmax(80px, 180px)",
-      cell: (record) =>
-        fields.includes(name) ? (
-          <bdi>{visibleText(madeField(record, name))}</bdi>
-        ) : (
-          <FieldCell record={record} name={name} />
-        ),
-    }));
+    const own = names.map(
+      (name) => BUILT_IN.find(({ id }) => id === name) ?? fieldColumn<LogOrSpan>(name),
+    );
     const time: Column<LogOrSpan> = {
       id: "time",
       title: "Time",
@@ -131,28 +117,31 @@ function useColumns(
     const message: Column<LogOrSpan> = {
       id: "message",
       title: "Message",
-      width: "minmax(0, 1fr)",
+      width: "minmax(25%, 1fr)",
       cell: (record) => <Message record={record} words={words} wrap={wrap} loud={!allBad} />,
     };
     return [time, ...own, message];
-  }, [names, words, fields, wrap, zone, allBad, width]);
+  }, [names, words, wrap, zone, allBad, width]);
 }
 
-/** Fields of our own; all others are named as they were sent. */
-const TITLES = new Map([
-  ["service", "Service"],
-  ["level", "Level"],
-  ["name", "Name"],
-  ["status", "Status"],
-]);
+/** The fields that are drawn with their colours. */
+const BUILT_IN: readonly Column<LogOrSpan>[] = [
+  {
+    id: "service",
+    title: "Service",
+    width: "minmax(90px, 150px)",
+    cell: (record) => <ServiceName name={record.service} />,
+  },
+  { id: "level", title: "Level", width: "64px", cell: (record) => <LevelOrKind record={record} /> },
+];
 
-function FieldCell({ record, name }: { record: LogOrSpan; name: string }) {
-  if (name === "service") return <ServiceName name={record.service ?? ""} />;
-  if (name === "level") return <LevelOrKind record={record} />;
-  return <bdi title={visibleText(fieldOf(record, name))}>{visibleText(fieldOf(record, name))}</bdi>;
+interface NarrowRecordProps {
+  record: LogOrSpan;
+  words: readonly string[];
+  columns: readonly string[];
 }
 
-function NarrowRecord({ record, query }: { record: LogOrSpan; query: Query }) {
+function NarrowRecord({ record, words, columns }: NarrowRecordProps) {
   const { zone } = useScope();
   const level = levelOf(record);
   return (
@@ -163,9 +152,12 @@ function NarrowRecord({ record, query }: { record: LogOrSpan; query: Query }) {
         {level !== "none" && <LevelWord level={level} />}
       </div>
       <div className="truncate text-sm">
-        <MadeFields record={record} names={query.fields} />
-        <Message record={record} words={query.words} />
+        <Message record={record} words={words} />
       </div>
+      <FieldPairs
+        row={record}
+        names={columns.filter((name) => !BUILT_IN.some(({ id }) => id === name))}
+      />
     </div>
   );
 }

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { LogOrSpan } from "../api";
 import { LOG } from "../api/samples";
-import { fieldOf, prefixLength, reasonOf } from "./message";
+import { prefixLength, reasonOf } from "./message";
 
 const log = (body: string, more: Partial<LogOrSpan> = {}): LogOrSpan => ({
   ...LOG,
@@ -42,18 +42,4 @@ it("says why a span failed", () => {
     reasonOf({ ...log(""), kind: "span", status: "error", status_message: "402", events }),
   ).toBe("402");
   expect(reasonOf(log("fine"))).toBe("");
-});
-
-it("finds fields by the names of the query language", () => {
-  const record = log("", {
-    service: "web",
-    attributes: { code: 51 },
-    resource: { "service.version": "2" },
-  });
-  expect(["service", "code", "version", "nothing"].map((name) => fieldOf(record, name))).toEqual([
-    "web",
-    "51",
-    "2",
-    "",
-  ]);
 });

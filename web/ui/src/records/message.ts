@@ -56,38 +56,12 @@ export function reasonOf(record: LogOrSpan): string {
   );
 }
 
-/** A field of a record as text, by the name that a query uses. */
-export function fieldOf(record: LogOrSpan, name: string): string {
-  const own: Record<string, string | undefined> = {
-    service: record.service,
-    level: record.severity,
-    name: record.name,
-    status: record.status,
-    trace: record.trace_id,
-    span: record.span_id,
-    request: record.request_ids?.[0],
-    kind: record.span_kind ?? record.kind,
-  };
-  if (name in own) return own[name] ?? "";
-  const plain = name.replace(/^(attr|resource)\./, "");
-  const alias = ALIASES[plain] ?? plain;
-  return valueText(
-    record.attributes?.[plain] ??
-      record.resource?.[plain] ??
-      record.attributes?.[alias] ??
-      record.resource?.[alias],
-  );
+/** A field that the server was asked for by its name, as text. */
+export function fieldOf({ fields }: Pick<LogOrSpan, "fields">, name: string): string {
+  return fields && Object.hasOwn(fields, name) ? valueText(fields[name] ?? undefined) : "";
 }
 
 /** A field that a step of the query made, as text. */
 export function madeField(record: LogOrSpan, name: string): string {
   return valueText(record.attributes?.[name] ?? undefined);
 }
-
-const ALIASES: Record<string, string> = {
-  env: "deployment.environment.name",
-  host: "host.name",
-  version: "service.version",
-  instance: "service.instance.id",
-  pod: "k8s.pod.name",
-};

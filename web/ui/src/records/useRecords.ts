@@ -34,7 +34,11 @@ export interface Found {
   retry: () => void;
 }
 
-export function useRecords(described: Query, byTime: "asc" | "desc"): Found {
+export function useRecords(
+  described: Query,
+  byTime: "asc" | "desc",
+  fields: readonly string[],
+): Found {
   const q = recordsPart(described);
   const { sorted } = described;
   const [order, limit] = sorted ? ["desc" as const, SORTED_RECORDS] : [byTime, PAGE_RECORDS];
@@ -46,10 +50,10 @@ export function useRecords(described: Query, byTime: "asc" | "desc"): Found {
     unknown[],
     string | undefined
   >({
-    queryKey: ["records", q, times, asOf, order],
+    queryKey: ["records", q, times, asOf, order, fields],
     initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
-      search({ q, ...times, order, cursor: pageParam, limit }, signal),
+      search({ q, ...times, order, fields, cursor: pageParam, limit }, signal),
     getNextPageParam: (page) => page.next_cursor ?? undefined,
     placeholderData: (before) => before,
   });

@@ -2,12 +2,14 @@
 
 import { absolute } from "../api/base";
 import { aggregateAddress, journeyAddress, searchAddress } from "../api";
+import { client } from "../api/client";
+import { planning, sidesOf } from "../compare/plan";
 import type { CopyChoice } from "../design/Copy";
 import { tableRequest } from "../explore/table";
 import { recordsPart, shellQuote } from "../query/edit";
 import type { Scope } from "../scope/ScopeProvider";
 
-type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone">;
+type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone" | "asOf">;
 
 export function shareChoices(path: string, search: URLSearchParams, scope: Shared): CopyChoice[] {
   const [, page = "", name = ""] = path.split("/");
@@ -47,6 +49,14 @@ function programs(
     case "journey":
       return [command(`trace ${shellQuote(name)}`), curl(journeyAddress(name))];
     case "explore": {
+      const view = search.get("view");
+      const sides = view === "compare" ? comparedSides(search, scope) : null;
+      if (sides) {
+        const [selected, baseline] = [sides.selected, sides.baseline].map(shellQuote);
+        return [command(`compare ${selected} --baseline=${baseline}${since}`)];
+      }
+      if (view === "patterns" || (view === null && scope.query.result === "patterns"))
+        return [command(`patterns ${shellQuote(recordsPart(scope.query) || "*")}${since}`)];
       const address =
         scope.query.result === "table"
           ? location.origin + aggregateAddress(tableRequest(scope))
@@ -64,6 +74,13 @@ function programs(
     default:
       return [];
   }
+}
+
+/** What the page compares, once the server has said so. */
+function comparedSides(search: URLSearchParams, scope: Shared) {
+  const choice = { of: search.get("of") ?? "", pick: search.get("pick") ?? "" };
+  const plan = client.getQueryData(planning(scope, choice).queryKey);
+  return plan ? sidesOf(plan) : null;
 }
 
 /** Without a range `grep` searches the last hour; all time has to be named. */

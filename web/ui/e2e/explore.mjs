@@ -1,0 +1,202 @@
+// Explore, the search box and the page of a record, on records that the script sends.
+//
+//   needle serve --config e2e/explore.toml --data EMPTY_FOLDER
+//   NEEDLE_URL=http://127.0.0.1:7117 npm run explore
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
+import { IDS, records } from "./explore-records.mjs";
+import { sendRecords } from "./kinds/otlp.mjs";
+
+const box = (page) => page.getByRole("textbox", { name: "Search or paste an ID" });
+const button = (within, name) => within.getByRole("button", { name, exact: true });
+const table = (page, name) => page.getByRole("table", { name });
+const tab = (page, name) => page.getByRole("tab", { name });
+const hasQuery = (page, q) => page.waitForURL((url) => url.searchParams.get("q") === q);
+const open = (page, q, more = {}, path = "explore") =>
+  page.goto(`${base}/${path}?${new URLSearchParams({ q, from: "1h", ...more })}`);
+
+async function type(page, text) {
+  await box(page).fill(text);
+  await box(page).press("Enter");
+}
+
+async function ids(page) {
+  await open(page, "service:ids");
+  const [aspnet, stripe, short, xid, ksuid, nanoid, uuid] = IDS;
+  const texts = [
+    ...IDS.map((id) => [id, id]),
+    [`From: Ada | Support\n> it said (request ${aspnet}).\nPlease help`, aspnet],
+    [`{"error": "declined", "requestId": "${stripe}"}`, stripe],
+    [`ref=${ksuid}`, ksuid],
+    [`> > my code is ${xid}`, xid],
+    [`"${nanoid}" failed`, nanoid],
+    [uuid.slice(0, 8), uuid],
+    [short, short],
+    [`${uuid.slice(0, 8)}…${uuid.slice(-4)}`, uuid],
+  ];
+  for (const [text, id] of texts) {
+    await type(page, text);
+    await page.waitForURL((url) => decodeURIComponent(url.pathname) === `/journey/${id}`);
+  }
+  await type(page, `${stripe} and ${ksuid}`);
+  await page.getByRole("dialog", { name: "IDs found" }).getByText(ksuid).waitFor();
+  for (const text of ["refused us-east-1", "cron-7d9f8b6c5d-x2k4q", `request:${short}`]) {
+    await type(page, text);
+    await hasQuery(page, text);
+  }
+}
+
+async function linesWithoutIds(page) {
+  await open(page, "service:cron");
+  await table(page, "Records").getByText("job 399 ").waitFor();
+  assert.equal(await tab(page, "Records 400").getAttribute("aria-selected"), "true");
+  await tab(page, "Requests 0").click();
+  await page.getByText("have no trace ID or request ID").waitFor();
+  await tab(page, "Patterns 1").click();
+  await table(page, "Patterns").getByText("40 × ERROR").waitFor();
+  await tab(page, "Compare").click();
+  await button(page, "Failures").click();
+  await page.getByText(/is (node-2|cron-b) in 100 % of the selected/).waitFor();
+  await button(page, "Share").click();
+  await page.getByText(/^needle compare 'service:cron .*' --baseline='service:cron /).waitFor();
+  await page.keyboard.press("Escape");
+  await button(page, "Slowest 5 %").click();
+  await page.getByText("No match has a duration.").waitFor();
+}
+
+async function queryApplies(page) {
+  await open(page, "version:2.8.0 | count() by service", { view: "compare", pick: "failed" });
+  const tier = page.locator(".difference").filter({ hasText: "tier" });
+  await tier.getByTitle("20 of 20 selected", { exact: true }).waitFor();
+  await assertAccessible(page, "a comparison");
+  await button(tier, "only").first().click();
+  await page.waitForURL((url) => /version:2.8.0.*tier:free/.test(url.searchParams.get("q")));
+  await tab(page, "Requests 20").waitFor();
+
+  await open(page, "service:shop", { view: "patterns" });
+  await page.getByRole("link", { name: "Show the records" }).click();
+  await table(page, "Records").waitFor();
+  await open(page, "service:cron level:error | count()", {}, "live");
+  await page.getByRole("list", { name: "Live records" }).getByText("job 390 ").waitFor();
+}
+
+async function facetsAndKeys(page) {
+  await open(page, "", { view: "records" });
+  const service = page.getByRole("region", { name: "service" });
+  await button(service, "ids").click();
+  await hasQuery(page, "service:ids");
+  await button(service, "cron").click();
+  await hasQuery(page, "service:(ids OR cron)");
+  await tab(page, `Records ${400 + IDS.length}`).waitFor();
+  await button(service, "ids").click();
+  await tab(page, "Records 400").waitFor();
+
+  const stops = table(page, "Records").locator('.table-row [tabindex="0"]');
+  await table(page, "Records").getByText("job 399 ").waitFor();
+  await stops.focus();
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("ArrowRight");
+  await page.locator(".table-detail").getByText("job 398 ").waitFor();
+  assert.equal(await stops.count(), 1);
+  assert.equal(await page.getByRole("heading", { name: "IDs" }).count(), 0);
+  // A request that the server refuses is a complaint of the browser.
+  await box(page).fill("");
+  await box(page).pressSequentially("has:");
+  await page.getByRole("option", { name: /^exception/ }).waitFor();
+}
+
+async function columns(page) {
+  await open(page, "service:ids");
+  const requests = table(page, "Journeys");
+  await requests.getByRole("link", { name: "payment 0 accepted" }).waitFor();
+  await requests.getByRole("cell", { name: "production" }).first().waitFor();
+  await button(page, "Columns").click();
+  await page.getByRole("checkbox", { name: "user.id" }).click();
+  await requests.getByRole("cell", { name: "a&b 0" }).waitFor();
+  assert.equal(new URL(page.url()).searchParams.get("rcols"), "env,user.id");
+
+  await tab(page, "Records").click();
+  await button(table(page, "Records"), "Unfold").last().click();
+  const link = page.getByRole("link", { name: "Open in CRM" });
+  assert.equal(await link.getAttribute("href"), "https://crm.example/users/a%26b%200?service=ids");
+  assert.equal(await link.getAttribute("rel"), "noopener noreferrer");
+  await button(page, "Add the column user.id").click();
+  await page.getByRole("cell", { name: "a&b 1", exact: true }).waitFor();
+  await assertAccessible(page, "an opened record");
+
+  await button(page, "Download").click();
+  const [file] = await Promise.all([
+    page.waitForEvent("download"),
+    button(page, "Records as CSV").click(),
+  ]);
+  const lines = (await readFile(await file.path(), "utf8")).trimEnd().split("\r\n");
+  assert.equal(lines[0], "time,service,level,pod,user.id,message");
+  assert.match(lines.at(-1), /Z,ids,info,ids-a,a&b 0,\[.*\] payment 0 accepted$/i);
+  await page.getByText(`Saved ${IDS.length} records.`).waitFor();
+}
+
+async function linesAround(page) {
+  await open(page, '"job 201"');
+  const top = async (name) => (await button(page, name).boundingBox()).y;
+  await button(table(page, "Records"), "Unfold").click();
+  assert.equal(await top("Filters"), await top("Download"), "the tools are in one row");
+  await button(page, "Copy link").click();
+  await button(page, "Copied").waitFor();
+  const copied = await page.evaluate(() => navigator.clipboard.readText());
+  await page.getByRole("link", { name: "Lines around" }).click();
+  await page.waitForURL(copied);
+  await page.reload();
+
+  const list = page.getByRole("list", { name: "Lines around" });
+  const has = (lines) =>
+    poll(`${lines} lines`, async () => (await list.getByRole("listitem").count()) === lines);
+  await has(101);
+  const marked = list.locator("[aria-current=true]");
+  assert.match(await marked.innerText(), /job 201 /);
+  const { y } = await marked.boundingBox();
+  assert.ok(y > 0 && y < 500, `the record is in view, at ${y}`);
+  assert.equal(await list.getByText("job 200 ").count(), 0, "it is of another pod");
+  await assertFits(page, "a record");
+  await assertAccessible(page, "a record");
+  await button(page, "Service").click();
+  await list.getByText("job 200 ").waitFor();
+  await button(page, "Load earlier lines").click();
+  await has(252);
+  await button(page, "Load later lines").click();
+  await has(400);
+  const numbers = (await list.innerText()).match(/(?<=job )\d+/g).map(Number);
+  assert.deepEqual(numbers, [...numbers.keys()]);
+}
+
+async function serverAway(page, complaints) {
+  await open(page, "service:cron");
+  await tab(page, "Patterns 1").waitFor();
+  await table(page, "Records").getByText("job 399 ").waitFor();
+  await page.route("**/api/**", (route) => route.abort());
+  await type(page, "service:cron level:error");
+  await page.getByText("These are the results of the previous search.").waitFor();
+  await table(page, "Records").getByText("job 399 ").waitFor();
+  const facet = page.getByRole("region", { name: "level" });
+  assert.doesNotMatch(await facet.innerText(), /\d/, "no count of the previous search");
+  await page.unroute("**/api/**");
+  await tab(page, "Records 40").and(page.locator(":not(:has-text('400'))")).waitFor();
+  complaints.splice(0, Infinity, ...complaints.filter((one) => !one.includes("net::ERR_FAILED")));
+}
+
+try {
+  await sendRecords(base, records());
+  await onPage("a stored id opens in any format and text; other texts are searched", ids);
+  await onPage("lines without ids are listed, counted and compared", linesWithoutIds);
+  await onPage("a query with a pipe applies to Compare and Live", queryApplies);
+  await onPage("a facet takes several values, and a list is one tab stop", facetsAndKeys);
+  await onPage("columns and links come from the settings and from the reader", columns);
+  await onPage("on a phone, the link to a record shows the lines around it", linesAround, {
+    viewport: { width: 360, height: 800 },
+    colorScheme: "dark",
+    permissions: ["clipboard-read", "clipboard-write"],
+  });
+  await onPage("a search without the server keeps the results", serverAway);
+} finally {
+  await browser.close();
+}
