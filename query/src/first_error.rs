@@ -37,12 +37,16 @@ pub(crate) fn of(
 }
 
 fn first(errors: &[Record]) -> Option<JourneyError> {
-    let first = errors.iter().min_by_key(|record| {
+    let order = |record: &&Record| {
         let common = record.common();
         (ended(record), Reverse(common.time), common.record_id)
-    })?;
-    let text = match text(first) {
-        Some(text) => without_own_ids(first, &text).to_owned(),
+    };
+    let first = errors.iter().min_by_key(order)?;
+    // A service often logs the reason after its span has ended.
+    let own = errors.iter().filter(|record| record.common().service == first.common().service);
+    let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
+    let text = match said {
+        Some((record, text)) => without_own_ids(record, &text).to_owned(),
         None => outcome(first),
     };
     Some(JourneyError { service: first.common().service.clone(), text: clip(text) })

@@ -320,8 +320,6 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) duration_ns: i64,
     #[serde(default)]
-    pub(crate) self_time_ns: i64,
-    #[serde(default)]
     pub(crate) status: Option<String>,
     #[serde(default)]
     pub(crate) failure: Option<Failure>,
