@@ -65,6 +65,8 @@ function programs(
     }
     case "services":
       return [command(`services${search.get("view") === "map" ? " --graph" : ""}${since}`)];
+    case "errors":
+      return [command(`errors ${shellQuote(recordsPart(scope.query) || "*")}${since}`)];
     case "live":
       return [command(`tail ${shellQuote(query)}`)];
     case "sql": {
