@@ -131,6 +131,7 @@ function None({ find, children }: { find: string; children?: ReactNode }) {
 }
 
 function NoRules({ answer }: { answer: AlertRulesAnswer }) {
+  const search = useZoneSearch();
   return (
     <Empty title="No rules yet">
       <p>
@@ -143,6 +144,9 @@ function NoRules({ answer }: { answer: AlertRulesAnswer }) {
         <code className="whitespace-nowrap">--alert-rules FILE</code>.
       </p>
       <Receivers receivers={answer.receivers} />
+      <Link to="/explore" search={search} className="button">
+        Open Explore
+      </Link>
     </Empty>
   );
 }

@@ -33,7 +33,7 @@ export function TimeByService({ services, clock, corrected, focus, onFocus }: Ti
           <li key={one.name} className="min-w-0">
             <button
               type="button"
-              className="flex min-w-0 items-center gap-1.5 rounded hover:underline"
+              className="flex min-h-6 max-w-full items-center gap-1.5 rounded hover:underline"
               aria-pressed={focus === one.name}
               onClick={() => onFocus(focus === one.name ? null : one.name)}
             >

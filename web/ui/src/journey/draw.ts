@@ -64,7 +64,7 @@ export function paintRows(
     };
     const group = looks.groupOf(row);
     if (group) paintGroup(context, stage, model, group, height, look);
-    else if (row < 0) paintLog(context, stage, model, ~row, height, look);
+    else if (row < 0) paintLog(context, stage, model, ~row, height);
     else paintNode(context, stage, model, row, height, look);
     context.restore();
   });
@@ -328,16 +328,12 @@ function paintLog(
   model: JourneyModel,
   log: number,
   height: number,
-  look: RowLook,
 ): void {
   const x = Math.round(stage.x(model.logTime[log] ?? 0));
   if (x < 0 || x > stage.width) return;
   const level = model.logLevel[log] ?? 0;
-  const middle = look.behind ? height - 5 : height / 2;
-  context.fillStyle = look.selected ? stage.palette.selected : stage.palette.surface;
-  context.beginPath();
-  context.arc(x, middle, 6, 0, 2 * Math.PI);
-  context.fill();
+  // A long message runs across the row, so the mark lies below the letters.
+  const middle = height - 4;
   context.fillStyle =
     level >= LEVEL_ERROR
       ? stage.palette.error
@@ -347,12 +343,12 @@ function paintLog(
   context.beginPath();
   if (level >= LEVEL_ERROR) {
     // A diamond for errors: shape, not only colour.
-    context.moveTo(x, middle - 5);
-    context.lineTo(x + 5, middle);
-    context.lineTo(x, middle + 5);
-    context.lineTo(x - 5, middle);
+    context.moveTo(x, middle - 4);
+    context.lineTo(x + 4, middle);
+    context.lineTo(x, middle + 4);
+    context.lineTo(x - 4, middle);
   } else {
-    context.arc(x, middle, level >= LEVEL_WARN ? 3.5 : 2.75, 0, 2 * Math.PI);
+    context.arc(x, middle, level >= LEVEL_WARN ? 3 : 2.5, 0, 2 * Math.PI);
   }
   context.fill();
 }

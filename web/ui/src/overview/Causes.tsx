@@ -16,7 +16,8 @@ import { CauseCard } from "./CauseCard";
 export function Causes() {
   const { range, zone, query } = useScope();
   const { data: answer, error, isPending, refetch } = useAnswer("why", narrowable(query), why);
-  const when = describeRange(range, zone).replace(/^Last/, "the last").replace(/^All/, "all");
+  const relative = describeRange(range, zone).replace(/^Last/, "the last").replace(/^All/, "all");
+  const when = range.to === "" ? relative : "this time";
   return (
     <section aria-label="Causes" className="space-y-3">
       <header className="flex items-start gap-4">

@@ -57,7 +57,7 @@ export function Picture({ excerpt, services, focus, slow, onFocus, onMore }: Pic
           }
         >
           <Background gap={24} color="var(--line)" />
-          <Controls showInteractive={false} />
+          <Controls showInteractive={false} orientation="horizontal" />
         </ReactFlow>
       )}
     </div>
