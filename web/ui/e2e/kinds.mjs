@@ -3,32 +3,34 @@
 //   KIND=many-services NEEDLE_URL=http://127.0.0.1:7117 npm run kinds    against an empty needle
 //   KIND=demo NEEDLE_URL=... npm run kinds                               against `needle demo`
 //
-// SHOTS=folder keeps a picture of each page at both widths.
+// SHOTS=folder keeps a picture of each page at both widths. PAGES chooses pages: a regular
+// expression of their titles.
 import assert from "node:assert/strict";
 import { api, assertAccessible, base, browser, onPage, poll } from "./browser.mjs";
 import { assertLeadsOn, assertNamesVisible, assertNoOverflow, visitor } from "./kinds/checks.mjs";
 import { GENERATORS } from "./kinds/generators.mjs";
-import { NUMBERS } from "./kinds/numbers.mjs";
 import { sendRecords } from "./kinds/otlp.mjs";
-import { pagesOf } from "./kinds/pages.mjs";
+import { otherPages, pagesOfData } from "./kinds/pages.mjs";
 
 const WIDE = { width: 1400, height: 900 };
 const PHONE = { width: 360, height: 780 };
 
 /**
- * `service` fails, and `filter` takes a part of its records. axe is slow, so each kind has it at
- * one size and in one theme.
+ * `service` fails, and `filter` takes a part of its records; with `inSteps` it stands in a query
+ * for a table. axe is slow, so each kind has it at one size and in one theme. The pages that look
+ * alike on all data are visited with `allPages` only.
  */
 const KINDS = {
   demo: { service: "orders", filter: "version:2.8.0", axe: WIDE, theme: "light" },
-  "plain-logs": { service: "billing", filter: "host:node-2", axe: PHONE, theme: "light" },
-  "logs-with-ids": { service: "volumes", filter: "host:node-2", axe: WIDE, theme: "dark" },
-  "bare-spans": { service: "storage", filter: "host:node-2", axe: PHONE, theme: "dark" },
+  "plain-logs": { service: "billing", filter: "host:node-2", axe: PHONE, theme: "light", allPages: true },
+  "logs-with-ids": { service: "volumes", filter: "host:node-2", inSteps: true, axe: WIDE, theme: "dark" },
+  "bare-spans": { service: "storage", filter: "host:node-2", inSteps: true, axe: PHONE, theme: "dark" },
   "many-services": {
     service: "fulfilment-platform-recommendation-repository-eu-central-007",
     filter: "env:production",
     axe: WIDE,
     theme: "dark",
+    allPages: true,
   },
 };
 
@@ -45,46 +47,67 @@ async function fill() {
 
 /** A closed range, so that the page and the test count the same records while more arrive. */
 function lastHour() {
-  const end = Date.now() - 30_000;
+  const end = Date.now() - 120_000;
   return { start: new Date(end - 3_600_000).toISOString(), end: new Date(end).toISOString() };
 }
 
-async function checkLayout(page, visit, { title, path, shows, names }) {
-  await page.setViewportSize(kind.axe);
-  await visit.open(path);
-  await assertAccessible(page, title);
-  for (const size of [kind.axe, kind.axe === WIDE ? PHONE : WIDE]) {
+async function checkPage(page, visit, entry, scope) {
+  const { title, path, search, shows, names, numbers } = entry;
+  await page.setViewportSize(WIDE);
+  await visit.open(path, search, shows);
+  await numbers?.(page, scope);
+  for (const size of [WIDE, PHONE]) {
     await page.setViewportSize(size);
     await visit.settled();
     if (process.env.SHOTS)
       await page.screenshot({ path: `${process.env.SHOTS}/${name}-${title}-${size.width}.png` });
     await assertNoOverflow(page);
     await assertNamesVisible(page, { required: names === true });
+    if (size === kind.axe) await assertAccessible(page, title);
   }
-  await assertLeadsOn(page, visit, shows);
+  await assertLeadsOn(page, visit);
+}
+
+async function checkFiltered(page, visit, { path, search, shows, numbers }, scope) {
+  const records = kind.inSteps ? `| where ${kind.filter}` : kind.filter;
+  const q = kind.inSteps ? `${records} | count() by service` : records;
+  await page.setViewportSize(WIDE);
+  await visit.open(path, { ...search, q }, shows);
+  await numbers(page, { ...scope, records });
+}
+
+/** All pages share a tab, since a fresh one costs as much as a page. A failure ends no other check. */
+async function checkAll(page, complaints, entries, scope) {
+  const visit = visitor(page);
+  const failures = [];
+  const attempt = async (check, entry) => {
+    try {
+      await check(page, visit, entry, scope);
+      assert.deepEqual(complaints, [], "the browser complained");
+    } catch (error) {
+      failures.push(`${entry.title}, at ${page.url()}: ${error.message}`);
+    }
+    complaints.length = 0;
+  };
+  for (const entry of entries) await attempt(checkPage, entry);
+  for (const entry of entries.filter((one) => one.numbers)) await attempt(checkFiltered, entry);
+  assert.ok(failures.length === 0, `\n${failures.join("\n\n")}`);
 }
 
 try {
-  await fill();
   const times = lastHour();
-  const options = { colorScheme: kind.theme, viewport: WIDE, reducedMotion: "reduce" };
-  for (const entry of await pagesOf(kind.service, times)) {
-    const steps = (page) => checkLayout(page, visitor(page), entry);
-    await onPage(`${name}: ${entry.title}`, steps, options);
-  }
-  const queries = [
-    { q: "", records: "" },
-    { q: kind.filter, records: kind.filter },
-    { q: `| where ${kind.filter} | count() by service`, records: `| where ${kind.filter}` },
-  ];
-  for (const query of queries) {
-    const steps = async (page) => {
-      const scope = { ...query, times, service: kind.service };
-      const visit = visitor(page);
-      for (const check of NUMBERS) await check(page, visit, scope);
-    };
-    await onPage(`${name}: the numbers for "${query.q}"`, steps, options);
-  }
+  await fill();
+  const chosen = new RegExp(process.env.PAGES ?? "");
+  const entries = [
+    ...(await pagesOfData(kind.service, times)),
+    ...(kind.allPages ? otherPages(kind.service) : []),
+  ].filter(({ title }) => chosen.test(title));
+  const scope = { records: "", times, service: kind.service };
+  await onPage(
+    `${entries.length} pages on ${name}`,
+    (page, complaints) => checkAll(page, complaints, entries, scope),
+    { colorScheme: kind.theme, reducedMotion: "reduce" },
+  );
 } finally {
   await browser.close();
 }

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { assertFits, base, poll } from "../browser.mjs";
 
+const EMPTY = "[data-empty]";
 const LOADING = "[aria-busy=true], [role=status][aria-label=Loading]";
 
 /** Opens pages, and waits until they have all their answers. */
@@ -15,6 +16,8 @@ export function visitor(page) {
     waiting.add(request);
     asked += 1;
   });
+  // The requests of a page that is left get no event of their end.
+  page.on("request", (request) => request.isNavigationRequest() && waiting.clear());
   page.on("requestfinished", (request) => waiting.delete(request));
   page.on("requestfailed", (request) => waiting.delete(request));
   const isDrawn = async (loading) => {
@@ -27,8 +30,10 @@ export function visitor(page) {
       const before = asked;
       return waiting.size === 0 && (await page.evaluate(isDrawn, LOADING)) && asked === before;
     });
-  const open = async (path) => {
-    await page.goto(`${base}${path}`);
+  /** A page shows its content, which `shows` selects, or says that it is empty. */
+  const open = async (path, search, shows = EMPTY) => {
+    await page.goto(`${base}${path}?${new URLSearchParams(search)}`);
+    await page.locator("main").locator(`${shows}, ${EMPTY}, [role=alert]`).first().waitFor();
     await settled();
   };
   return { open, settled };
@@ -73,11 +78,10 @@ export async function assertNamesVisible(page, { required }) {
 
 const WAYS_MAX = 3;
 
-/** A page shows its content, or says that it is empty. Its first offer then leads to content. */
-export async function assertLeadsOn(page, visit, shows) {
+/** The first offer of an empty page leads to content. */
+export async function assertLeadsOn(page, visit) {
   const main = page.getByRole("main");
-  const empty = main.locator("[data-empty]");
-  await (shows ? main.locator(shows).or(empty) : empty).first().waitFor({ timeout: 20_000 });
+  const empty = main.locator(EMPTY);
   const seen = [];
   while ((await empty.count()) > 0) {
     seen.push(page.url());
@@ -85,7 +89,7 @@ export async function assertLeadsOn(page, visit, shows) {
     const ways = empty.locator("a, button");
     assert.ok((await ways.count()) > 0, `no way on: ${await empty.first().innerText()}`);
     await ways.first().click();
-    await page.waitForURL((url) => !seen.includes(url.href), { timeout: 20_000 });
+    await page.waitForURL((url) => !seen.includes(url.href));
     await visit.settled();
   }
   assert.deepEqual(await main.getByRole("alert").allInnerTexts(), [], "the page shows a failure");

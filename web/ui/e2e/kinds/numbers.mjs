@@ -1,11 +1,10 @@
 // Compares the numbers of pages with the answers of the API for the query in the box.
 //
-// Each check gets a scope: the query `q`, its part that passes `records`, the `times`, and a
-// `service` that has such records.
+// Each check gets the open page and its scope: the part of the query that passes `records`, the
+// `times`, and a `service` that has such records.
 
 import assert from "node:assert/strict";
 import { api } from "../browser.mjs";
-import { address } from "./pages.mjs";
 
 const UNITS = { "%": 0.01, ns: 1, µs: 1e3, ms: 1e6, s: 1e9, min: 60e9, h: 3_600e9 };
 
@@ -22,10 +21,6 @@ function assertShows(text, wanted, what) {
 }
 
 const ask = (path, { records, times }, more) => api(path, { q: records, ...times, ...more });
-
-function open(visit, path, { q, times }, more) {
-  return visit.open(address(path, { q, from: times.start, to: times.end, ...more }));
-}
 
 /** The numbers of each service by its name: of its requests, or without any, of its records. */
 async function servicesOf(scope) {
@@ -56,8 +51,7 @@ function assertService(services, [name, rate, errors, p95]) {
   assertShows(p95, wanted.p95, `the p95 of ${name}`);
 }
 
-async function overview(page, visit, scope) {
-  await open(visit, "/overview", scope);
+export async function overview(page, scope) {
   const services = await servicesOf(scope);
   const rows = await cellsOf(page.getByRole("region", { name: "Services" }).locator("tbody tr"));
   assert.equal(rows.length, Math.min(10, services.size));
@@ -68,15 +62,14 @@ async function overview(page, visit, scope) {
     await page.locator(".incident h2 .service-name").allTextContents(),
     causes.map((cause) => cause.service),
   );
-  const errors = { ...scope, records: `${scope.records} has:error` };
-  const { journeys } = await ask("journeys", errors, { limit: "6" });
+  const failed = { ...scope, records: `${scope.records} has:error` };
+  const { journeys } = await ask("journeys", failed, { limit: "6" });
   const failures = page.getByRole("region", { name: /^Recent/ }).getByRole("listitem");
-  const { count } = await ask("count", errors);
+  const { count } = await ask("count", failed);
   assert.equal(await failures.count(), journeys.length || Math.min(6, count), "recent failures");
 }
 
-async function table(page, visit, scope) {
-  await open(visit, "/services", scope);
+export async function table(page, scope) {
   const services = await servicesOf(scope);
   const all = page.getByRole("table", { name: "Services" });
   assert.equal(Number(await all.getAttribute("aria-rowcount")), services.size + 1);
@@ -86,8 +79,7 @@ async function table(page, visit, scope) {
     assertService(services, [name, rate, errors, p95]);
 }
 
-async function map(page, visit, scope) {
-  await open(visit, "/services", scope, { view: "map" });
+export async function map(page, scope) {
   const [services, { edges }] = await Promise.all([
     servicesOf(scope),
     ask("services/graph", scope),
@@ -115,8 +107,7 @@ async function map(page, visit, scope) {
   }
 }
 
-async function service(page, visit, scope) {
-  await open(visit, `/services/${scope.service}`, scope);
+export async function service(page, scope) {
   const services = await servicesOf(scope);
   const summary = page.getByRole("region", { name: "Summary" }).locator("span").first();
   const [rate, errors, p95 = "–"] = (await summary.textContent()).split(" · ");
@@ -129,4 +120,30 @@ async function service(page, visit, scope) {
   assert.equal(total, services.get(scope.service).requests, "the requests of all operations");
 }
 
-export const NUMBERS = [overview, table, map, service];
+export async function explore(page, scope) {
+  const [{ count }, { rows }, { total }] = await Promise.all([
+    ask("count", scope),
+    ask("aggregate", { ...scope, records: `${scope.records} | journeys | count()` }),
+    ask("patterns", scope, { limit: "1" }),
+  ]);
+  const tabs = { Requests: rows[0]?.[0] ?? 0, Records: count, Patterns: total };
+  for (const [name, wanted] of Object.entries(tabs)) {
+    const tab = page.getByRole("tab", { name }).locator(".tab-count");
+    assertShows(await tab.textContent(), wanted, `the tab ${name}`);
+  }
+  const volume = await page.locator(".explore-charts").innerText();
+  assertShows(/[\d,]+ records?/.exec(volume)?.[0], count, "the volume");
+}
+
+export async function errorGroups(page, scope) {
+  const { total, total_groups: groups } = await ask("errors", scope);
+  const [all, kinds] = (await page.locator(".page-head p").textContent()).split(" in ");
+  assertShows(all, total, "the number of errors");
+  assertShows(kinds, groups, "the number of groups");
+}
+
+export async function board(page, scope) {
+  const { count } = await ask("count", scope);
+  const number = page.getByRole("group", { name: "Count", exact: true }).locator("dd");
+  assertShows(await number.textContent(), count, "the count of the board");
+}
