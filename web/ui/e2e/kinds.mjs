@@ -22,9 +22,27 @@ const PHONE = { width: 360, height: 780 };
  */
 const KINDS = {
   demo: { service: "orders", filter: "version:2.8.0", axe: WIDE, theme: "light" },
-  "plain-logs": { service: "billing", filter: "host:node-2", axe: PHONE, theme: "light", allPages: true },
-  "logs-with-ids": { service: "volumes", filter: "host:node-2", inSteps: true, axe: WIDE, theme: "dark" },
-  "bare-spans": { service: "storage", filter: "host:node-2", inSteps: true, axe: PHONE, theme: "dark" },
+  "plain-logs": {
+    service: "billing",
+    filter: "host:node-2",
+    axe: PHONE,
+    theme: "light",
+    allPages: true,
+  },
+  "logs-with-ids": {
+    service: "volumes",
+    filter: "host:node-2",
+    inSteps: true,
+    axe: WIDE,
+    theme: "dark",
+  },
+  "bare-spans": {
+    service: "storage",
+    filter: "host:node-2",
+    inSteps: true,
+    axe: PHONE,
+    theme: "dark",
+  },
   "many-services": {
     service: "fulfilment-platform-recommendation-repository-eu-central-007",
     filter: "env:production",

@@ -11,7 +11,6 @@ export interface Palette {
   lineStrong: string;
   surface: string;
   sunken: string;
-  selected: string;
   accent: string;
   thread: string;
   error: string;
@@ -41,7 +40,6 @@ export function readPalette(): Palette {
     lineStrong: token("--line-strong"),
     surface: token("--surface"),
     sunken: token("--sunken"),
-    selected: token("--selected"),
     accent: token("--accent"),
     thread: token("--thread"),
     error: token("--error-bar"),

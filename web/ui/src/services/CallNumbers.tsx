@@ -1,6 +1,6 @@
 // The numbers of the calls from one service to another, in the same words on every page.
 
-import type { GraphEdge } from "../api";
+import type { GraphAnswer, GraphEdge } from "../api";
 import { formatDuration } from "../time/duration";
 import { formatShare } from "./format";
 
@@ -16,6 +16,18 @@ export function CallNumbers({ edge, isSlow = false }: { edge: GraphEdge; isSlow?
       </span>
       {errors > 0 && <span className="text-error">{formatShare(errors / calls)} failed</span>}
       {inferred && <span>from logs</span>}
+    </span>
+  );
+}
+
+/** Says so if the calls from logs are counted in a sample. */
+export function CallSample({ graph, className }: { graph: GraphAnswer; className: string }) {
+  const { ids, of, more } = graph.inferred_from;
+  if (ids === 0 || (ids >= of && !more) || !graph.edges.some((edge) => edge.inferred)) return null;
+  return (
+    <span className={`text-xs text-faint ${className}`}>
+      Calls from logs are counted in {ids.toLocaleString("en")} of {more && "more than "}
+      {of.toLocaleString("en")} requests.
     </span>
   );
 }

@@ -6,7 +6,7 @@ import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
 import { useScope } from "../scope/ScopeProvider";
-import { CallNumbers, edgeKey } from "./CallNumbers";
+import { CallNumbers, CallSample, edgeKey } from "./CallNumbers";
 import { ServiceLink } from "./ServiceLink";
 import { useGraph } from "./useGraph";
 
@@ -24,6 +24,7 @@ export function ServiceCalls({ name, q }: { name: string; q: string }) {
     >
       {graph && <Peers title="Called by" name={name} graph={graph} side="caller" />}
       {graph && <Peers title="Calls" name={name} graph={graph} side="callee" />}
+      {graph && <CallSample graph={graph} className="col-span-full" />}
     </section>
   );
 }

@@ -11,6 +11,7 @@ import { narrowable } from "../../query/edit";
 import { QueryFailure } from "../../query/QueryProblem";
 import { useScope } from "../../scope/ScopeProvider";
 import { visibleText } from "../../text/visible";
+import { CallSample } from "../CallNumbers";
 import { useGraph } from "../useGraph";
 import { CallList } from "./CallList";
 import {
@@ -98,7 +99,7 @@ function Calls({ graph, services }: { graph: GraphAnswer; services: ServiceSumma
           onChange={(next) => go({ steps: next })}
         />
         <LeftOut graph={graph} excerpt={excerpt} onMore={onMore} />
-        <Sampled graph={graph} />
+        <CallSample graph={graph} className="ml-auto" />
       </div>
       <div className="flex min-h-0 flex-1 border-t border-line">
         {!isNarrow && (
@@ -150,16 +151,5 @@ function LeftOut(props: { graph: GraphAnswer; excerpt: Excerpt; onMore: () => vo
         </button>
       )}
     </p>
-  );
-}
-
-function Sampled({ graph }: { graph: GraphAnswer }) {
-  const { ids, of, more } = graph.inferred_from;
-  if (ids === 0 || (ids >= of && !more) || !graph.edges.some((edge) => edge.inferred)) return null;
-  return (
-    <span className="ml-auto text-xs text-faint">
-      Calls from logs are counted in {ids.toLocaleString("en")} of {more && "more than "}
-      {of.toLocaleString("en")} requests.
-    </span>
   );
 }
