@@ -6,8 +6,9 @@ import { useScope } from "../scope/ScopeProvider";
 export function ErrorsLink({ q }: { q: string }) {
   const { search } = useScope();
   return (
-    <Link to="/errors" search={{ ...search, q }} className="button">
-      <Icon name="error" /> Error groups
+    <Link to="/errors" search={{ ...search, q }} className="button" title="Error groups">
+      <Icon name="error" />
+      <span className="max-sm:sr-only">Error groups</span>
     </Link>
   );
 }

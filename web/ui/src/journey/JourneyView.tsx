@@ -156,7 +156,14 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
         corrected={params.corrected === "true"}
         onCorrected={(on) => change({ corrected: on ? "true" : "" })}
       />
-      {view === "log" && <LogView head={head} model={model} onFilter={filter} />}
+      {view === "log" && (
+        <LogView
+          head={head}
+          model={model}
+          onFilter={filter}
+          onTimeline={() => change({ view: "timeline" })}
+        />
+      )}
       {view === "compare" && (
         <CompareJourney
           id={head.id}

@@ -6,6 +6,7 @@ import { search, type ApiError, type JourneyHead, type LogOrSpan, type SearchAns
 import type { Filter } from "../components/RecordFields";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
+import { Empty } from "../design/Empty";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
 import { levelOf } from "../level";
@@ -22,14 +23,16 @@ interface LogViewProps {
   head: JourneyHead;
   model: JourneyModel;
   onFilter: Filter;
+  onTimeline: () => void;
 }
 
-export function LogView({ head, model, onFilter }: LogViewProps) {
+export function LogView({ head, model, onFilter, onTimeline }: LogViewProps) {
   const own = useMemo(
     () => model.logs.toSorted((a, b) => a.timestamp.localeCompare(b.timestamp)),
     [model],
   );
   if (model.nodes === null) return <FetchedLogs head={head} onFilter={onFilter} />;
+  if (own.length === 0) return <NoLogs onTimeline={onTimeline} />;
   return (
     <Lines
       head={head}
@@ -40,11 +43,22 @@ export function LogView({ head, model, onFilter }: LogViewProps) {
   );
 }
 
+function NoLogs({ onTimeline }: Pick<LogViewProps, "onTimeline">) {
+  return (
+    <Empty title="This request has no logs">
+      <p>A log belongs to a request if it has its trace ID or its request ID.</p>
+      <button type="button" className="button" onClick={onTimeline}>
+        Show the timeline
+      </button>
+    </Empty>
+  );
+}
+
 const PAGE_LOGS = 1_000;
 const IDS_MAX = 200;
 
 /** Those of a large journey are read page by page. */
-function FetchedLogs({ head, onFilter }: Omit<LogViewProps, "model">) {
+function FetchedLogs({ head, onFilter }: Pick<LogViewProps, "head" | "onFilter">) {
   const ids = [...(head.trace_ids ?? []), ...(head.request_ids ?? [])].slice(0, IDS_MAX);
   const q = `kind:log (${ids.map((id) => condition("id", id)).join(" OR ")})`;
   const query = useInfiniteQuery<

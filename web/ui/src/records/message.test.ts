@@ -24,6 +24,7 @@ it("cuts the ids of a record also where intake has taken the time and the level"
   const ids = { request_ids: ["req-1f3a"], trace_id: "ee54", span_id: "3d04" };
   expect(shown(log("[req-1f3a 113d - - -] 12 items reserved", ids))).toBe("12 items reserved");
   expect(shown(log("TraceID: ee54 SpanID: 3d04 [get] found", ids))).toBe("[get] found");
+  expect(shown(log("16:51:24 INFO u.Users#48 TraceID: ee54 found", ids))).toBe("found");
   expect(shown(log("[req-other] booked", ids))).toBe("[req-other] booked");
   expect(shown(log("user_id=7 signed in", ids))).toBe("user_id=7 signed in");
   expect(shown(log("[req-1f3a]", ids))).toBe("[req-1f3a]");

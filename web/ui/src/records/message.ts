@@ -15,7 +15,7 @@ const TIME =
 const LEVEL =
   /^\[?(?:TRACE|DEBUG|INFO|NOTICE|WARN(?:ING)?|ERROR|CRITICAL|CRIT|FATAL|SEVERE)\]?:?[ \t]+/i;
 const NUMBER = /^\[?\d+\]?[ \t]+/;
-const LOGGER = /^[A-Za-z_][\w-]*(?:\.[\w$-]+)+:?[ \t]+/;
+const LOGGER = /^[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?[ \t]+/;
 const BRACKETS = /^\[([^\]]*)\][ \t]*/;
 const LABELLED = /^[A-Za-z_.-]*id[:=] ?([\w-]+),?[ \t]+/i;
 

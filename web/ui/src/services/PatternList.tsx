@@ -27,7 +27,7 @@ export function PatternList({ q, patterns, namesServices = false }: PatternListP
             <Link
               to="/explore"
               search={{ ...search, q: allOf(q, patternQuery(pattern)), view: "records" }}
-              className="row-link min-w-0 flex-1 truncate font-mono text-xs leading-6"
+              className="row-link my-0.5 line-clamp-2 min-h-6 min-w-0 flex-1 font-mono text-xs leading-5 wrap-anywhere"
             >
               <DataLine text={pattern || "(no message)"} />
             </Link>

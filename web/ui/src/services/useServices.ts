@@ -7,16 +7,20 @@ import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 
 export interface Services {
-  /** The largest change for the worse first. */
+  /** The largest change for the worse first; then by errors, and by traffic. */
   ranked: ServiceSummary[];
   /** Those with records only in the time before. */
   silent: string[];
 }
 
+function byAttention(a: ServiceSummary, b: ServiceSummary): number {
+  return (b.change ?? 0) - (a.change ?? 0) || b.errors - a.errors || b.rate - a.rate;
+}
+
 async function load(scoped: Scoped, signal: AbortSignal): Promise<Services> {
   const { services, silent = [] } = await servicesByChange(scoped, signal);
   return {
-    ranked: services.toSorted((a, b) => (b.change ?? 0) - (a.change ?? 0)),
+    ranked: services.toSorted(byAttention),
     silent: silent.map((service) => service.name),
   };
 }

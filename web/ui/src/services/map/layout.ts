@@ -36,7 +36,10 @@ export const foldId = ({ step }: Column) => `fold ${step}`;
 /** The boxes by their ids. Callers stand to the left. */
 export function boxesOf(excerpt: Excerpt): Map<string, Box> {
   const size = boxSize(excerpt);
-  return excerpt.columns ? inColumns(excerpt.columns, size) : layered(excerpt, size);
+  const columns = excerpt.columns ?? [];
+  // Columns keep a fold beside its peers. Layers keep every call running from left to right.
+  const hasFolds = columns.some((column) => column.folded.count > 0);
+  return hasFolds ? inColumns(columns, size) : layered(excerpt, size);
 }
 
 function inColumns(columns: readonly Column[], size: Size): Map<string, Box> {
