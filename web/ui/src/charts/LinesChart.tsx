@@ -48,7 +48,7 @@ export function LinesChart(props: LinesChartProps) {
           stroke: color(name),
           width: 1.5,
           spanGaps: false,
-          points: { size: 4 },
+          points: { size: 4, filter: lonePoints },
         })),
       ],
     }),
@@ -100,5 +100,14 @@ export function LinesChart(props: LinesChartProps) {
         </p>
       )}
     </div>
+  );
+}
+
+/** No line passes through a value between two gaps, so its point is drawn in any case. */
+function lonePoints(plot: uPlot, series: number, showsAll: boolean): number[] | null {
+  if (showsAll) return null;
+  const has = (index: number) => typeof plot.data[series]?.[index] === "number";
+  return Array.from(plot.data[0], (_, index) => index).filter(
+    (index) => has(index) && !has(index - 1) && !has(index + 1),
   );
 }
