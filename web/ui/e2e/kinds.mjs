@@ -103,13 +103,14 @@ async function checkAll(page, complaints, entries, scope) {
       await check(page, visit, entry, scope);
       assert.deepEqual(complaints, [], "the browser complained");
     } catch (error) {
-      failures.push(`${entry.title}, at ${page.url()}: ${error.message}`);
+      failures.push(entry.title);
+      console.log(`FAILED  ${entry.title}, at ${page.url()}: ${error.message}`);
     }
     complaints.length = 0;
   };
   for (const entry of entries) await attempt(checkPage, entry);
   for (const entry of entries.filter((one) => one.numbers)) await attempt(checkFiltered, entry);
-  assert.ok(failures.length === 0, `\n${failures.join("\n\n")}`);
+  assert.deepEqual(failures, [], "pages have failed");
 }
 
 try {
