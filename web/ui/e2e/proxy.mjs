@@ -49,11 +49,14 @@ async function send(msg) {
   assert.equal((await fetch(`${base}/api/v1/logs`, { method: "POST", headers, body })).status, 200);
 }
 
-async function signIn(page, address) {
+async function signIn(page, complaints, address) {
   await page.goto(address);
   await page.locator("#token").fill(TOKEN);
   await page.keyboard.press("Enter");
   await page.getByText("card declined").first().waitFor();
+  // The page asks for the journey before it knows that it needs a token.
+  const refused = complaints.findIndex((complaint) => complaint.includes("401"));
+  if (refused >= 0) complaints.splice(refused, 1);
 }
 
 async function assertLinksStayBelow(page) {
@@ -67,14 +70,14 @@ async function assertLinksStayBelow(page) {
   );
 }
 
-async function visit(page) {
+async function visit(page, complaints) {
   const outside = [];
   page.on(
     "request",
     (request) => request.url().startsWith(`${base}/`) || outside.push(request.url()),
   );
   await send("card declined");
-  await signIn(page, `${base}/journey/${ID}`);
+  await signIn(page, complaints, `${base}/journey/${ID}`);
   assert.deepEqual(
     (await page.context().cookies()).map((cookie) => cookie.path),
     [`${path}/`],
@@ -83,6 +86,8 @@ async function visit(page) {
     "overview",
     "explore",
     "services/next.js",
+    "errors",
+    "boards",
     "alerts",
     "sql",
     "status",
@@ -108,8 +113,11 @@ async function visit(page) {
 
 await withNginx(`${UPSTREAM}/`, () => onPage("nginx removes the path", visit));
 await withNginx(UPSTREAM, () => onPage("nginx keeps the path", visit));
-await onPage("without nginx", async (page) => {
-  await signIn(page, `${UPSTREAM}/journey/${ID}`);
+await onPage("without nginx", async (page, complaints) => {
+  await signIn(page, complaints, `${UPSTREAM}/journey/${ID}`);
   assert.equal(new URL(page.url()).pathname, `${path}/journey/${ID}`);
+  await page.close();
+  const others = complaints.splice(0).filter((text) => !text.includes(`elsewhere: ${UPSTREAM}/`));
+  assert.deepEqual(others, []);
 });
 await browser.close();

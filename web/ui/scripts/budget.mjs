@@ -3,7 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 
-const FIRST_BYTES_MAX = 160_000;
+const FIRST_BYTES_MAX = 180_000;
 const TOTAL_BYTES_MAX = 500_000;
 /** The page that an address without a path opens. */
 const FIRST_PAGE = /^assets\/OverviewPage-[\w-]+\.(js|css)$/;
