@@ -24,7 +24,7 @@ fn framed() -> Router {
         .route("/api/v1/search", get(|| async { Json(json!({"text": "x".repeat(500)})) }))
         .route("/api/v1/panics", get(panics))
         .route("/api/v1/tail", get(events))
-        .fallback(crate::assets::serve);
+        .fallback(async |method, uri, headers| crate::assets::serve("", &method, &uri, &headers));
     let read = |body: axum::body::Bytes| async move { body.len().to_string() };
     let ingest = Router::new()
         .route("/api/v1/logs", post(read))
