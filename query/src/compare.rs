@@ -61,6 +61,9 @@ impl ComparePlan {
             _ if is_on_status_of_logs(predicate) => {}
             // The method and the path of an access line may tell failed requests from the others.
             _ if crate::requests::is_resolved(predicate) => self.queried.push(Field::Status),
+            Predicate::IsRequest { failed: true } => {
+                self.queried.extend([Field::Status, Field::StatusMessage, Field::Severity]);
+            }
             Predicate::And(inner) | Predicate::Or(inner) => {
                 inner.iter().for_each(|predicate| self.note(predicate));
             }

@@ -11,9 +11,9 @@ use needle_storage::predicate::{IdTest, Predicate};
 use needle_storage::{ReadError, Search};
 
 use crate::journey::SearchReader;
-use crate::journey_title::without_own_ids;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
+use crate::message_ids::without_own_ids;
 use crate::response::{Journey, JourneyError};
 use crate::stitch::STATUS_KEYS;
 
@@ -41,7 +41,11 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
         let common = record.common();
         (ended(record), Reverse(common.time), common.record_id)
     };
-    let first = errors.iter().min_by_key(order)?;
+    // A call without a text is harmless if the request went on and failed in a later span.
+    let spans = errors.iter().filter(|record| matches!(record, Record::Span(_)));
+    let last_start = spans.map(|span| span.common().time).max();
+    let counts = |record: &&Record| text(record).is_some() || Some(ended(record)) >= last_start;
+    let first = errors.iter().filter(counts).min_by_key(order)?;
     // A service often logs the reason after its span has ended.
     let own = errors.iter().filter(|record| record.common().service == first.common().service);
     let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
@@ -62,7 +66,11 @@ fn outcome(record: &Record) -> String {
         Record::Span(span) => span.name.as_str(),
         Record::Log(_) => "request",
     };
-    let code = code.map_or_else(String::new, |(_, code)| format!(" with {}", code.text()));
+    let code = code.map_or_else(String::new, |(key, code)| {
+        let number = code.text().parse::<i32>().ok().filter(|_| key.contains("grpc"));
+        let name = number.map(|number| format!("{:?}", tonic::Code::from(number)));
+        format!(" with {}", name.unwrap_or_else(|| code.text()))
+    });
     format!("{subject} failed{code}").trim_start().to_owned()
 }
 
@@ -143,6 +151,8 @@ mod tests {
         silent.common.attributes = vec![("http.response.status_code".to_owned(), Value::Int(503))];
         let deepest = first(&[&errors[..], &[Record::Span(silent)]].concat()).unwrap();
         assert_eq!((&*deepest.service, &*deepest.text), ("stock", "GET /stock failed with 503"));
+        let miss = first(&[&errors[..], &[span("cache", 1, 2, None)]].concat()).unwrap();
+        assert_eq!(miss.service, "tax");
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod journey_title;
 mod language;
 mod latency;
 mod limits;
+mod message_ids;
 mod metrics;
 #[cfg(test)]
 mod name_tests;

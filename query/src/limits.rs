@@ -12,8 +12,9 @@ pub(crate) const ERROR_GROUPS: usize = 50;
 pub(crate) const ERROR_GROUPS_MAX: usize = 1_000;
 /// The newest records of a group, which give it its example journeys.
 pub(crate) const ERROR_EXAMPLES: usize = 5;
-/// How far before a time range the first error of a group is looked for.
-pub(crate) const ERROR_HISTORY_NS: i64 = 30 * 24 * 3_600_000_000_000;
+/// How far before a time range the first error of a group, or the version of a silent service, is
+/// looked for.
+pub(crate) const FIRST_SEEN_HISTORY_NS: i64 = 30 * 24 * 3_600_000_000_000;
 /// How far before a time range the versions of services are read. This reads all records.
 pub(crate) const RELEASE_HISTORY_NS: i64 = 3_600_000_000_000;
 /// Depth of parentheses in a query. It bounds the stack of the parser and of the evaluation.

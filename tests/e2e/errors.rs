@@ -24,7 +24,7 @@ fn errors_are_printed_in_groups() {
         .map(|it| json!([it["count"], it["type"], it["location"], it["first_version"]]));
     assert_eq!(
         Vec::from_iter(seen),
-        [json!([2, "KeyError", "pay", "2.0"]), json!([1, null, null, "2.0"])]
+        [json!([2, "KeyError", "pay app/pay.js", "2.0"]), json!([1, null, null, "2.0"])]
     );
     assert_eq!(server.search(groups[0]["query"].as_str().unwrap()).len(), 2);
     let text = stdout_of(&server.cli(&["errors", "timed"]));

@@ -1,60 +1,44 @@
 //! Computes `error_group()`: the text that the errors of one cause share.
 //!
-//! An error with a stack trace is named by its type and its innermost frames, without line numbers,
-//! which change with every release. Any other error is named by its type, its operation and the
-//! first line of its message, in which numbers, ids and the like are masked.
+//! An error with a stack trace is named by its type and its innermost frames. Any other error is
+//! named by its type, its operation and the first line of its message, in which numbers, ids and
+//! the like are masked.
 
 use std::sync::LazyLock;
 
 use needle_storage::{readable, template_of};
 use regex::Regex;
 
-/// Enough to reach the program's own code from within a library. Outer frames differ by caller.
-const FRAMES_MAX: usize = 8;
+use crate::stack_trace::StackTrace;
+
 /// The start of the line of each frame in the text of a group.
 pub const FRAME_START: &str = "\n  at ";
 
-/// A line that names a frame. The first group that matches is the function or the file.
-static FRAME: LazyLock<Regex> = LazyLock::new(|| {
-    let forms = [
-        // V8 (v8.dev/docs/stack-trace-api), Java's `Throwable.printStackTrace`, .NET.
-        r"\s+at (?:async |new )?([^\s(]+)",
-        // Python's `traceback` module.
-        r#"\s+File "(?:[^"]*[/\\])?([^"/\\]+)", line \d+(?:, in (\S+))?"#,
-        // Go's `runtime.Stack`: the second line of a frame.
-        r"\s+(?:\S*/)?([^/\s]+/[^/\s]+\.go):\d+",
-        // Ruby's `Exception#backtrace`.
-        r"\s*(?:from )?(?:\S*/)?([^/\s]+\.rb):\d+:in [`']([^']+)'",
-        // PHP's `Exception::getTraceAsString`.
-        r"#\d+ \S+\(\d+\): ([^\s(]+)",
-    ];
-    Regex::new(&format!("^(?:{})", forms.join("|"))).expect("a constant expression")
+/// An error code of POSIX, Node.js or Oracle.
+static CODE: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\b(?:E[A-Z]{3,}|ERR_[A-Z_]+|ORA-\d{5})\b").expect("a constant expression")
 });
 
-/// The name of an exception before its message, or alone on a line.
-static TYPE: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"(?m)(?:^|\s)((?:[\w$]+[.\\])*[\w$]*(?:Exception|Error))(?::|\r?$)")
-        .expect("a constant expression")
-});
+static MAIL_ADDRESS: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"[\w.+-]+@[\w-]+\.[\w.-]*\w").expect("a constant expression"));
 
 /// What a record says about its error. Absent parts are empty.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ErrorText<'a> {
-    /// The type of the exception.
-    pub kind: &'a str,
+    kind: &'a str,
     /// The stack trace, if it is no part of the message.
-    pub stack: &'a str,
-    /// The message.
-    pub message: &'a str,
-    /// The name of a span.
-    pub operation: &'a str,
+    stack: &'a str,
+    message: &'a str,
+    /// The text of the error, where the message only says what failed.
+    reason: &'a str,
+    operation: &'a str,
+    status_code: &'a str,
 }
 
 impl<'a> ErrorText<'a> {
-    /// The fields of each part, in the order of the struct. The first with a value counts. They are
-    /// those of OpenTelemetry, ECS, Datadog, pino, zap, Logback's Logstash encoder,
-    /// python-json-logger and Serilog.
-    pub const FIELDS: [&'static [&'static str]; 4] = [
+    /// The fields of each part. The first with a value counts. They are those of OpenTelemetry,
+    /// ECS, Datadog, pino, zap, slog, Logback's Logstash encoder, python-json-logger and Serilog.
+    pub const FIELDS: [&'static [&'static str]; 6] = [
         &["exception.type", "error.type", "error.kind", "err.type"],
         &[
             "exception.stacktrace",
@@ -68,92 +52,86 @@ impl<'a> ErrorText<'a> {
             "exception",
             "@x",
         ],
-        &["body", "status_message", "exception.message"],
+        &["body", "status_message"],
+        &["exception.message", "error.message", "err.message", "error", "err"],
         &["span.name"],
+        &["status_code"],
     ];
 
     /// The parts from the values of [`ErrorText::FIELDS`].
-    pub fn of([kind, stack, message, operation]: [&'a str; 4]) -> ErrorText<'a> {
-        ErrorText { kind, stack, message, operation }
+    pub fn of([kind, stack, message, reason, operation, status_code]: [&'a str; 6]) -> Self {
+        // OpenTracing marks a failed span with `error=true`.
+        let reason = if matches!(reason, "true" | "false") || message.contains(reason) {
+            ""
+        } else {
+            reason
+        };
+        let (message, reason) = if message.is_empty() { (reason, "") } else { (message, reason) };
+        ErrorText { kind, stack, message, reason, operation, status_code }
     }
 
     /// The text of the group.
     pub fn group(&self) -> String {
-        let frames = self.frames();
-        if !frames.is_empty() {
-            let kind = self.exception_type().unwrap_or_default().to_owned();
-            return [vec![kind], frames].concat().join(FRAME_START);
-        }
-        let masked = |text: &str| readable(&template_of(text));
-        // The numbers of a route or a status code tell errors apart.
-        let head = [self.operation, self.kind].map(|part| match part.contains('/') {
-            true => without_ids(part),
-            false => part.to_owned(),
-        });
-        let parts = head.into_iter().chain([masked(self.first_line())]);
-        parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ").replace('\n', " ")
-    }
-
-    /// The first line of the message that is not empty.
-    pub fn first_line(&self) -> &'a str {
-        self.message.trim_start().lines().next().unwrap_or_default()
-    }
-
-    /// The text with the stack trace, if there is one.
-    pub fn trace(&self) -> Option<&'a str> {
-        let has_frames = |text: &&str| text.lines().skip(1).any(|line| FRAME.is_match(line));
-        let own = Some(self.stack).filter(|stack| stack.lines().any(|line| FRAME.is_match(line)));
-        own.or(Some(self.message).filter(has_frames))
-    }
-
-    /// The type of the exception: as the record states it, or else as its stack trace does.
-    pub fn exception_type(&self) -> Option<&'a str> {
-        if !self.kind.is_empty() {
-            return Some(self.kind);
-        }
-        let trace = self.trace()?;
-        let mut types = TYPE.captures_iter(trace).filter_map(|found| found.get(1));
-        if is_python(trace) { types.last() } else { types.next() }.map(|found| found.as_str())
-    }
-
-    /// The innermost frames first.
-    pub fn frames(&self) -> Vec<String> {
-        let Some(trace) = self.trace() else { return Vec::new() };
-        let frames = |lines: &mut dyn Iterator<Item = &str>| {
-            lines.filter_map(frame).take(FRAMES_MAX).collect()
+        let (kind, pattern) = (self.exception_type().unwrap_or_default(), masked(&self.summary()));
+        let Some(trace) = self.trace() else {
+            let is_only_code = pattern.is_empty() && kind != self.status_code;
+            let code = if is_only_code { self.status_code.to_owned() } else { self.code(&pattern) };
+            return joined([&without_ids(self.operation), kind, &code, &pattern]);
         };
-        if is_python(trace) { frames(&mut trace.lines().rev()) } else { frames(&mut trace.lines()) }
+        let head = if kind.is_empty() { pattern } else { joined([kind, &self.code("")]) };
+        [vec![head], trace.frames()].concat().join(FRAME_START)
+    }
+
+    /// The first lines of the message and of the reason.
+    pub fn summary(&self) -> String {
+        joined([self.message, self.reason].map(first_line))
+    }
+
+    /// The stack trace, if there is one.
+    pub fn trace(&self) -> Option<StackTrace<'a>> {
+        let of_message = || StackTrace::of(self.message).filter(|_| self.message.contains('\n'));
+        StackTrace::of(self.stack).or_else(of_message)
+    }
+
+    /// The type of the exception, or of its first cause.
+    pub fn exception_type(&self) -> Option<&'a str> {
+        let (trace, stated) = (self.trace(), Some(self.kind).filter(|kind| !kind.is_empty()));
+        let of_cause = trace.and_then(StackTrace::cause).and_then(StackTrace::exception_type);
+        of_cause.or(stated).or_else(|| trace?.exception_type())
+    }
+
+    /// The error code, unless a text has it already.
+    fn code(&self, known: &str) -> String {
+        let lines = self.trace().map_or("", |trace| trace.0).lines().take(2);
+        let lines = [self.message, self.reason].map(first_line).into_iter().chain(lines);
+        let mut codes = lines.flat_map(|line| CODE.find_iter(line)).map(|code| code.as_str());
+        let code = codes.find(|code| !matches!(*code, "ERROR" | "EXCEPTION"));
+        code.filter(|code| !known.contains(code)).unwrap_or_default().to_owned()
     }
 }
 
-/// Python prints the innermost frame and the exception last.
-fn is_python(trace: &str) -> bool {
-    trace.contains("  File \"")
+fn first_line(text: &str) -> &str {
+    text.trim_start().lines().next().unwrap_or_default()
 }
 
-/// A frame without its folder and its numbers: those of lines, lambdas and generated classes.
-fn frame(line: &str) -> Option<String> {
-    let found = FRAME.captures(line)?;
-    let parts: Vec<&str> = found.iter().skip(1).flatten().map(|part| part.as_str()).collect();
-    let name = parts.join(" ");
-    let name = match name.rsplit_once('/') {
-        Some((_, file)) if name.starts_with(['/', '.']) || name.contains("://") => file,
-        _ => &name,
-    };
-    let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == ':');
-    let without_numbers = |part: &str| part.replace(|c: char| c.is_ascii_digit(), "");
-    Some(match name.split_once('$') {
-        Some((class, made)) => format!("{class}${}", without_numbers(made)),
-        None => name.to_owned(),
-    })
+fn joined<const N: usize>(parts: [&str; N]) -> String {
+    let parts = Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty()));
+    parts.join(": ").replace(char::is_control, " ")
 }
 
-/// A name with a path, in which each segment that is an id is masked.
+fn masked(text: &str) -> String {
+    readable(&template_of(&MAIL_ADDRESS.replace_all(text, "<mail>")))
+}
+
+/// The name of an operation, in whose path each segment that is an id is masked.
 fn without_ids(name: &str) -> String {
     let is_id = |segment: &str| {
         segment.bytes().filter(u8::is_ascii_digit).count() * 4 > segment.len()
             && !segment.starts_with('v')
     };
+    if !name.contains('/') {
+        return name.to_owned();
+    }
     let path = name.split('?').next().unwrap_or(name);
     Vec::from_iter(path.split('/').map(|segment| if is_id(segment) { "<id>" } else { segment }))
         .join("/")
@@ -163,43 +141,82 @@ fn without_ids(name: &str) -> String {
 mod tests {
     use super::*;
 
-    fn group(message: &str) -> String {
-        ErrorText { message, ..ErrorText::default() }.group().replace(FRAME_START, " < ")
-    }
+    /// A message, `=>`, and its group with `<` before each frame.
+    const CASES: &str = r#"
+order 7 failed
+java.io.IOException: reset
+	at org.postgresql.Driver.read(Driver.java:1)
+	at a.Pay.lambda$run$12(Pay.java:40)
+	at a.Pay$$EnhancerBySpringCGLIB$$1a2b3c4d.run(<generated>)
+	at java.base/jdk.internal.reflect.GeneratedMethodAccessor41.invoke(Unknown Source)
+	at a.Web.post(Web.java:7)
+=> java.io.IOException < a.Pay.lambda$run$ < a.Web.post
+jakarta.servlet.ServletException: failed
+	at a.Web.post(Web.java:7)
+Caused by: java.sql.SQLException: gone
+	at a.Repo.save(Repo.java:3)
+	... 9 more
+=> java.sql.SQLException < a.Repo.save
+System.TimeoutException: late
+   at Shop.Pay.<Run>d__3.MoveNext() in C:\src\Pay.cs:line 4
+=> System.TimeoutException < Shop.Pay.<Run>d__.MoveNext
+Traceback (most recent call last):
+  File "/app/web.py", line 3, in post
+    pay()
+  File "/srv/app/cart/views.py", line 9, in get
+KeyError: 'ann'
+=> KeyError < cart/views.py get < app/web.py post
+TypeError: x is undefined
+    at async pay (/app/cart/index.js:3:9)
+    at /app/dist/main.3f9a1c2b.js:1:2
+=> TypeError < pay cart/index.js < dist/main..js
+Error: connect ETIMEDOUT 10.0.0.1:6379
+    at TCPConnectWrap.afterConnect [as oncomplete] (node:net:1555:16)
+=> Error: ETIMEDOUT < TCPConnectWrap.afterConnect node:net
+http: panic serving 10.0.0.1:51: nil map
+net/http.(*conn).serve.func1()
+	/opt/go/net/http/server.go:1868 +0xb9
+panic({0x6a, 0x7b})
+	/opt/go/runtime/panic.go:920 +0x270
+example.org/shop/cart.(*Cart).save(0x1)
+	/app/cart.go:4 +0x1d
+=> http: panic serving <ip>:<num>: nil map < cart.(*Cart).save
+boom
+	from /app/pay.rb:4:in `charge'
+=> boom < app/pay.rb charge
+PDOException: gone
+#0 /app/db.php(12): Db->query('x')
+=> PDOException < Db->query
+order 17 of ann@shop.example timed out after 3.5s
+  at step one
+=> order <num> of <mail> timed out after <duration>
+ORA-01017: denied
+=> ORA-01017: ORA-<num>: denied
+"#;
 
     #[test]
-    fn a_stack_is_named_by_its_type_and_frames_without_numbers() {
-        for (message, expected) in [
-            (
-                "order 7 failed\njava.io.IOException: reset\n\tat a.Pay.lambda$run$12(Pay.java:40)\n\
-                 \tat a.Web.post(Web.java:7)",
-                "java.io.IOException < a.Pay.lambda$run$ < a.Web.post",
-            ),
-            (
-                "Traceback (most recent call last):\n  File \"/app/web.py\", line 3, in post\n    \
-                 pay()\n  File \"/app/pay.py\", line 9, in pay\nKeyError: 'ann'",
-                "KeyError < pay.py pay < web.py post",
-            ),
-            (
-                "TypeError: x is undefined\r\n    at async pay (/app/pay.js:3:9)\r\n    at /app/web.js:1:2",
-                "TypeError < pay < web.js",
-            ),
-            ("panic: nil\n\nmain.pay(0x1)\n\t/src/shop/pay.go:12 +0x1d", " < shop/pay.go"),
-            ("boom\n\tfrom /app/pay.rb:4:in `charge'", " < pay.rb charge"),
-            ("PDOException: gone\n#0 /app/db.php(12): Db->query('x')", "PDOException < Db->query"),
-        ] {
-            assert_eq!(group(message), expected);
+    fn an_error_is_named_by_its_stack_or_its_pattern() {
+        let (mut rest, mut cases) = (CASES, 0);
+        while let Some((message, after)) = rest.split_once("\n=> ") {
+            let expected;
+            (expected, rest) = after.split_once('\n').unwrap();
+            let group = ErrorText { message, ..ErrorText::default() }.group();
+            assert_eq!(group.replace(FRAME_START, " < "), expected);
+            cases += 1;
         }
+        assert_eq!(cases, 11);
     }
 
     #[test]
-    fn any_other_error_is_named_by_its_masked_first_line() {
+    fn a_reason_and_a_status_code_tell_errors_apart() {
+        let group = |parts| ErrorText::of(parts).group();
         assert_eq!(
-            group("order 17 timed out after 3.5s\nmore"),
-            "order <num> timed out after <duration>"
+            group(["", "", "", "true", "GET /v2/cart/1234?x=1", "503"]),
+            "GET /v2/cart/<id>: 503"
         );
-        let span =
-            ErrorText { kind: "503", operation: "GET /v2/cart/1234?x=1", ..Default::default() };
-        assert_eq!(span.group(), "GET /v2/cart/<id>: 503");
+        assert_eq!(
+            group(["", "", "request failed", "disk 2 full", "", ""]),
+            "request failed: disk <num> full"
+        );
     }
 }

@@ -21,6 +21,7 @@ mod rows;
 mod select;
 mod session;
 mod size;
+mod stack_trace;
 mod statement;
 mod status_codes;
 pub mod steps;
@@ -40,4 +41,5 @@ pub use named_journeys::{JourneyTables, NamedJourney, NamedJourneyVisitor, NodeR
 pub use names::NameResolver;
 pub use rows::Rows;
 pub use select::run_statement;
+pub use stack_trace::StackTrace;
 pub use table_provider::QuerySource;

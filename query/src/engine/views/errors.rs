@@ -1,8 +1,9 @@
 //! Puts errors into groups.
 //!
 //! The function `error_group()` gives each error a text. The errors of one service with one text
-//! have one *shape*. Shapes without a stack are merged like patterns, if they differ only in words
-//! that vary.
+//! have one *shape*. Shapes with the same frames, or with none, are merged like patterns if they
+//! differ only in words that vary. Those of earlier errors take part, so that a group is the same
+//! in a short time range.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -19,7 +20,7 @@ use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::histogram::{self, at_most};
 use crate::language::{listed, regex_text};
-use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, ERROR_HISTORY_NS};
+use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::patterns::templates::templates;
 use crate::plain_text::journey_id;
@@ -44,13 +45,14 @@ impl QueryEngine {
         self.answer_in_time("errors", tenant, (start, end), move |context, start| {
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
             let errors = Scope { start, ..scope.narrowed(IS_ERROR)? };
-            let mut groups = merged(shapes(context, &errors, buckets.unwrap_or(TimeBuckets::ONE))?);
+            let mut shapes = shapes(context, &errors, buckets.unwrap_or(TimeBuckets::ONE))?;
+            add_history(context, &errors, &mut shapes)?;
+            let mut groups = merged(shapes);
             let (total_groups, total) =
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
             groups.truncate(limit);
-            add_history(context, &errors, &mut groups)?;
             Ok(ErrorsAnswer {
-                groups: described(context, &errors, groups)?,
+                groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,
                 total_groups,
                 total,
                 start: buckets.map(|buckets| buckets.first),
@@ -69,6 +71,7 @@ struct Tally {
     count: u64,
     trend: BTreeMap<usize, u64>,
     first: Option<UnixNanos>,
+    first_version: Option<(UnixNanos, String)>,
     /// The newest first.
     newest: Vec<(UnixNanos, RecordId)>,
 }
@@ -85,6 +88,8 @@ impl Tally {
         other.trend.iter().for_each(|(at, count)| *self.trend.entry(*at).or_default() += count);
         other.newest.iter().for_each(|place| self.see(*place));
         self.first = self.first.into_iter().chain(other.first).min();
+        self.first_version =
+            self.first_version.take().into_iter().chain(other.first_version.clone()).min();
     }
 
     fn see(&mut self, place: (UnixNanos, RecordId)) {
@@ -95,15 +100,13 @@ impl Tally {
 }
 
 /// The tallies by service and text.
-struct Shapes(HashMap<String, HashMap<String, Tally>>, usize);
+type Shapes = HashMap<String, HashMap<String, Tally>>;
 
 struct Group {
     service: String,
     /// The text of its shapes, with a mask for each word in which they differ.
     text: String,
     tally: Tally,
-    buckets: usize,
-    first_version: Option<(UnixNanos, String)>,
 }
 
 impl Group {
@@ -116,6 +119,14 @@ impl Group {
     fn is_merged(&self) -> bool {
         self.text.contains(VariableKind::Any.character())
     }
+
+    /// Whether it says more than `<*> failed`, which would hide different errors.
+    fn is_specific(&self) -> bool {
+        let head = self.text.split(FRAME_START).next().unwrap_or_default();
+        let variables = head.matches(VariableKind::Any.character()).count();
+        let is_word = |word: &&str| word.contains(char::is_alphabetic) && !word.starts_with('<');
+        head.split(' ').filter(is_word).count() > variables
+    }
 }
 
 fn shapes(
@@ -126,15 +137,14 @@ fn shapes(
     /// Of a shape beside its text, with the entries of some buckets.
     const SHAPE_BYTES: usize = 512;
     let query = errors.table("set __group = error_group(), __service = service")?.query;
-    let (mut shapes, charge) =
-        (Shapes(HashMap::new(), buckets.count), MemoryCharge::new(&context.executor));
+    let (mut shapes, charge) = (Shapes::new(), MemoryCharge::new(&context.executor));
     let text = |row: &RecordRow, name| first_text(&row.fields, &[name]).unwrap_or_default().1;
     context.select(&query, errors.start, errors.end)?.run(RecordPage::All, &mut |rows| {
         for row in rows {
             let group = text(&row, "__group");
             let bytes = SHAPE_BYTES + 2 * group.len();
             let tally =
-                shapes.0.entry(text(&row, "__service")).or_default().entry(group).or_default();
+                shapes.entry(text(&row, "__service")).or_default().entry(group).or_default();
             if tally.count == 0 {
                 charge.grow(bytes)?;
             }
@@ -145,31 +155,21 @@ fn shapes(
     Ok(shapes)
 }
 
-/// The groups, the most frequent first.
-fn merged(Shapes(by_service, buckets): Shapes) -> Vec<Group> {
+/// The groups that have errors in the time range, the most frequent first.
+fn merged(shapes: Shapes) -> Vec<Group> {
     let mut groups = Vec::new();
-    for (service, shapes) in by_service {
-        let group = |text, tally| Group {
-            service: service.clone(),
-            text,
-            tally,
-            buckets,
-            first_version: None,
-        };
-        let (stacks, messages): (Vec<_>, Vec<_>) =
-            shapes.into_iter().partition(|(text, _)| text.contains(FRAME_START) || text.is_empty());
-        groups.extend(stacks.into_iter().map(|(text, tally)| group(text, tally)));
-        let line = |(text, _): &(String, Tally)| LogTemplate {
-            text: text.clone(),
-            merged_tokens: Vec::new(),
-            counts: TemplateStats::default(),
-        };
-        for template in templates(&Vec::from_iter(messages.iter().map(line))) {
-            let mut tally = Tally::default();
-            template.shapes.iter().for_each(|shape| tally.include(&messages[*shape].1));
-            groups.push(group(template.text, tally));
+    for (service, shapes) in shapes {
+        let mut own = patterns(&service, &shapes);
+        // A group gets every shape that its query finds.
+        for (text, tally) in shapes {
+            match own.iter_mut().find(|(pattern, _)| pattern.is_match(&text)) {
+                Some((_, group)) => group.tally.include(&tally),
+                None => groups.push(Group { service: service.clone(), text, tally }),
+            }
         }
+        groups.extend(own.into_iter().map(|(_, group)| group));
     }
+    groups.retain(|group| group.tally.count > 0);
     groups.sort_by(|one, other| {
         let by_name = || (&one.service, &one.text).cmp(&(&other.service, &other.text));
         other.tally.count.cmp(&one.tally.count).then_with(by_name)
@@ -177,36 +177,50 @@ fn merged(Shapes(by_service, buckets): Shapes) -> Vec<Group> {
     groups
 }
 
-/// Looks for the first error of each group, also before the time range.
+/// An empty group for each pattern with variable words among the shapes of a service.
+fn patterns(service: &str, shapes: &HashMap<String, Tally>) -> Vec<(Regex, Group)> {
+    let mut by_frames: BTreeMap<&str, Vec<LogTemplate>> = BTreeMap::new();
+    for text in shapes.keys() {
+        let (head, frames) = text.split_at(text.find(FRAME_START).unwrap_or(text.len()));
+        let (text, counts) = (head.to_owned(), TemplateStats::default());
+        by_frames.entry(frames).or_default().push(LogTemplate {
+            text,
+            merged_tokens: Vec::new(),
+            counts,
+        });
+    }
+    let texts = by_frames.iter().flat_map(|(frames, heads)| {
+        templates(heads).into_iter().map(move |head| head.text + frames)
+    });
+    let groups =
+        texts.map(|text| Group { service: service.to_owned(), text, tally: Tally::default() });
+    let groups = groups.filter(|group| group.is_merged() && group.is_specific());
+    groups.filter_map(|group| Some((Regex::new(&group.pattern()).ok()?, group))).collect()
+}
+
+/// Adds the first error of each shape, also before the time range.
 fn add_history(
     context: &QueryContext,
     errors: &Scope,
-    groups: &mut [Group],
+    shapes: &mut Shapes,
 ) -> Result<(), QueryError> {
-    if groups.is_empty() {
+    if shapes.is_empty() {
         return Ok(());
     }
-    let start = errors.start.map(|start| start.saturating_add_signed(-ERROR_HISTORY_NS));
+    let start = errors.start.map(|start| start.saturating_add_signed(-FIRST_SEEN_HISTORY_NS));
     let steps = "min(timestamp), first(service.version) by service, error_group()";
     let table = context.table(&Scope { start, ..errors.clone() }.table(steps)?)?;
     context.report.add_failures(table.completeness.reasons.clone());
-    let mut by_service: HashMap<String, Vec<(&mut Group, Option<Regex>)>> = HashMap::new();
-    for group in groups {
-        let pattern = group.is_merged().then(|| Regex::new(&group.pattern()).ok()).flatten();
-        by_service.entry(group.service.clone()).or_default().push((group, pattern));
-    }
     for row in table.rows() {
         let [service, text, first, version] = row.as_slice() else { continue };
-        let (text, Some(first)) = (text.text().unwrap_or_default(), first.time()) else { continue };
-        for (group, pattern) in
-            by_service.get_mut(&service.text().unwrap_or_default()).into_iter().flatten()
-        {
-            if pattern.as_ref().map_or(group.text == text, |pattern| pattern.is_match(&text)) {
-                group.tally.first = group.tally.first.into_iter().chain([first]).min();
-                let version = version.text().map(|version| (first, version));
-                group.first_version = group.first_version.take().into_iter().chain(version).min();
-            }
-        }
+        let Some(shapes) = shapes.get_mut(&service.text().unwrap_or_default()) else { continue };
+        let (first, tally) =
+            (first.time(), shapes.entry(text.text().unwrap_or_default()).or_default());
+        tally.include(&Tally {
+            first,
+            first_version: first.zip(version.text()),
+            ..Tally::default()
+        });
     }
     Ok(())
 }
@@ -217,6 +231,7 @@ fn described(
     context: &QueryContext,
     errors: &Scope,
     groups: Vec<Group>,
+    buckets: usize,
 ) -> Result<Vec<ErrorGroup>, QueryError> {
     let records = newest_records(context, &groups)?;
     let examples = |group: &Group| {
@@ -233,14 +248,15 @@ fn described(
     let mut described = Vec::new();
     for ((group, example), fields) in groups.into_iter().zip(newest).zip(fields) {
         let parts = ErrorText::FIELDS.map(|names| first_text(&fields, names).unwrap_or_default().1);
-        let text = ErrorText::of([&parts[0], &parts[1], &parts[2], &parts[3]]);
+        let text = ErrorText::of(parts.each_ref().map(String::as_str));
         let mut journeys = Vec::new();
         for id in examples(&group).into_iter().filter_map(journey_id) {
             if !journeys.contains(&id) {
                 journeys.push(id);
             }
         }
-        let (last_seen, location) = (example.common().time, text.frames().into_iter().next());
+        let (last_seen, location) =
+            (example.common().time, text.trace().and_then(|it| it.frames().into_iter().next()));
         let first_seen = group.tally.first.unwrap_or(last_seen);
         described.push(ErrorGroup {
             id: format!(
@@ -248,22 +264,18 @@ fn described(
                 XxHash3_64::oneshot(format!("{}\n{}", group.service, group.text).as_bytes())
             ),
             kind: text.exception_type().map(str::to_owned),
-            message: if location.is_some() {
-                text.first_line().to_owned()
-            } else {
-                readable(&group.text)
-            },
+            message: if location.is_some() { text.summary() } else { readable(&group.text) },
             location,
-            stack: text.trace().map(str::to_owned),
+            stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
-            trend: (0..group.buckets)
+            trend: (0..buckets)
                 .map(|at| group.tally.trend.get(&at).copied().unwrap_or(0))
                 .collect(),
             first_seen,
             last_seen,
             is_new: has_past && errors.start.is_some_and(|start| first_seen >= start),
             query: query_of(errors, &group)?,
-            first_version: group.first_version.map(|(_, version)| version),
+            first_version: group.tally.first_version.map(|(_, version)| version),
             service: group.service,
             example,
             journeys,

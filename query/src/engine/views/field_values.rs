@@ -37,7 +37,8 @@ impl QueryEngine {
             context.fields_of(&[], &names)?;
             let mut fields = vec![Attributes::new(); answer.journeys.len()];
             for name in names {
-                let present = Query::parse(&format!("{}:*", quoted_text(&name)))?.filter;
+                let present =
+                    Query::parse(&format!("{}:*", quoted_text(name.trim_matches('"'))))?.filter;
                 let (mut owners, mut records) = (Vec::new(), Vec::new());
                 for (index, journey) in answer.journeys.iter().enumerate() {
                     let ids = journey.ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
@@ -85,7 +86,7 @@ impl QueryContext {
         }
         let column = |index: usize| format!("__column_{index}");
         let steps = names.iter().enumerate().map(|(index, name)| {
-            format!("| set {} = {} ", column(index), quoted_text(name.as_ref()))
+            format!("| set {} = {} ", column(index), quoted_text(name.as_ref().trim_matches('"')))
         });
         let query = Query::parse(&steps.collect::<String>()).map_err(|error| match error {
             QueryError::Language { message, .. } => {

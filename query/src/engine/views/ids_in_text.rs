@@ -127,7 +127,7 @@ fn is_meant_as_query(text: &str, query: &Query) -> bool {
 
 /// The words of a text that may be ids, and their parts between the signs of keys and addresses.
 fn candidates(text: &str) -> Vec<String> {
-    let is_separator = |c: char| c.is_whitespace() || "\"'`<>()[]{},|*\\“”‘’«»".contains(c);
+    let is_separator = |c: char| !c.is_ascii_graphic() || "\"'`<>()[]{},|*\\".contains(c);
     let may_be_id = |word: &&str| {
         let has_inner_capital =
             word.chars().skip(1).any(char::is_uppercase) && word.contains(char::is_lowercase);
@@ -137,7 +137,10 @@ fn candidates(text: &str) -> Vec<String> {
                 || word.len() >= 16)
     };
     let mut found = Vec::new();
-    for word in text.split(is_separator) {
+    let pairs = url::form_urlencoded::parse(if text.contains('%') { text.as_bytes() } else { b"" });
+    let decoded = Vec::from_iter(pairs.map(|(key, value)| format!("{key}={value}"))).join(" ");
+    for word in text.split(is_separator).chain(decoded.split(is_separator)) {
+        let value = word.split_once('=').map(|(_, value)| value);
         let parts = word.split(['=', '&', '?', '!', '#', '/', ';']).flat_map(|part| {
             [part]
                 .into_iter()
@@ -146,7 +149,11 @@ fn candidates(text: &str) -> Vec<String> {
         });
         let word = without_punctuation(word);
         // A header also has the id of a span, which opens the same journey.
-        let parts = parts.filter(|_| without_header(word) == word).map(without_punctuation);
+        let parts = value
+            .into_iter()
+            .chain(parts)
+            .filter(|_| without_header(word) == word)
+            .map(without_punctuation);
         found.extend([word].into_iter().chain(parts).filter(may_be_id).map(str::to_owned));
     }
     found

@@ -10,7 +10,8 @@ use crate::error::QueryError;
 use crate::journey::ids_of;
 use crate::language::{Query, listed};
 use crate::response::{
-    Completeness, Journey, JourneyDiff, JourneyRequest, JourneyTotals, Scope, StepDiff, StepTotals,
+    Completeness, Journey, JourneyDiff, JourneyRequest, JourneySummary, JourneyTotals, Scope,
+    StepDiff, StepTotals,
 };
 
 /// How far from a journey a normal one is looked for.
@@ -59,7 +60,8 @@ impl QueryEngine {
         }))
     }
 
-    /// A journey with the same root, near in time and without errors, that took as long as most.
+    /// A journey with the same root and environment, near in time and without errors, that took as
+    /// long as most.
     async fn normal_journey(
         &self,
         tenant: &Tenant,
@@ -69,6 +71,20 @@ impl QueryEngine {
         let near = |ns| Some(this.start.saturating_add_signed(ns));
         let query = Query::parse(&format!("service:{} -has:error", listed(&root.service)))?;
         let mut same = Scope { query, start: near(-NEAR_NS), end: near(NEAR_NS) };
+        let own = Scope {
+            start: None,
+            end: None,
+            ..same.with(&format!("id:{} env:*", listed(&this.id)))?
+        };
+        let environments = self.aggregate(tenant, own.table("count() by env")?).await?;
+        let environment = environments.rows().next().and_then(|row| row[0].text());
+        if let Some(environment) = environment {
+            let there = same.narrowed(&format!("env:{}", listed(&environment)))?;
+            // A gateway may state no environment.
+            if self.has_records(tenant, there.clone()).await? {
+                same = there;
+            }
+        }
         if root.is_span {
             same = same.narrowed(&format!("kind:span name:{}", listed(&root.name)))?;
             let Some(median) = self.percentile_ns(tenant, &same, "p50").await? else {
@@ -95,6 +111,12 @@ impl QueryEngine {
         journeys.retain(|it| {
             it.errors == 0 && it.root == root && it.ids.iter().all(|id| !own.contains(id))
         });
+        // Behind a gateway with one route, only the services tell the kinds of requests apart.
+        let shared = |other: &JourneySummary| {
+            this.services.iter().filter(|own| other.services.contains(&own.name)).count()
+        };
+        let most = journeys.iter().map(shared).max();
+        journeys.retain(|journey| Some(shared(journey)) == most);
         journeys.sort_by_key(|journey| journey.duration_ns);
         Ok(journeys.get(journeys.len() / 2).map(|journey| journey.id.clone()))
     }

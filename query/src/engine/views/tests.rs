@@ -50,6 +50,32 @@ fn the_query_of_a_group_finds_its_errors() {
     assert_eq!(errors(&store, "service:bank", 0).total, 7);
 }
 
+#[test]
+fn a_varying_word_makes_no_new_group_and_hides_no_other_error() {
+    let mut shop = Shop::default();
+    for word in ["ann", "bob", "cy", "dee", "eve", "fay", "42"] {
+        shop.log("shop", 0, &format!("login of {word} refused")).severity(Severity::ERROR);
+        shop.log("shop", 90 * MINUTE_MS, &format!("{word} failed")).severity(Severity::ERROR);
+    }
+    shop.log("shop", 90 * MINUTE_MS, "login of zoe refused").severity(Severity::ERROR);
+    let store = TestStore::of_records(&shop.records);
+    let groups = errors(&store, "", 60).groups;
+    let old = Vec::from_iter(groups.iter().filter(|group| !group.is_new));
+    assert_eq!((groups.len(), old.len(), &*old[0].message), (8, 1, "login of <*> refused"));
+    assert_eq!((errors(&store, "", 0).groups[0].count, store.count(&old[0].query).count), (8, 8));
+}
+
+#[test]
+fn the_release_of_a_quiet_service_is_found() {
+    let mut shop = Shop::default();
+    shop.log("cron", 0, "ran").attribute("service.version", "1");
+    shop.log("cron", 110 * MINUTE_MS, "ran").attribute("service.version", "2");
+    let store = TestStore::of_records(&shop.records);
+    let (engine, tenant) = (store.engine(), Tenant::default());
+    let answer = store.runtime.block_on(engine.releases(&tenant, scope("", 100))).unwrap();
+    assert_eq!(Vec::from_iter(answer.releases.iter().map(|it| &*it.version)), ["2"]);
+}
+
 fn versions() -> TestStore {
     let mut shop = Shop::default();
     for minute in 0..120 {
@@ -147,6 +173,7 @@ fn a_text_means_the_stored_ids_in_it_whatever_their_form() {
             r#"{"requestId":"@"}"#,
             "https://x/r/@?a=1",
             "Hi,\nid: @",
+            "请求@失败",
         ] {
             assert_eq!(meant(&text.replace('@', id)), [id], "{text}");
         }
@@ -154,6 +181,7 @@ fn a_text_means_the_stored_ids_in_it_whatever_their_form() {
             assert_eq!(meant(&query.replace('@', id)), [""; 0], "{query} {id}");
         }
     }
+    assert_eq!(meant("https://x/e?rid=0HN7Q2V9K3L1M%3A00000001"), [ids[0]]);
     assert_eq!(meant("refused us-east-1"), [""; 0]);
     assert_eq!(meant(&format!("{} and {}", ids[2], ids[1])), [ids[2], ids[1]]);
 }
@@ -194,6 +222,11 @@ fn a_plan_names_the_service_behind_the_one_in_the_query() {
     assert_eq!((&*origin.service, origin.journeys), ("stock", 2));
     assert!(origin.sides.selected.contains("service:stock"), "{:?}", origin.sides);
     assert_eq!(counts(&origin.sides), [2, 28]);
+    let [query, baseline] =
+        [&origin.sides.selected, &origin.sides.baseline].map(|text| Query::parse(text).unwrap());
+    let request = crate::CompareRequest { query, baseline: Some(baseline), ..Default::default() };
+    let compared = store.runtime.block_on(engine.compare(&tenant, request)).unwrap();
+    assert!(compared.fields.iter().all(|field| field.name != "status"), "{:?}", compared.fields);
     let slow = plan("duration>1s");
     let culprit = &slow.steps[slow.culprit.unwrap()];
     assert_eq!(

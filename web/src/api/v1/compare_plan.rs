@@ -23,7 +23,7 @@ pub(crate) struct PlanParameters {
     start: Option<String>,
     /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
     end: Option<String>,
-    /// Conditions on all compared records. Without them, a preset chooses requests if there are any.
+    /// Conditions on all compared records. By default a preset chooses requests, if any exist.
     of: Option<String>,
     /// The condition on the selected records, or one of the presets `failed` and `slowest`.
     #[param(required, example = "failed")]

@@ -1,0 +1,98 @@
+//! Reads the frames of a stack trace, without what changes from build to build.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+/// Outer frames differ by caller.
+const FRAMES_MAX: usize = 8;
+
+fn constant(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("a constant expression")
+}
+
+/// A frame. Its groups are the function, and the file with its folder.
+static FRAME: LazyLock<Regex> = LazyLock::new(|| {
+    const FILE: &str = r"(?:\S*?[/\\])??((?:[^/\\\s(]+[/\\])?[^/\\\s(]+?)";
+    let forms = [
+        // V8 (v8.dev/docs/stack-trace-api).
+        format!(r"[ \t]+at (?:async |new )?(?:(\S+)(?: \[as \S+\])? \()?{FILE}:\d+:\d+\)?"),
+        // Java's `Throwable.printStackTrace`, and .NET.
+        r"[ \t]+at (?:\S+/)?([^\s(/]+)\(".to_owned(),
+        // Python's `traceback` module.
+        r#"[ \t]+File "(?:[^"]*?[/\\])??((?:[^"/\\]+[/\\])?[^"/\\]+)", line \d+(?:, in (\S+))?"#
+            .to_owned(),
+        // Go's `runtime.Stack` and zap: the function, and the file on the next line.
+        r"(?:\S*/)?([^/\s]+?)(?:\([^()\n]*\))?\r?\n[ \t]+\S+\.go:\d+".to_owned(),
+        // Ruby's `Exception#backtrace`.
+        format!(r"[ \t]*(?:from )?{FILE}:\d+:in [`']([^'\n]+)'"),
+        // PHP's `Exception::getTraceAsString`.
+        r"#\d+ \S+\(\d+\): ([^\s(]+)".to_owned(),
+    ];
+    constant(&format!("(?m)^(?:{})", forms.join("|")))
+});
+
+/// A frame of a runtime, of a common library, or of a generated proxy.
+static LIBRARY: LazyLock<Regex> = LazyLock::new(|| {
+    constant(concat!(
+        r"at (?:\S+/)?(?:javax?|jakarta|jdk|sun|com\.sun|kotlinx?|scala|reactor|io\.netty|io\.grpc",
+        r"|org\.(?:apache|springframework|hibernate|postgresql|eclipse)|com\.(?:zaxxer|mysql)",
+        r"|System|Microsoft|Npgsql)\.|CGLIB|node_modules|[( ]node:|(?:site|dist)-packages|/lib/python",
+        r"|/gems/|/vendor/|/pkg/mod/|/go/src/(?:runtime|net|database|reflect)/|^runtime[./]|^panic\(",
+    ))
+});
+
+/// The hash of a bundle or a class, and the number of a lambda or a state machine.
+static GENERATED: LazyLock<Regex> =
+    LazyLock::new(|| constant(r"(^|[$./\\-])[0-9a-f]{8,}\b|(\$|__|DisplayClass|\.func)[0-9_]+"));
+
+/// The name of an exception before its message, or alone on a line.
+static TYPE: LazyLock<Regex> = LazyLock::new(|| {
+    constant(r"(?m)(?:^|\s)((?:[\w$]+[.\\])*[\w$]*(?:Exception|Error))(?::|\r?$)")
+});
+
+const JAVA_CAUSE: &str = "\nCaused by: ";
+
+/// A text with at least one frame.
+#[derive(Clone, Copy, Debug)]
+pub struct StackTrace<'a>(pub &'a str);
+
+impl<'a> StackTrace<'a> {
+    pub(crate) fn of(text: &'a str) -> Option<StackTrace<'a>> {
+        FRAME.is_match(text).then_some(StackTrace(text))
+    }
+
+    /// The last cause that Java prints is the one that came first.
+    pub(crate) fn cause(self) -> Option<StackTrace<'a>> {
+        StackTrace::of(self.0.rsplit_once(JAVA_CAUSE)?.1)
+    }
+
+    pub(crate) fn exception_type(self) -> Option<&'a str> {
+        let mut types = TYPE.captures_iter(self.0).filter_map(|found| found.get(1));
+        if self.is_python() { types.last() } else { types.next() }.map(|found| found.as_str())
+    }
+
+    /// The innermost frames of the program's own code, or else of any code.
+    pub fn frames(self) -> Vec<String> {
+        let text = self.cause().unwrap_or(self).0;
+        // Before the frame `panic`, Go lists the function that has recovered.
+        let text = text.rfind("\npanic(").map_or(text, |at| &text[at..]);
+        let mut frames = Vec::from_iter(FRAME.captures_iter(text));
+        if self.is_python() {
+            frames.reverse();
+        }
+        if frames.iter().any(|frame| !LIBRARY.is_match(&frame[0])) {
+            frames.retain(|frame| !LIBRARY.is_match(&frame[0]));
+        }
+        let name = |frame: &regex::Captures<'_>| {
+            let parts = Vec::from_iter(frame.iter().skip(1).flatten().map(|part| part.as_str()));
+            GENERATED.replace_all(&parts.join(" "), "$1$2").into_owned()
+        };
+        frames.iter().take(FRAMES_MAX).map(name).collect()
+    }
+
+    /// Python prints the innermost frame and the exception last.
+    fn is_python(self) -> bool {
+        self.0.contains("  File \"")
+    }
+}
