@@ -63,10 +63,14 @@ async function fill() {
   await poll("the records", async () => (await api("count")).count === records.length);
 }
 
-/** A closed range, so that the page and the test count the same records while more arrive. */
-function lastHour() {
+/**
+ * A closed range, so that the page and the test count the same records while more arrive. An hour
+ * of the demo has more records than Explore counts requests in.
+ */
+function recentRange() {
   const end = Date.now() - 120_000;
-  return { start: new Date(end - 3_600_000).toISOString(), end: new Date(end).toISOString() };
+  const start = end - (name === "demo" ? 10 : 60) * 60_000;
+  return { start: new Date(start).toISOString(), end: new Date(end).toISOString() };
 }
 
 async function checkPage(page, visit, entry, scope) {
@@ -114,7 +118,7 @@ async function checkAll(page, complaints, entries, scope) {
 }
 
 try {
-  const times = lastHour();
+  const times = recentRange();
   await fill();
   const chosen = new RegExp(process.env.PAGES ?? "");
   const entries = [
