@@ -137,10 +137,13 @@ async function columns(page) {
 }
 
 async function linesAround(page) {
-  await open(page, '"job 201"');
-  const top = async (name) => (await button(page, name).boundingBox()).y;
+  await open(page, "service:shop");
+  await table(page, "Journeys").getByRole("link").first().waitFor();
+  const tools = page.locator(".explore-bar .button:visible");
+  const places = await tools.evaluateAll((all) => all.map((one) => one.getBoundingClientRect().y));
+  assert.equal(new Set(places).size, 1, "the tools are in one row");
+  await type(page, '"job 201"');
   await button(table(page, "Records"), "Unfold").click();
-  assert.equal(await top("Filters"), await top("Download"), "the tools are in one row");
   await button(page, "Copy link").click();
   await button(page, "Copied").waitFor();
   const copied = await page.evaluate(() => navigator.clipboard.readText());

@@ -94,7 +94,7 @@ function useColumns(
       {
         id: "request",
         title: "Request",
-        width: "minmax(180px, 1.2fr)",
+        width: "minmax(180px, 2fr)",
         cell: (row) => <RequestCell row={row} />,
       },
       ...fields.map(fieldColumn<JourneySummary>),
@@ -125,7 +125,7 @@ function useColumns(
       {
         id: "why",
         title: "First error",
-        width: "minmax(96px, 1.6fr)",
+        width: rows.some((row) => row.errors > 0) ? "minmax(96px, 1.6fr)" : "72px",
         cell: (row) => <FirstError row={row} />,
       },
     ];

@@ -15,7 +15,7 @@ export function fieldColumn<Row extends WithFields>(name: string): Column<Row> {
   return {
     id: `field ${name}`,
     title: visibleText(name),
-    width: "minmax(48px, 160px)",
+    width: "minmax(48px, 128px)",
     cell: (row) => {
       const text = shownField(row, name);
       return (
