@@ -226,7 +226,7 @@ fn a_plan_names_the_service_behind_the_one_in_the_query() {
         [&origin.sides.selected, &origin.sides.baseline].map(|text| Query::parse(text).unwrap());
     let request = crate::CompareRequest { query, baseline: Some(baseline), ..Default::default() };
     let compared = store.runtime.block_on(engine.compare(&tenant, request)).unwrap();
-    assert!(compared.fields.iter().all(|field| field.name != "status"), "{:?}", compared.fields);
+    assert!(compared.fields.iter().all(|field| field.field != "status"), "{:?}", compared.fields);
     let slow = plan("duration>1s");
     let culprit = &slow.steps[slow.culprit.unwrap()];
     assert_eq!(
