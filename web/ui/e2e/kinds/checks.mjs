@@ -22,7 +22,8 @@ export function visitor(page) {
   page.on("requestfailed", (request) => waiting.delete(request));
   const isDrawn = async (loading) => {
     await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
-    await new Promise((done) => requestIdleCallback(done));
+    // A browser need not ever report that it is idle.
+    await new Promise((done) => requestIdleCallback(done, { timeout: 500 }));
     return document.querySelector("main *") !== null && document.querySelector(loading) === null;
   };
   const settled = () =>
