@@ -23,7 +23,7 @@ use crate::terminal::TextStyler;
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
   needle errors
-  needle errors env:production --since 24h --limit 10
+  needle errors env:prod --since 24h --limit 10
   needle errors service:payments --json | jq 'select(.is_new)'")]
 pub(crate) struct ErrorsCommand {
     /// Query that selects the records [default: all].
