@@ -6,34 +6,23 @@
 
 use std::cmp::Reverse;
 
-use needle_storage::model::{Attributes, CanonicalId, Record, UnixNanos};
-use needle_storage::predicate::{IdTest, Predicate};
-use needle_storage::{ReadError, Search};
+use needle_storage::ReadError;
+use needle_storage::model::{Attributes, Record, UnixNanos};
 
 use crate::journey::SearchReader;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
 use crate::message_ids::without_own_ids;
-use crate::response::{Journey, JourneyError};
+use crate::response::{JourneyError, JourneySummary};
 use crate::stitch::STATUS_KEYS;
 
-/// The first error among the records of a journey, which carry one of the ids.
+/// The first error among the records of a journey.
 pub(crate) fn of(
     read: &impl SearchReader,
-    journey: &Journey,
-    ids: &[CanonicalId],
+    journey: &JourneySummary,
 ) -> Result<Option<JourneyError>, ReadError> {
     let is_error = Query::parse("status:error OR level>=error").expect("a constant query").filter;
-    let in_journey = ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone()))).collect();
-    let search = Search {
-        predicate: Predicate::And(vec![Predicate::Or(in_journey), is_error]),
-        start: Some(journey.start),
-        end: Some(journey.end.saturating_add_signed(1)),
-        ascending: true,
-        after: None,
-        limit: FIRST_ERROR_RECORDS,
-    };
-    Ok(first(&read.search(&search)?.records))
+    Ok(first(&read.search(&journey.search(is_error, FIRST_ERROR_RECORDS))?.records))
 }
 
 fn first(errors: &[Record]) -> Option<JourneyError> {

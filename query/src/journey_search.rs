@@ -189,10 +189,10 @@ pub(crate) fn page_of<'a>(
         let mut summary = summary_without_error(&journey);
         summary.ids = ids_of(&journey);
         if summary.errors > 0 {
-            summary.first_error = first_error::of(read, &journey, &summary.ids)?;
+            summary.first_error = first_error::of(read, &summary)?;
         }
         if summary.spans == 0 {
-            summary.title = journey_title::of(read, &journey, &summary.ids)?;
+            summary.title = journey_title::of(read, &journey, &summary)?;
         }
         journeys.push(summary);
     }

@@ -1,13 +1,13 @@
 //! Names a journey that has no spans, by its logs.
 
-use needle_storage::model::{CanonicalId, Record};
-use needle_storage::predicate::{IdTest, Predicate};
-use needle_storage::{ReadError, Search};
+use needle_storage::ReadError;
+use needle_storage::model::Record;
+use needle_storage::predicate::Predicate;
 
 use crate::journey::SearchReader;
 use crate::message_ids::without_own_ids;
 use crate::plain_text::one_line;
-use crate::response::Journey;
+use crate::response::{Journey, JourneySummary};
 
 /// The first logs, among which one may name the request.
 const LOGS_MAX: usize = 20;
@@ -20,18 +20,9 @@ const PATH: [&str; 6] = ["http.route", "url.path", "http.target", "path", "req.u
 pub(crate) fn of(
     read: &impl SearchReader,
     journey: &Journey,
-    ids: &[CanonicalId],
+    summary: &JourneySummary,
 ) -> Result<Option<String>, ReadError> {
-    let in_journey = ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
-    let search = Search {
-        predicate: Predicate::Or(in_journey.collect()),
-        start: Some(journey.start),
-        end: Some(journey.end.saturating_add_signed(1)),
-        ascending: true,
-        after: None,
-        limit: LOGS_MAX,
-    };
-    let logs = read.search(&search)?.records;
+    let logs = read.search(&summary.search(Predicate::All, LOGS_MAX))?.records;
     let root = journey.nodes.first().map(|root| &*root.service);
     let request = logs.iter().filter(|log| Some(&*log.common().service) == root).find_map(request);
     let message = || {

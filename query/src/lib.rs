@@ -20,6 +20,7 @@ mod id_prefix;
 mod ids;
 mod journey;
 mod journey_cache;
+mod journey_records;
 mod journey_search;
 mod journey_title;
 mod language;

@@ -1,8 +1,7 @@
 //! Reads fields of records and journeys by the names of the query language, for columns.
 
-use needle_storage::Search;
 use needle_storage::model::{Attributes, Record, RecordId, Tenant, Value};
-use needle_storage::predicate::{IdTest, Predicate};
+use needle_storage::predicate::Predicate;
 
 use crate::engine::context::QueryContext;
 use crate::engine::{QueryEngine, StepRunner};
@@ -34,6 +33,7 @@ impl QueryEngine {
         names: Vec<String>,
     ) -> Result<(JourneysAnswer, Vec<Attributes>), QueryError> {
         self.run("fields", tenant, move |context| {
+            // A bad name is refused also where no journey matches.
             context.fields_of(&[], &names)?;
             let mut fields = vec![Attributes::new(); answer.journeys.len()];
             for name in names {
@@ -41,22 +41,7 @@ impl QueryEngine {
                     Query::parse(&format!("{}:*", quoted_text(name.trim_matches('"'))))?.filter;
                 let (mut owners, mut records) = (Vec::new(), Vec::new());
                 for (index, journey) in answer.journeys.iter().enumerate() {
-                    let ids = journey.ids.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
-                    let search = Search {
-                        predicate: Predicate::And(vec![
-                            Predicate::Or(ids.collect()),
-                            present.clone(),
-                        ]),
-                        start: Some(journey.start),
-                        end: Some(
-                            journey
-                                .start
-                                .saturating_add_signed(journey.duration_ns.saturating_add(1)),
-                        ),
-                        ascending: true,
-                        after: None,
-                        limit: 1,
-                    };
+                    let search = journey.search(present.clone(), 1);
                     let found = context.snapshot.search(&search, &context.cancelled())?;
                     answer.completeness.include(crate::search::completeness(&found.coverage));
                     owners.extend(found.records.first().map(|_| index));
