@@ -174,6 +174,15 @@ pub(crate) struct TimeRange {
 }
 
 impl TimeArguments {
+    /// A range with both ends. By default it ends now, and is one hour long.
+    pub(crate) fn range_or_last_hour(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+        let mut range = self.range(now)?;
+        let end = *range.end.get_or_insert(now.timestamp());
+        let hour_before = || end.checked_sub(jiff::SignedDuration::from_hours(1));
+        range.start = Some(range.start.map_or_else(hour_before, Ok)?);
+        Ok(range)
+    }
+
     /// Whether neither bound is given.
     pub(crate) fn is_empty(&self) -> bool {
         self.since.is_none() && self.until.is_none() && self.at.is_none()

@@ -2,7 +2,7 @@
 
 use anstyle::Style;
 use clap::Args;
-use jiff::{SignedDuration, Zoned};
+use jiff::Zoned;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -44,8 +44,6 @@ pub(crate) struct ErrorsCommand {
     server: ServerArguments,
 }
 
-const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(1);
-
 #[derive(Debug, Deserialize)]
 struct Answer {
     groups: Vec<Box<RawValue>>,
@@ -77,10 +75,7 @@ struct Group {
 pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
     let now = Zoned::now().with_time_zone(output.timezone.clone());
-    let mut range = command.time.range(&now)?;
-    let end = *range.end.get_or_insert(now.timestamp());
-    range.start = Some(range.start.map_or_else(|| end.checked_sub(RANGE_DEFAULT), Ok)?);
-    let mut parameters = range.parameters();
+    let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
     parameters.push(("q", command.selection.query(&command.query, output.quiet)?));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     let answer: Answer = Client::new(&command.server)?.ask("/api/v1/errors", &parameters)?;

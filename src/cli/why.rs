@@ -3,7 +3,7 @@
 use anstyle::Style;
 use anyhow::Context as _;
 use clap::Args;
-use jiff::{SignedDuration, Zoned};
+use jiff::Zoned;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -47,8 +47,6 @@ pub(crate) struct WhyCommand {
     #[command(flatten)]
     server: ServerArguments,
 }
-
-const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(1);
 
 #[derive(Debug, Deserialize)]
 struct Answer {
@@ -99,10 +97,7 @@ struct Evidence {
 pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
     let now = Zoned::now().with_time_zone(output.timezone.clone());
-    let mut range = command.time.range(&now)?;
-    let end = *range.end.get_or_insert(now.timestamp());
-    range.start = Some(range.start.map_or_else(|| end.checked_sub(RANGE_DEFAULT), Ok)?);
-    let mut parameters = range.parameters();
+    let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
     parameters.push(("q", command.selection.query(&command.query, output.quiet)?));
     for (name, flag, text) in [
         ("baseline_start", "--baseline-since", &command.baseline_since),
