@@ -70,7 +70,7 @@ impl FieldLink {
             return Err(format!("the link to {url:?} needs a field and a title"));
         }
         let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-        // With a placeholder there, whoever sends a log would choose the site.
+        // With a placeholder in the host, the sender of a log could choose the site.
         let host = rest.and_then(|rest| rest.split(['/', '?', '#']).next());
         if host.is_none_or(|host| host.is_empty() || host.contains('{')) {
             return Err(format!("{url:?} must begin with http:// or https:// and a fixed host"));

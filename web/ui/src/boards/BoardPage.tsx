@@ -124,7 +124,7 @@ function EditDialog(props: Editing & { board: Board; onClose: () => void }) {
         onClose={onClose}
       >
         <p className="text-muted">
-          {isGone ? "It was changed or removed meanwhile." : "It is removed for everybody."}
+          {isGone ? "Somebody else has changed or removed it." : "It is removed for everybody."}
         </p>
       </FormDialog>
     );
@@ -139,7 +139,7 @@ function EditDialog(props: Editing & { board: Board; onClose: () => void }) {
     >
       {isGone && (
         <Notice tone="warn">
-          This panel was changed or removed meanwhile. Yours is saved as a further panel.
+          Somebody else has changed or removed this panel. Yours is saved as a new one.
         </Notice>
       )}
     </PanelDialog>
