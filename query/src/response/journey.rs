@@ -260,6 +260,12 @@ impl Inference {
     pub(crate) fn of(reason: String, confidence: f64) -> Inference {
         Inference { reason, confidence, candidates: Vec::new() }
     }
+
+    /// The reason for a parent. `subject` is the sentence that says why no record names it, if any.
+    pub(crate) fn placed(subject: &str, because: &str, confidence: f64) -> Inference {
+        let reason = format!("{subject} Placed here because {because}.");
+        Inference::of(reason.trim_start().to_owned(), confidence)
+    }
 }
 
 /// Another journey that is connected by a span link.

@@ -140,25 +140,18 @@ impl LogPlacement {
     /// Why the log record belongs to its span, if it does not name it. The confidences are measured
     /// (`make stitch-accuracy`).
     pub(crate) fn inference(self) -> Option<Inference> {
-        let (reason, confidence) = match self {
+        let (because, confidence) = match self {
             LogPlacement::Named => return None,
-            LogPlacement::WithinSpan => {
-                ("it names no span; this was the span of its service at that time", 0.97)
+            LogPlacement::WithinSpan => ("this span of its service ran at that time", 0.97),
+            LogPlacement::WithinNested => {
+                ("this is the innermost span of its service at that time", 0.8)
             }
-            LogPlacement::WithinNested => (
-                "it names no span; this was the innermost of several nested spans of its service",
-                0.8,
-            ),
             LogPlacement::WithinSeveral => {
-                ("it names no span; several spans of its service were at work at that time", 0.6)
+                ("this is one of several spans of its service at that time", 0.6)
             }
-            LogPlacement::NearestSpan => (
-                "it names no span; no span of its service was at work at that time, and this one \
-                  is nearest",
-                0.7,
-            ),
+            LogPlacement::NearestSpan => ("this is the nearest span of its service in time", 0.7),
         };
-        Some(Inference::of(reason.to_owned(), confidence))
+        Some(Inference::placed("The log has no span id.", because, confidence))
     }
 }
 

@@ -44,7 +44,7 @@ impl PendingAttachment {
         let reason = if is_decided {
             self.inference.reason
         } else {
-            format!("{}; {}", self.subject, describe_candidates(tree, &likely))
+            format!("{} {}", self.subject, describe_candidates(tree, &likely))
         };
         if is_decided {
             likely.clear();
@@ -62,10 +62,7 @@ fn describe_candidates(tree: &Tree, candidates: &[usize]) -> String {
     let named = candidates.iter().take(NAMED_MAX).map(|candidate| tree.describe(*candidate));
     let named = named.collect::<Vec<_>>().join(", ");
     let more = if count > NAMED_MAX { " and others" } else { "" };
-    format!(
-        "not decided: one of {count} may have called it, each about as likely ({named}{more}), so \
-         it stands above them"
-    )
+    format!("Placed above {count} possible callers that are about as likely: {named}{more}.")
 }
 
 /// The innermost span at or above all these nodes that does its own work, which a calling span does

@@ -13,6 +13,7 @@ use super::log_facts::{log_interval, resolution_ns, weaken_by_low_half};
 use super::logs_on_spans::LogGroups;
 use super::orphans::Orphan;
 use super::process_logs::ProcessLogs;
+use super::sent_no_spans;
 use crate::response::Inference;
 use crate::stitch::collect::{LogHeader, ServiceProcess};
 use crate::stitch::matching::{
@@ -48,11 +49,8 @@ pub(crate) fn attach_to_named_callers(
         }
         for (caller, logs) in by_caller {
             let caller_name = tree.describe(caller);
-            let reason = format!(
-                "no span was received from {service}; its lines name {caller_name} as the span \
-                 that called it"
-            );
-            let inference = Inference::of(reason, 0.98);
+            let because = format!("its logs name {caller_name} as their parent");
+            let inference = Inference::placed(&sent_no_spans(&service), &because, 0.98);
             let process = (&service, process.clone());
             let node = tree.add_inferred_span(process, logs, offset_ns, Some(caller), inference);
             if let Some(call) = calls.of_node(caller) {
@@ -319,26 +317,25 @@ fn add_inferred_span(
     (shift_ns, alternatives): (i64, Alternatives),
 ) {
     let caller = tree.describe(calls.all[call].node);
-    let (who, similarity) = match &calls.all[call].target {
-        Some(target) => (format!("{caller} names it ({})", target.peer), target.similarity),
-        None => (format!("{caller} is a call that nobody else answered"), 0.6),
+    let (caller, similarity) = match &calls.all[call].target {
+        Some(target) if *target.peer == *process.service => (caller, target.similarity),
+        Some(target) => (format!("{caller} to {}", target.peer), target.similarity),
+        None => (format!("{caller}, which has no other callee"), 0.6),
     };
     let offset_ns = process.offset_ns.saturating_add(shift_ns);
     let (how, confidence) = match (shift_ns, go_on_after) {
-        (0, false) if calls.all[call].asynchronous => {
-            (" and came before its lines".to_owned(), 0.95)
-        }
-        (0, false) => (" and encloses its lines".to_owned(), 0.98),
-        (0, true) => (", and its lines go on after the call returned".to_owned(), 0.95),
+        (0, false) if calls.all[call].asynchronous => (format!("its logs follow {caller}"), 0.95),
+        (0, false) => (format!("its logs fall within {caller}"), 0.98),
+        (0, true) => (format!("its logs begin within {caller} and go on after it"), 0.95),
         _ => {
             let moved_ms = offset_ns as f64 / 1e6;
-            (format!("; its lines fit if its clock is moved by {moved_ms:+.1} ms"), 0.95)
+            (format!("its logs fit {caller} if its clock is moved by {moved_ms:+.1} ms"), 0.95)
         }
     };
-    let subject = format!("no span was received from {}", process.service);
+    let subject = sent_no_spans(&process.service);
     // Even a name that is only similar means the service in nearly all cases.
     let confidence = confidence * (1.0 + similarity) / 2.0 * alternatives.probability();
-    let inference = Inference::of(format!("{subject}; {who}{how}"), confidence);
+    let inference = Inference::placed(&subject, &how, confidence);
     let inference = weaken_by_low_half(inference, &logs, &process.traces);
     let others = alternatives.other_calls.iter().map(|(call, weight)| (*call, *weight));
     let candidates = std::iter::once((call, 1.0)).chain(others);

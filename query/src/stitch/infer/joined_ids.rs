@@ -223,7 +223,7 @@ fn attach_to(tree: &mut Tree, (caller, confidence): (usize, f64), nodes: &[usize
         if is_placed || tree.is_ancestor(index, parent) {
             continue;
         }
-        let (reason, confidence) = if is_callee {
+        let (because, confidence) = if is_callee {
             (format!("{service} recorded its request id beside its own"), confidence)
         } else {
             (
@@ -232,7 +232,8 @@ fn attach_to(tree: &mut Tree, (caller, confidence): (usize, f64), nodes: &[usize
             )
         };
         let node = &mut tree.nodes[index];
-        (node.parent, node.inferred) = (Some(parent), Some(Inference::of(reason, confidence)));
+        (node.parent, node.inferred) =
+            (Some(parent), Some(Inference::placed("", &because, confidence)));
         node.candidates.clear();
     }
 }

@@ -55,7 +55,7 @@ pub(crate) fn weaken_by_low_half(
         log.trace_id.is_none() && !ids.is_empty() && ids.iter().all(|id| halves.contains(id))
     };
     if logs.iter().all(has_halves_only) {
-        inference.reason.push_str("; only the low 64 bits of the trace id join them");
+        inference.reason.push_str(" Only the low 64 bits of the trace id match.");
         inference.confidence *= 0.8;
     }
     inference

@@ -28,10 +28,10 @@ pub(crate) fn attach_by_links(tree: &mut Tree, traces: &RelatedTraces) {
         let linked: Vec<usize> = same_id.filter_map(|same| same.first().copied()).collect();
         let [sender] = linked.as_slice() else { continue };
         if traces.in_related_traces(tree, root, *sender) && tree.root_of(*sender) != root {
-            let reason = "a trace of its own with the same request id, whose first span links to \
-                          this one";
+            let (subject, because) =
+                ("This trace has the same request id.", "its first span links to this one");
             tree.nodes[root].parent = Some(*sender);
-            tree.nodes[root].inferred = Some(Inference::of(reason.to_owned(), 0.9));
+            tree.nodes[root].inferred = Some(Inference::placed(subject, because, 0.9));
         }
     }
 }
@@ -187,18 +187,16 @@ fn attach_root(
     }
     let similarity = call.target.as_ref().map_or(0.0, |target| target.similarity);
     let (how, confidence) = if shift_ns == 0 {
-        ("it lies within a call that names its service".to_owned(), 0.98)
+        ("it falls within a call to its service".to_owned(), 0.98)
     } else {
         let moved_ms = shift_ns as f64 / 1e6;
-        let how = format!(
-            "it fits a call that names its service if its clock is moved by {moved_ms:+.1} ms"
-        );
+        let how =
+            format!("it fits a call to its service if its clock is moved by {moved_ms:+.1} ms");
         (how, 0.95)
     };
-    let reason =
-        format!("a trace of its own with the same request id: the trace context was lost; {how}");
     tree.nodes[root].parent = Some(call.node);
-    tree.nodes[root].inferred = Some(Inference::of(reason, confidence * similarity));
+    tree.nodes[root].inferred =
+        Some(Inference::placed(super::LOST_CONTEXT, &how, confidence * similarity));
     call.callee = Some(root);
     true
 }

@@ -12,6 +12,8 @@ use super::calls::CallIndex;
 use crate::response::Inference;
 use crate::stitch::tree::{EnclosingSpans, NodeKind, Tree, depths};
 
+const NOT_RECEIVED: &str = "This parent span was not received.";
+
 /// Attaches each missing parent to the innermost call around it that has no callee, else to the
 /// innermost span around it that is no call.
 pub(crate) fn attach_missing_parents(tree: &mut Tree, calls: &CallIndex) {
@@ -33,16 +35,15 @@ pub(crate) fn attach_missing_parents(tree: &mut Tree, calls: &CallIndex) {
         let is_outside = |parent: &&usize| tree.root_of(**parent) != index;
         let call = unanswered_calls.get(&index).filter(is_outside);
         let choice = match (call, other_spans.get(&index).filter(is_outside)) {
-            (Some(&call), _) => Some((call, "a call that nobody answered", 0.6)),
+            (Some(&call), _) => Some((call, "which has no other callee", 0.6)),
             (None, Some(&span)) => Some((span, "the innermost span around it", 0.5)),
             (None, None) => None,
         };
         let Some((parent, what, confidence)) = choice else { continue };
         let parent_name = tree.describe(parent);
-        let reason =
-            format!("this parent span was never received; it lies within {parent_name}, {what}");
+        let because = format!("it falls within {parent_name}, {what}");
         tree.nodes[index].parent = Some(parent);
-        tree.nodes[index].inferred = Some(Inference::of(reason, confidence));
+        tree.nodes[index].inferred = Some(Inference::placed(NOT_RECEIVED, &because, confidence));
     }
 }
 
@@ -86,10 +87,8 @@ pub(crate) fn move_under_inferred_spans(tree: &mut Tree, calls: &CallIndex) {
         let is_inferred = |callee: &usize| tree.nodes[*callee].node_kind == NodeKind::FromLogs;
         let Some(callee) = callee.filter(is_inferred) else { continue };
         let service = &tree.nodes[callee].service;
-        let reason = format!(
-            "this parent span was never received; it lies within a call that {service} answered"
-        );
+        let because = format!("it falls within a call that {service} answered");
         tree.nodes[index].parent = Some(callee);
-        tree.nodes[index].inferred = Some(Inference::of(reason, 0.6));
+        tree.nodes[index].inferred = Some(Inference::placed(NOT_RECEIVED, &because, 0.6));
     }
 }

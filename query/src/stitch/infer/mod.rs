@@ -29,3 +29,11 @@ pub(super) mod orphans;
 pub(super) mod peer_resolver;
 pub(super) mod process_logs;
 pub(super) mod related_traces;
+
+/// The first sentence of the reason for a trace that stands within another one.
+const LOST_CONTEXT: &str = "The trace context was lost: this trace has the same request id.";
+
+/// The first sentence of the reason for a node that consists of logs.
+fn sent_no_spans(service: &str) -> String {
+    format!("{service} sent no spans.")
+}

@@ -100,7 +100,7 @@ fn what_may_be_of_two_calls_stands_above_both_and_names_them() {
     candidates.sort();
     assert_eq!(candidates, ["0000000000000002", "0000000000000003"]);
     assert!(
-        why.reason.contains("not decided: one of 2 may have called it") && why.confidence <= 0.5,
+        why.reason.contains("Placed above 2 possible callers") && why.confidence <= 0.5,
         "{why:?}"
     );
 }

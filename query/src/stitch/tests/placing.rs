@@ -31,7 +31,7 @@ fn the_call_that_names_a_service_is_its_parent() {
     let journey = shop.stitched();
     check(&journey, &["1", "  3", "    4", "  2", "    ~inferred-legacy-auth-1 [a, b]"]);
     let why = inference(&journey, "inferred-legacy-auth-1");
-    assert!(why.reason.contains("names it (legacy-auth.shop.svc)"), "{}", why.reason);
+    assert!(why.reason.contains("from gateway to legacy-auth.shop.svc."), "{}", why.reason);
     assert!(why.confidence > 0.9);
 }
 
@@ -59,7 +59,7 @@ fn a_retried_call_makes_two_visits() {
         ],
     );
     let why = inference(&journey, "inferred-auth-2");
-    assert!(why.reason.contains("go on after the call returned"), "{}", why.reason);
+    assert!(why.reason.contains("and go on after it"), "{}", why.reason);
 }
 
 /// A gateway with two calls that overlap.
@@ -105,7 +105,7 @@ fn lines_after_a_span_stand_under_the_root_that_began_last_before_them() {
     let expected = ["1", "  ~inferred-worker-1 [first]", "2", "  ~inferred-worker-2 [second]"];
     check(&journey, &expected);
     let reason = &inference(&journey, "inferred-worker-2").reason;
-    assert!(reason.contains("no span encloses it in time"), "{reason}");
+    assert!(reason.contains("no span contains it"), "{reason}");
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn without_spans_the_service_that_wrote_first_is_above() {
         journey.nodes.iter().map(|node| (&*node.service, node.depth)).collect();
     assert_eq!(services, [("api", 0), ("worker", 1)]);
     let reason = &inference(&journey, "inferred-worker-1").reason;
-    assert!(reason.contains("api wrote the first line"), "{reason}");
+    assert!(reason.contains("api logged first"), "{reason}");
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn without_a_name_a_call_that_nobody_answered_is_the_parent() {
     check(&journey, &["1", "  3", "    4", "  2", "    ~inferred-audit-1 [a, b]"]);
     let why = inference(&journey, "inferred-audit-1");
     assert!(
-        why.reason.contains("a call that nobody else answered")
+        why.reason.contains("which has no other callee")
             && why.confidence < 0.95
             && why.candidates.is_empty(),
         "{why:?}"
@@ -249,7 +249,9 @@ fn a_line_that_names_its_callers_span_is_a_visit_from_there() {
     let journey = shop.stitched();
     check(&journey, &["1", "  3", "    4 [own]", "    ~inferred-legacy-auth-1 [a]", "  2"]);
     assert!(
-        inference(&journey, "inferred-legacy-auth-1").reason.contains("name gateway's client span")
+        inference(&journey, "inferred-legacy-auth-1")
+            .reason
+            .contains("from gateway as their parent")
     );
     let plain = shop.journey_with(&trace(1).to_string(), false, false).expect("found");
     check(&plain, &["1", "  3 [a]", "    4 [own]", "  2"]);
@@ -411,7 +413,7 @@ fn a_trace_that_lost_its_context_hangs_under_the_span_that_encloses_it() {
     let journey = shop.stitched();
     let expected = ["1", "  3", "    4", "  2", "    ~b", "      ~15", "1f"];
     check(&journey, &expected);
-    assert!(inference(&journey, "000000000000000b").reason.contains("names its service"));
+    assert!(inference(&journey, "000000000000000b").reason.contains("a call to its service"));
     assert_eq!(journey.trace_ids, [trace(1), trace(2), trace(3), trace(4)]);
 }
 
@@ -524,7 +526,7 @@ fn a_missing_parent_was_called_by_the_innermost_call_without_an_answer() {
     assert!(
         inference(&journey, "missing-0000000000000007")
             .reason
-            .contains("a call that nobody answered")
+            .contains("which has no other callee")
     );
 
     // Whoever writes in that call is the one who was called, and has called what lies in it.

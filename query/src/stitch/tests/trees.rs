@@ -39,13 +39,7 @@ fn spans_logs_and_a_log_only_service_are_one_tree_from_every_id() {
     assert_eq!(journey.trace_ids, [trace(1)]);
     assert_eq!(journey.request_ids, ["125a4afb-6f55-44ba-ad80-413f09f48a28"]);
     assert_eq!(
-        journey.nodes[3]
-            .inferred
-            .as_ref()
-            .expect("inferred")
-            .reason
-            .matches("orders's server span")
-            .count(),
+        journey.nodes[3].inferred.as_ref().expect("inferred").reason.matches("of orders").count(),
         1
     );
     assert_eq!(journey.nodes[0].children, 1);

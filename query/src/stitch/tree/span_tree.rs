@@ -181,17 +181,17 @@ impl Tree {
         })
     }
 
-    /// Names a span in a reason: `gateway's client span "POST /orders"`.
+    /// Names a span in a reason: `the call "POST /orders" from gateway`.
     pub(crate) fn describe(&self, index: usize) -> String {
         let node = &self.nodes[index];
         let name = node.name().map_or("", |name| &**name);
-        if node.access.is_some() {
-            let what = if node.is_calling() { "call" } else { "request" };
-            return format!("{}'s {what} \"{name}\"", node.service);
-        }
-        let has_kind = node.kind != SpanKind::default();
-        let kind = if has_kind { format!("{} ", node.kind.name()) } else { String::new() };
-        format!("{}'s {kind}span \"{name}\"", node.service)
+        let (what, relation) = match node.kind {
+            SpanKind::PRODUCER => ("message", "from"),
+            _ if node.is_calling() => ("call", "from"),
+            _ if node.access.is_some() => ("request", "to"),
+            _ => ("span", "of"),
+        };
+        format!("the {what} \"{name}\" {relation} {}", node.service)
     }
 }
 

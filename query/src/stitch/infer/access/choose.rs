@@ -18,6 +18,7 @@ use crate::stitch::tree::Tree;
 
 /// The weights are estimates, so a choice that has rivals is less certain than they say. Measured.
 const CAUTION: f64 = 1.3;
+const NO_CALLER: &str = "No record names the caller.";
 
 /// A party that needs a parent.
 struct Child {
@@ -244,7 +245,7 @@ fn attach(
     let total: f64 = possible.iter().map(|&choice| likelihoods[choice]).sum();
     let own = by_parent[&parent_of(chosen)];
     let Some(link) = child.links.get(chosen) else {
-        let reason = "an access line; no record shows its caller".to_owned();
+        let reason = NO_CALLER.to_owned();
         let inference =
             parties[child.party].line.as_ref().map(|_| Inference::of(reason, 0.95 * own / total));
         tree.nodes[node].inferred = inference;
@@ -258,19 +259,19 @@ fn attach(
     let mut rivals: Vec<ParentCandidate> = rivals
         .filter_map(|(node, weight)| Some(ParentCandidate { node: node?, weight: weight.min(own) }))
         .collect();
-    let (mut reason, certainty) =
+    let (because, certainty) =
         explain(tree, [child.party, link.parent].map(|at| &parties[at]), link);
     let is_undecided = link.relation == Relation::Within && !rivals.is_empty();
+    let mut inference = Inference::placed("", &because, certainty * (own / total).powf(CAUTION));
     if !rivals.is_empty() && !is_undecided {
-        reason.push_str("; a request at the same time fits about as well");
+        inference.reason.push_str(" Another request at the same time fits about as well.");
     }
-    let inference = Inference::of(reason, certainty * (own / total).powf(CAUTION));
     let attached = &mut tree.nodes[node];
     attached.parent = Some(parent);
     attached.is_indirect = link.relation == Relation::Within;
     attached.inferred = Some(inference.clone());
     rivals.insert(0, ParentCandidate { node: parent, weight: own });
-    let subject = "no record names its caller".to_owned();
+    let subject = NO_CALLER.to_owned();
     is_undecided.then_some(PendingAttachment { candidates: rivals, subject, inference })
 }
 
@@ -280,16 +281,18 @@ fn explain(tree: &Tree, [child, parent]: [&Party; 2], link: &Link) -> (String, f
     // Without a duration, nothing shows which of two proxies is in front.
     let is_as_long = child.duration.zip(parent.duration).is_none_or(|(a, b)| (a - b).abs() <= 1.0);
     let (reason, certainty) = match link.relation {
-        Relation::Sent => (format!("sent during {caller}"), 0.99),
+        Relation::Sent => (format!("it was sent during {caller}"), 0.99),
         Relation::Callee if link.is_named => (format!("{caller} was sent to it"), 0.99),
         Relation::Callee
             if is_as_long && (child.side == parent.side || parent.duration.is_none()) =>
         {
-            (format!("it matches {caller} in time; either may have called the other"), 0.6)
+            (format!("it matches {caller} in time, though either may be the caller"), 0.6)
         }
         Relation::Callee => (format!("it matches {caller} in time"), 0.95),
-        Relation::Attempt => (format!("one of several attempts of {caller}"), 0.9),
-        Relation::Within => (format!("it lies within {caller}; no line records the call"), 0.85),
+        Relation::Attempt => (format!("it is one of several attempts of {caller}"), 0.9),
+        Relation::Within => {
+            (format!("it falls within {caller}, though no log records the call"), 0.85)
+        }
     };
     if link.shift() == 0.0 {
         return (reason, certainty);

@@ -67,9 +67,11 @@ fn move_under_inferred_spans(tree: &mut Tree, calls: &CallIndex) {
         if tree.nodes[callee].node_kind != NodeKind::FromLogs || tree.is_ancestor(index, callee) {
             continue;
         }
-        let reason = format!("it lies within a call that {} answered", tree.nodes[callee].service);
+        let because =
+            format!("it falls within a call that {} answered", tree.nodes[callee].service);
         let node = &mut tree.nodes[index];
         node.parent = Some(callee);
-        node.inferred = node.inferred.take().map(|why| Inference { reason, ..why });
+        node.inferred =
+            node.inferred.take().map(|why| Inference::placed("", &because, why.confidence));
     }
 }

@@ -118,19 +118,18 @@ fn attach_pieces(
 fn explain(tree: &Tree, placement: TimePlacement) -> (String, f64) {
     let parent = tree.describe(placement.parent);
     if !placement.is_within {
-        let reason =
-            "no span encloses it in time, so it stands under the root that begins last before it";
+        let reason = "no span contains it, and this root began last before it";
         (reason.to_owned(), 0.1)
     } else if placement.shift_ns != 0 {
         let moved_ms = placement.shift_ns as f64 / 1e6;
         let reason = format!(
-            "it fills {parent} if its clock is moved by {moved_ms:+.1} ms, as far as others are off"
+            "it fills {parent} if its clock is moved by {moved_ms:+.1} ms, like other clocks"
         );
         (reason, 0.5)
     } else if placement.is_ambiguous {
-        (format!("it lies within {parent}, and within others"), 0.7)
+        (format!("it falls within {parent}, and within others"), 0.7)
     } else {
-        (format!("it lies within {parent}, the innermost span around it"), 0.85)
+        (format!("it falls within {parent}, the innermost span around it"), 0.85)
     }
 }
 

@@ -10,6 +10,7 @@ use super::orphan::{Orphan, OrphanKind};
 use super::placer::OrphanPlacer;
 use crate::response::Inference;
 use crate::stitch::infer::calls::CallIndex;
+use crate::stitch::infer::sent_no_spans;
 use crate::stitch::matching::OffsetPrior;
 use crate::stitch::tree::{NodeKind, Tree};
 
@@ -31,18 +32,18 @@ pub(super) fn add_callers_of_roots(
             continue;
         }
         let service = orphan.service.clone();
-        let reason = "its lines carry the id, and no record names its caller";
+        let reason = "its logs have the id, and no record names its caller";
         let Some(caller) = placer.add_root(orphan, reason, 0.8) else { continue };
         for (root, is_message) in called {
             let subject = placer.subject_of(root);
             let (how, confidence) = if is_message {
-                (format!("{service} wrote before it began, and nothing else sent the message"), 0.6)
+                (format!("{service} logged before it began, and no span sent the message"), 0.6)
             } else {
-                (format!("all of it lies between the first and the last line of {service}"), 0.85)
+                (format!("it falls between the first and the last log of {service}"), 0.85)
             };
             let node = &mut placer.tree.nodes[root];
             node.parent = Some(caller);
-            node.inferred = Some(Inference::of(format!("{subject}; {how}"), confidence));
+            node.inferred = Some(Inference::placed(&subject, &how, confidence));
         }
     }
     // Roots that have a parent now are no orphans any more.
@@ -106,13 +107,14 @@ pub(crate) fn attach_enclosed_roots(tree: &mut Tree, calls: &CallIndex) {
     for root in roots {
         let node = &mut tree.nodes[root];
         if node.node_kind == NodeKind::Span && node.corrected_end() <= end {
-            let reason = format!("all of it lies between the first and the last line of {service}");
-            (node.parent, node.inferred) = (Some(caller), Some(Inference::of(reason, 0.7)));
+            let because = format!("it falls between the first and the last log of {service}");
+            (node.parent, node.inferred) =
+                (Some(caller), Some(Inference::placed("", &because, 0.7)));
             is_caller = true;
         }
     }
     if is_caller {
-        let reason = format!("no span was received from {service}; it wrote the first line");
-        tree.nodes[caller].inferred = Some(Inference::of(reason, 0.7));
+        let inference = Inference::placed(&sent_no_spans(&service), "it wrote the first log", 0.7);
+        tree.nodes[caller].inferred = Some(inference);
     }
 }

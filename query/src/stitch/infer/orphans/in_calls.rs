@@ -217,16 +217,14 @@ fn parent_in(
     let caller = tree.describe(call.node);
     let (parent, reason, confidence) = match call.callee {
         None if call.asynchronous => {
-            let reason = format!("it comes after {caller}, a message that nobody else took{moved}");
+            let reason = format!("it follows {caller}, which has no other consumer{moved}");
             (call.node, reason, 0.8)
         }
         None => {
             let reason = if pair.is_late {
-                format!(
-                    "its last line came shortly after {caller}, a call that nobody else answered"
-                )
+                format!("its last log came shortly after {caller}, which has no other callee")
             } else {
-                format!("it lies within {caller}, a call that nobody else answered{moved}")
+                format!("it falls within {caller}, which has no other callee{moved}")
             };
             let confidence = match (pair.is_late, pair.is_loose) {
                 (false, false) => 0.93,
@@ -238,15 +236,14 @@ fn parent_in(
         Some(callee) if tree.nodes[callee].node_kind != NodeKind::FromLogs => return None,
         // Another process, or another clock: a service does not call itself here.
         Some(callee) if tree.nodes[callee].service == orphan.service => {
-            let reason = format!("it lies within {caller}, which the same service answered{moved}");
+            let reason =
+                format!("it falls within {caller}, which the same service answered{moved}");
             (call.node, reason, 0.3)
         }
         Some(callee) => {
             let parent = innermost_inferred_span(placer, callee, orphan, pair.shift_ns);
             let service = &tree.nodes[parent].service;
-            let reason = format!(
-                "it lies within {caller}, which {service} answered and so called it{moved}"
-            );
+            let reason = format!("it falls within {caller}, whose callee is {service}{moved}");
             // Measured: if the clock had to be moved, two of three were right (`make
             // stitch-accuracy`).
             (parent, reason, if pair.shift_ns == 0 { 0.87 } else { 0.66 })

@@ -9,6 +9,7 @@ use crate::stitch::infer::calls::CallIndex;
 use crate::stitch::infer::clock_skew::ClockOffsets;
 use crate::stitch::infer::log_facts::weaken_by_low_half;
 use crate::stitch::infer::related_traces::RelatedTraces;
+use crate::stitch::infer::{LOST_CONTEXT, sent_no_spans};
 use crate::stitch::tree::{NodeKind, Tree};
 
 /// The state of a journey while its orphans are placed.
@@ -44,17 +45,17 @@ impl OrphanPlacer<'_> {
         let offset_ns = orphan.offset_ns.saturating_add(shift_ns);
         match orphan.kind {
             OrphanKind::Root(root) => {
-                let reason = format!("{}; {reason}", self.subject_of(root));
+                let inference = Inference::placed(&self.subject_of(root), reason, confidence);
                 self.tree.nodes[root].parent = Some(parent);
-                self.tree.nodes[root].inferred = Some(Inference::of(reason, confidence));
+                self.tree.nodes[root].inferred = Some(inference);
                 root
             }
             OrphanKind::Logs(logs) => {
                 if shift_ns != 0 {
                     self.clocks.record_offset(&orphan.service, &orphan.process, offset_ns, 0.2);
                 }
-                let reason = format!("no span was received from {}; {reason}", orphan.service);
-                let inference = Inference::of(reason, confidence);
+                let inference =
+                    Inference::placed(&sent_no_spans(&orphan.service), reason, confidence);
                 let inference = weaken_by_low_half(inference, &logs, &orphan.traces);
                 let process = (&orphan.service, orphan.process);
                 self.tree.add_inferred_span(process, logs, offset_ns, Some(parent), inference)
@@ -70,8 +71,7 @@ impl OrphanPlacer<'_> {
         confidence: f64,
     ) -> Option<usize> {
         let OrphanKind::Logs(logs) = orphan.kind else { return None };
-        let reason = format!("no span was received from {}; {reason}", orphan.service);
-        let inference = Inference::of(reason, confidence);
+        let inference = Inference::placed(&sent_no_spans(&orphan.service), reason, confidence);
         let process = (&orphan.service, orphan.process);
         Some(self.tree.add_inferred_span(process, logs, orphan.offset_ns, None, inference))
     }
@@ -80,9 +80,9 @@ impl OrphanPlacer<'_> {
     pub(super) fn subject_of(&self, node: usize) -> String {
         let node = &self.tree.nodes[node];
         match node.node_kind {
-            NodeKind::FromLogs => format!("no span was received from {}", node.service),
-            _ if node.access.is_some() => "an access line".into(),
-            _ => "a trace of its own with the same request id: the trace context was lost".into(),
+            NodeKind::FromLogs => sent_no_spans(&node.service),
+            _ if node.access.is_some() => "This is an access log.".into(),
+            _ => LOST_CONTEXT.into(),
         }
     }
 

@@ -92,7 +92,7 @@ pub(super) fn split_over_calls(placer: &mut OrphanPlacer<'_>, orphans: Vec<Orpha
         for (window, logs) in group_logs(logs, calls) {
             let caller = placer.calls.all[open[window]].node;
             let caller_name = placer.tree.describe(caller);
-            let reason = format!("it lies within {caller_name}, a call that nobody else answered");
+            let reason = format!("it falls within {caller_name}, which has no other callee");
             let part = orphan.with_logs(logs);
             let node = placer.attach(part, caller, alignment.shift_ns, &reason, 0.7);
             placer.calls.all[open[window]].callee = Some(node);

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 
 use super::orphan::{Orphan, OrphanKind};
 use crate::response::Inference;
+use crate::stitch::infer::sent_no_spans;
 use crate::stitch::matching::Interval;
 use crate::stitch::tree::Tree;
 
@@ -22,7 +23,8 @@ pub(super) fn add_processes(tree: &mut Tree, mut orphans: Vec<Orphan>) {
     for orphan in orphans {
         let interval = orphan.interval;
         let OrphanKind::Logs(logs) = orphan.kind else { continue };
-        let (parent, inference) = caller_of(tree, &placed, interval);
+        let (parent, inference) =
+            caller_of(tree, &placed, interval, &sent_no_spans(&orphan.service));
         let process = (&orphan.service, orphan.process);
         let node = tree.add_inferred_span(process, logs, orphan.offset_ns, parent, inference);
         placed.push((interval, node));
@@ -33,6 +35,7 @@ fn caller_of(
     tree: &Tree,
     earlier: &[(Interval, usize)],
     interval: Interval,
+    subject: &str,
 ) -> (Option<usize>, Inference) {
     let length_ns = |interval: &Interval| interval.end.since(interval.start);
     let contains = |(other, _): &&(Interval, usize)| {
@@ -42,20 +45,15 @@ fn caller_of(
     let service_of = |node: usize| &tree.nodes[node].service;
     if let Some(&(_, node)) = innermost {
         let service = service_of(node);
-        let reason = format!(
-            "no span was received; its lines lie between the first and the last line of {service}"
-        );
-        return (Some(node), Inference::of(reason, 0.7));
+        let because = format!("its logs fall between the first and the last log of {service}");
+        return (Some(node), Inference::placed(subject, &because, 0.7));
     }
     match earlier.first() {
         Some(&(first, node)) if interval.start <= first.end => {
             let service = service_of(node);
-            let reason = format!(
-                "no span was received; {service} wrote the first line of the request and was still \
-                 at work when it began"
-            );
-            (Some(node), Inference::of(reason, 0.6))
+            let because = format!("{service} logged first and was still running when it began");
+            (Some(node), Inference::placed(subject, &because, 0.6))
         }
-        _ => (None, Inference::of("no span was received; its lines carry the id".to_owned(), 0.7)),
+        _ => (None, Inference::placed(subject, "its logs have the id", 0.7)),
     }
 }
