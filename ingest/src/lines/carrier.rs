@@ -16,8 +16,11 @@ use super::fields::{Field, FieldValue};
 use super::head;
 use super::keys::{Role, role_of};
 use super::opening::{self, SOURCE_HASHER};
-use super::text::TextReader;
+use super::text::{Parsed, TextReader};
 use crate::decode::DecodeError;
+
+/// moby, daemon/logger/jsonfilelog/jsonlog: the line is the first member.
+const DOCKER_START: &str = "{\"log\":";
 
 /// Who wrote a carrier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,7 +163,15 @@ impl TextReader<'_> {
             envelope.sign >= sign_min && (!is_configured || envelope.name == envelope::CRI)
         };
         let opened = opening::open(line, accepts, entry, self.times);
-        self.read(&line[opened.inner..], entry)
+        let text = &line[opened.inner..];
+        // An export or a shipper has left Docker's own record around the line.
+        if text.starts_with(DOCKER_START)
+            && let Parsed::Object(fields) = self.parse(text)?
+            && StreamLine::of(&fields).is_some_and(|line| line.is_docker)
+        {
+            return self.read_object(fields, entry).map(drop);
+        }
+        self.read(text, entry)
     }
 
     /// Reads an object. Returns the text that it carried, if that was read as a line.
@@ -210,7 +221,7 @@ impl TextReader<'_> {
     fn is_log_line(&self, text: &str) -> bool {
         // A record within a record: some shippers wrap what they found.
         if text.starts_with("{\"") && text.trim_end().ends_with('}') {
-            return ["\"msg\"", "\"message\""].iter().any(|key| text.contains(key));
+            return ["\"msg\"", "\"message\"", DOCKER_START].iter().any(|key| text.contains(key));
         }
         let first = text.split(' ').next().unwrap_or_default();
         self.format.is_some_and(|format| format.matches(text))

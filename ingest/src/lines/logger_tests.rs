@@ -32,6 +32,10 @@ fn lines_of_servers_and_databases() {
             "2026-12-18T01:12:03.123Z error - STORAGE  [thread1] no cart",
         ),
         (
+            r#"{"Timestamp":"2026-12-18T01:12:03Z","Log":"{\"log\":\"01:12:03.000 ERROR no cart\\n\",\"stream\":\"stdout\",\"time\":\"2026-12-18T01:12:03Z\"}"}"#,
+            "2026-12-18T01:12:03Z error - no cart",
+        ),
+        (
             "I261218 01:12:03.123456 77 a.go:12 up",
             "2026-12-18T01:12:03.123456Z info - 77 a.go:12 up",
         ),
