@@ -1,7 +1,6 @@
 //! Runs queries: each on a blocking thread and over one consistent snapshot. A query is cancelled
 //! when the client disconnects.
 
-mod across_records;
 mod context;
 mod counts;
 mod deadline;
@@ -15,6 +14,7 @@ mod pages;
 mod report;
 mod requests;
 mod selection;
+mod suggestions;
 mod tables;
 mod tails;
 mod unstored;
@@ -180,7 +180,7 @@ impl QueryEngine {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.note_across_records());
+                    answer.notes.extend(selection.suggestion());
                 }
             }
             Ok(answer)

@@ -12,7 +12,6 @@ use needle_storage::model::{Attributes, Record, UnixNanos};
 use crate::journey::SearchReader;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
-use crate::message_ids::without_own_ids;
 use crate::response::{JourneyError, JourneySummary};
 use crate::stitch::STATUS_KEYS;
 
@@ -89,6 +88,14 @@ pub(crate) fn text(record: &Record) -> Option<String> {
         }
     };
     text.filter(|text| !text.trim().is_empty())
+}
+
+/// A message without the ids of its record at its start.
+pub(crate) fn without_own_ids<'t>(record: &Record, message: &'t str) -> &'t str {
+    let common = record.common();
+    let ids = [common.trace_id.map(|id| id.to_string()), common.span_id.map(|id| id.to_string())];
+    let ids = Vec::from_iter(ids.iter().flatten().chain(&common.request_ids));
+    needle_sql::without_head(message, |part| ids.iter().any(|id| part.contains(id.as_str())))
 }
 
 fn clip(mut text: String) -> String {

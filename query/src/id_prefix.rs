@@ -35,13 +35,13 @@ impl Finder {
         let text = request.prefix.trim();
         let parts = text.split_once('…').or_else(|| text.split_once("..."));
         let (begins, ends) = parts.unwrap_or((text, ""));
-        let (begins, ends) = (comparable(begins), comparable(ends));
-        if begins.chars().count() < ID_PREFIX_CHARACTERS_MIN {
+        if !is_long_enough(begins) {
             return Err(QueryError::Parameter(format!(
                 "prefix is {text:?}: give at least the first {ID_PREFIX_CHARACTERS_MIN} \
                     characters of an id, or search for the text"
             )));
         }
+        let (begins, ends) = (comparable(begins), comparable(ends));
         Ok(Finder { begins, ends, found: HashMap::default(), more: false })
     }
 
@@ -137,6 +137,11 @@ impl Finder {
     }
 }
 
+/// Whether the beginning of an id has enough characters to look for it.
+pub(crate) fn is_long_enough(beginning: &str) -> bool {
+    beginning.trim_start_matches('-').chars().count() >= ID_PREFIX_CHARACTERS_MIN
+}
+
 /// An id without dashes and in lower case: people copy ids in any spelling.
 fn comparable(id: &str) -> String {
     id.chars()
@@ -190,13 +195,14 @@ mod tests {
         assert_eq!(find("98e252f4...0001"), both[1..]);
         assert_eq!(find("ORDER-2026"), [(FoundIdKind::Request, "order-20261218-7".to_owned())]);
         assert_eq!(find("0707-0707-07"), [(FoundIdKind::Span, "0707070707070707".to_owned())]);
+        assert_eq!(find("order-20"), find("ORDER-2026"));
         assert_eq!(find("98e252f5"), []);
     }
 
     #[test]
     fn a_beginning_that_is_too_short_is_refused() {
         let error =
-            Finder::of(&IdsRequest { prefix: "98e-252f".to_owned(), ..IdsRequest::default() })
+            Finder::of(&IdsRequest { prefix: "98e-252".to_owned(), ..IdsRequest::default() })
                 .err()
                 .expect("refused");
         assert!(error.to_string().contains("at least the first 8 characters"), "{error}");

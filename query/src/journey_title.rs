@@ -4,8 +4,8 @@ use needle_storage::ReadError;
 use needle_storage::model::Record;
 use needle_storage::predicate::Predicate;
 
+use crate::first_error::{self, without_own_ids};
 use crate::journey::SearchReader;
-use crate::message_ids::without_own_ids;
 use crate::plain_text::one_line;
 use crate::response::{Journey, JourneySummary};
 
@@ -26,7 +26,7 @@ pub(crate) fn of(
     let root = journey.nodes.first().map(|root| &*root.service);
     let request = logs.iter().filter(|log| Some(&*log.common().service) == root).find_map(request);
     let message = || {
-        let text = logs.iter().find_map(|log| Some((log, crate::first_error::text(log)?)))?;
+        let text = logs.iter().find_map(|log| Some((log, first_error::text(log)?)))?;
         without_own_ids(text.0, &text.1).lines().next().map(str::to_owned)
     };
     Ok(request.or_else(message).map(|title| one_line(&title, TITLE_BYTES_MAX)))

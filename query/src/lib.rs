@@ -26,7 +26,6 @@ mod journey_title;
 mod language;
 mod latency;
 mod limits;
-mod message_ids;
 mod metrics;
 #[cfg(test)]
 mod name_tests;

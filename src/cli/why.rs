@@ -68,6 +68,7 @@ struct Cause {
     began: String,
     ended: Option<String>,
     requests: u64,
+    has_ids: bool,
     affected: Vec<Affected>,
     fields: Vec<Field>,
     query: String,
@@ -162,8 +163,11 @@ impl Cause {
             None => format!("since {}", clock(&self.began, now)),
         };
         let service = paint.on(Style::new().bold(), &shown(&self.service));
-        let hurt = plural(self.requests, "request");
-        let mut lines = vec![format!("{service}  {}  {when}, {hurt}", shown(&self.kind))];
+        let hurt = match self.requests {
+            0 => String::new(),
+            count => format!(", {}", plural(count, if self.has_ids { "request" } else { "log" })),
+        };
+        let mut lines = vec![format!("{service}  {}  {when}{hurt}", shown(&self.kind))];
         lines.extend(labelled(self.details(), paint, columns));
         lines
     }
@@ -194,7 +198,7 @@ mod tests {
             r#"{"service":"pay\u001bment","operation":null,"kind":"errors","confidence":0.9,
                 "summary":"payment fails in 40 % of its requests (usually 0 %).","requests":1200,
                 "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
-                "affected":[{"service":"web"},{"service":"shop"}],
+                "has_ids":true,"affected":[{"service":"web"},{"service":"shop"}],
                 "fields":[{"field":"pod","value":"b","share":1.0,"usual_share":0.25}],
                 "evidence":[{"summary":"first","journeys":["r-1","r-2"]},{"summary":"slow","journeys":[]}]}"#,
         )

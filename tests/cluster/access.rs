@@ -4,13 +4,16 @@ use crate::harness::{poll, request_with};
 use crate::nodes::{Cluster, Node};
 
 #[test]
-fn all_nodes_have_the_same_saved_searches_and_tokens() {
+fn all_nodes_have_the_same_saved_searches_boards_and_tokens() {
     let cluster = Cluster::on_files();
     let nodes = [cluster.node("query"), cluster.node("query")];
     let path = "/api/v1/saved-searches";
     let search = serde_json::json!({"query": "level:error", "link": "/explore"});
     ureq::put(format!("{}{path}/errors", nodes[0].url())).send_json(search).unwrap();
     assert!(nodes[1].get(path, &[]).text().contains("level:error"));
+    let board = serde_json::json!({"panels": [{"title": "", "query": "paid", "show": "number"}]});
+    ureq::put(format!("{}/api/v1/boards/shop", nodes[1].url())).send_json(board).unwrap();
+    assert!(nodes[0].get("/api/v1/boards", &[]).text().contains("paid"));
 
     let token = cluster.succeeds(&["token", "create", "--scope", "admin"]);
     let bearer = format!("Bearer {}", token.trim());

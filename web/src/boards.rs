@@ -78,6 +78,18 @@ struct Document {
     boards: BTreeMap<String, Board>,
 }
 
+impl Document {
+    fn expect(&self, name: &str, version: Option<u64>) -> Result<(), BoardError> {
+        let stored = self.boards.get(name).map_or(0, |board| board.version);
+        let Some(version) = version.filter(|version| *version != stored) else { return Ok(()) };
+        Err(BoardError::Conflict(match (version, stored) {
+            (0, _) => format!("the board {name:?} exists: choose another name"),
+            (_, 0) => format!("somebody has deleted the board {name:?}: create it again"),
+            _ => format!("somebody has changed the board {name:?}: load it again"),
+        }))
+    }
+}
+
 /// The boards of all tenants. By default they are gone when the server ends. All methods may block.
 #[derive(Clone, Debug)]
 pub struct Boards(Arc<dyn MetadataStore>);
@@ -100,25 +112,22 @@ impl Boards {
         Ok(self.parse(tenant, content.as_deref())?.boards.into_values().collect())
     }
 
-    /// Saves a board if the stored one has the `expected` version; 0 stands for no board.
+    /// Saves a board if the stored one has the `expected` version; 0 stands for no board. With a
+    /// `previous` name, it takes the place of that board.
     pub(crate) fn save(
         &self,
         tenant: &Tenant,
-        name: &str,
+        (name, previous): (&str, Option<&str>),
         panels: &[Panel],
         expected: Option<u64>,
     ) -> Result<Board, BoardError> {
         check(name, panels).map_err(BoardError::Refused)?;
         self.change(tenant, |document| {
-            let stored = document.boards.get(name).map_or(0, |board| board.version);
-            if let Some(expected) = expected.filter(|expected| *expected != stored) {
-                return Err(BoardError::Conflict(match (expected, stored) {
-                    (0, _) => format!("the board {name:?} exists: choose another name"),
-                    (_, 0) => format!("somebody has deleted the board {name:?}: create it again"),
-                    _ => format!("somebody has changed the board {name:?}: load it again"),
-                }));
-            }
-            if stored == 0 && document.boards.len() >= BOARDS_MAX {
+            let previous = previous.unwrap_or(name);
+            document.expect(previous, expected)?;
+            document.boards.remove(previous);
+            document.expect(name, Some(0))?;
+            if document.boards.len() >= BOARDS_MAX {
                 let message = format!("there are {BOARDS_MAX} boards already: delete one first");
                 return Err(BoardError::Refused(message));
             }
@@ -207,7 +216,7 @@ mod tests {
     #[test]
     fn a_change_needs_the_stored_version() {
         let (boards, tenant) = (Boards::default(), Tenant::default());
-        let save = |version| boards.save(&tenant, "shop", &panels("has:error"), version);
+        let save = |version| boards.save(&tenant, ("shop", None), &panels("has:error"), version);
         let first = save(Some(0)).unwrap().version;
         assert!(matches!(save(Some(0)), Err(BoardError::Conflict(_))));
         let second = save(Some(first)).unwrap().version;
@@ -219,9 +228,31 @@ mod tests {
     }
 
     #[test]
+    fn a_board_is_renamed_whole_or_not_at_all() {
+        let (boards, tenant) = (Boards::default(), Tenant::default());
+        let save = |names, version| boards.save(&tenant, names, &panels("has:error"), version);
+        let version = save(("shop", None), None).unwrap().version;
+        save(("bank", None), None).unwrap();
+        let names = || Vec::from_iter(boards.list(&tenant).unwrap().into_iter().map(|it| it.name));
+        for (name, version) in [("bank", version), ("store", version + 1)] {
+            assert!(matches!(
+                save((name, Some("shop")), Some(version)),
+                Err(BoardError::Conflict(_))
+            ));
+            assert_eq!(names(), ["bank", "shop"]);
+        }
+        save(("store", Some("shop")), Some(version)).unwrap();
+        assert_eq!(names(), ["bank", "store"]);
+    }
+
+    #[test]
     fn a_bad_query_is_refused_with_its_panel() {
-        let saved =
-            Boards::default().save(&Tenant::default(), "shop", &panels("level>=wran"), None);
+        let saved = Boards::default().save(
+            &Tenant::default(),
+            ("shop", None),
+            &panels("level>=wran"),
+            None,
+        );
         let message = saved.unwrap_err().to_string();
         assert!(message.contains("panel 1 (\"Errors\")") && message.contains("warn"), "{message}");
     }

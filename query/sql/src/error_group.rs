@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use needle_storage::{readable, template_of};
 use regex::Regex;
 
+use crate::message_head::without_head;
 use crate::stack_trace::StackTrace;
 
 /// The start of the line of each frame in the text of a group.
@@ -21,6 +22,12 @@ static CODE: LazyLock<Regex> = LazyLock::new(|| {
 
 static MAIL_ADDRESS: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"[\w.+-]+@[\w-]+\.[\w.-]*\w").expect("a constant expression"));
+
+/// The id of a trace, a span or a request, with its label.
+static LABELLED_ID: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?i)\b(?:trace|span|request|req|correlation)[_.-]?(?:id)?[:=-] ?[0-9a-f-]{16,}")
+        .expect("a constant expression")
+});
 
 /// What a record says about its error. Absent parts are empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -84,7 +91,8 @@ impl<'a> ErrorText<'a> {
 
     /// The first lines of the message and of the reason.
     pub fn summary(&self) -> String {
-        joined([self.message, self.reason].map(first_line))
+        let message = without_head(first_line(self.message), |part| LABELLED_ID.is_match(part));
+        joined([message, first_line(self.reason)])
     }
 
     /// The stack trace, if there is one.

@@ -37,8 +37,7 @@ pub(super) fn cause(
     };
     let mut evidence: Vec<Evidence> = findings.iter().take(EVIDENCE_MAX).map(evidence_of).collect();
     let hurt = hurt(timeline, suspect);
-    let missing =
-        suspect.findings.iter().filter(|it| it.rise.hurt.is_empty()).map(|it| it.rise.during.marks);
+    let mut seen = hurt.values().map(|(_, point)| point).chain(&first.spared);
     let kind = kind(timeline, suspect);
     let summary = sentences::cause(timeline, suspect, kind, &evidence[0].summary);
     if let Some(more) = findings.len().checked_sub(EVIDENCE_MAX).filter(|more| *more > 0) {
@@ -58,13 +57,13 @@ pub(super) fn cause(
         began: timeline.time(strong.fold(first.rise.began, |began, it| began.min(it.rise.began))),
         ended: ends.and_then(|ends| ends.into_iter().max()).map(|last| timeline.time(last)),
         baseline: timeline.period_of(&first.rise.baseline),
-        requests: missing.fold(hurt.values().map(|(weight, _)| weight).sum(), f64::max).round()
-            as u64,
+        requests: hurt.values().map(|(weight, _)| weight).sum::<f64>().round() as u64,
+        has_ids: seen.any(|point| timeline.requests[point.request as usize].has_id()),
         trend: trend(timeline, &hurt),
         affected: affected(timeline, suspect, &hurt),
         fields: Vec::new(),
         query: evidence[0].query.clone(),
-        comparison: queries::comparison(timeline, first, example_of(first)),
+        comparison: queries::comparison(timeline, first, example_of(first), scope),
         evidence,
     }
 }
@@ -136,15 +135,18 @@ fn trend(timeline: &Timeline, hurt: &Hurt) -> Vec<u64> {
     sums.map(|sum| sum.round() as u64).into()
 }
 
-/// The callers that fail or wait with the suspect, the most hurt first.
+/// The callers that fail or wait with the suspect, the most hurt first. A silence has no hurt
+/// requests: it affects the earlier callers, and the services that are silent too.
 fn affected(timeline: &Timeline, suspect: &Suspect, hurt: &Hurt) -> Vec<AffectedService> {
-    let mut requests: BTreeMap<&str, f64> = BTreeMap::new();
+    // The hurt requests of each service, and those that a silence lets it miss.
+    let mut requests: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
     let first = &suspect.findings[0];
     let is_error = matches!(first.symptom, Symptom::Errors { .. });
     let per_example = first.rise.during.marks / first.spared.len().max(1) as f64;
     let before_silence =
-        first.spared.iter().filter(|_| hurt.is_empty()).map(|it| (per_example, *it));
-    for (weight, point) in hurt.values().copied().chain(before_silence) {
+        first.spared.iter().filter(|_| hurt.is_empty()).map(|it| (0.0, per_example, *it));
+    let seen = hurt.values().map(|(weight, point)| (*weight, 0.0, *point));
+    for (weight, missing, point) in seen.chain(before_silence) {
         let visits = &timeline.requests[point.request as usize].visits;
         // The sender of a message does not wait for its consumer.
         let waiting = |at: &u32| {
@@ -158,7 +160,8 @@ fn affected(timeline: &Timeline, suspect: &Suspect, hurt: &Hurt) -> Vec<Affected
         names.sort_unstable();
         names.dedup();
         for name in names.into_iter().filter(|name| *name != suspect.service) {
-            *requests.entry(timeline.names.text(name)).or_default() += weight;
+            let sums = requests.entry(timeline.names.text(name)).or_default();
+            *sums = (sums.0 + weight, sums.1 + missing);
         }
     }
     for silent in suspect
@@ -166,15 +169,19 @@ fn affected(timeline: &Timeline, suspect: &Suspect, hurt: &Hurt) -> Vec<Affected
         .iter()
         .filter(|it| it.rise.hurt.is_empty() && it.service != suspect.service)
     {
-        requests.insert(timeline.names.text(silent.service), silent.rise.during.marks);
+        requests.entry(timeline.names.text(silent.service)).or_default().1 =
+            silent.rise.during.marks;
     }
-    let named = requests.into_iter().map(|(service, count)| AffectedService {
-        service: service.to_owned(),
-        requests: count.round() as u64,
+    let rounded = requests.into_iter().map(|(service, (hurt, missing))| {
+        (service, hurt.round() as u64, (hurt + missing).round() as u64)
     });
-    let mut affected: Vec<AffectedService> = named.filter(|it| it.requests > 0).collect();
-    affected.sort_by_key(|service| std::cmp::Reverse(service.requests));
-    affected
+    let mut affected = Vec::from_iter(rounded.filter(|(.., harm)| *harm > 0));
+    affected.sort_by_key(|(.., harm)| std::cmp::Reverse(*harm));
+    let named = |(service, requests, _): (&str, _, _)| AffectedService {
+        service: service.into(),
+        requests,
+    };
+    affected.into_iter().map(named).collect()
 }
 
 /// Requests from the whole time of a finding, the newest first. For a silence, the last before it.

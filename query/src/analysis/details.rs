@@ -86,7 +86,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
     }
 
     /// All but the step, which only logs with ids need.
-    pub(super) fn read(&mut self, row: usize, names: &mut Names) -> Details {
+    pub(super) fn read(&mut self, row: usize, is_match: bool, names: &mut Names) -> Details {
         let view = self.view;
         let own = self
             .columns
@@ -112,8 +112,8 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         let peer = peer.filter(|_| view.signal == Signal::Spans).map(|(_, value)| value.text());
         let peer = peer.map_or(Name::NONE, |peer| names.of(authority_of(&peer).unwrap_or(&peer)));
         let instance = names.of(&self.instance).or(self.resource(row, names));
-        let (failure, error) = self.failures(row, status, names);
-        Details { instance, peer, failure, error, ..Details::default() }
+        let (failure, error) = self.failures(row, is_match, status, names);
+        Details { instance, peer, failure, error, is_match, ..Details::default() }
     }
 
     fn resource(&mut self, row: usize, names: &mut Names) -> Name {
@@ -131,6 +131,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
     fn failures(
         &self,
         row: usize,
+        is_match: bool,
         status: Option<u16>,
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
@@ -139,6 +140,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             statement,
             kind,
             record: (view.record_id(row), view.time(row)),
+            is_match,
         };
         let of_text = |names: &mut Names| {
             first_error::text(&view.record(row)).map_or(Name::NONE, |text| names.statement(&text))

@@ -37,16 +37,16 @@ use needle_storage::predicate::Predicate;
 use crate::response::{CompletenessState, Verdict, WhyAnswer};
 use crate::search::completeness;
 pub(crate) use causes::Periods;
-use causes::{Comparison, REQUESTS_MIN, Timeline};
+use causes::{Comparison, REQUESTS_MIN, Request, Timeline};
 pub(crate) use periods::periods;
 pub(crate) use read::{Budget, Source};
-pub(crate) use scope::without_outcomes;
+pub(crate) use scope::{scope_of, without_outcomes};
 
 /// The fields are compared for so many causes.
 const CAUSES_WITH_FIELDS: usize = 10;
 
-/// The causes of what has changed in the time range. `scope` is the text of the query, for the
-/// queries that show the evidence.
+/// The causes of what has changed in the time range. The queries that show the evidence lie within
+/// `scope`.
 pub(crate) fn why(
     source: &Source<'_, impl crate::bulk::BulkReader>,
     periods: Periods,
@@ -108,7 +108,8 @@ fn with_verdict(
         Some(_) if judged.len() as u32 >= REQUESTS_MIN => Verdict::Quiet,
         _ => Verdict::TooLittleData,
     };
-    answer.summary = sentences::verdict(&answer);
+    let has_ids = timeline.requests.is_empty() || timeline.requests.iter().any(Request::has_id);
+    answer.summary = sentences::verdict(&answer, if has_ids { "requests" } else { "logs" });
     let of_baseline = || sentences::sample_of_baseline(timeline, first?);
     answer.notes.extend(sentences::sample(&answer).or_else(of_baseline));
     if let Some(first) = first.filter(|_| answer.causes.is_empty()) {

@@ -14,20 +14,23 @@ pub(super) fn evidence(
     (example, journeys): (Option<&Record>, &[String]),
     scope: Option<&Query>,
 ) -> String {
-    let Some(conditions) = conditions(timeline, finding, example) else {
+    let Some(mut conditions) = conditions(timeline, finding, example) else {
         let ids: Vec<String> =
             journeys.iter().map(|id| format!("id:{}", quoted_text(id))).collect();
         return ids.join(" OR ");
     };
-    // The scope selects requests, and may be false of the records of this service.
-    let points = if finding.rise.hurt.is_empty() { &finding.spared } else { &finding.rise.hurt };
-    let scope = scope.filter(|_| points.iter().all(|point| timeline.visit(point).is_match));
-    let is_of_visit = |example: &Record| {
-        points.iter().any(|point| timeline.visit(point).record.0 == example.common().record_id)
-    };
-    let is_repeated = |scope: &&Query| conditions.iter().any(|it| it == scope.text().trim());
-    let scope = scope.filter(|scope| example.is_none_or(is_of_visit) && !is_repeated(scope));
-    scope.map_or_else(|| conditions.join(" "), |scope| scope.text_with(&conditions))
+    let all = conditions.join(" ");
+    let Some(scope) = scope else { return all };
+    if matches_its_records(timeline, finding) {
+        conditions.retain(|condition| condition != scope.text());
+        let own = Query::parse(&conditions.join(" "));
+        own.map_or(all, |own| own.text_within(scope))
+    } else if scope.has_steps() {
+        // A relation takes no steps. The other way round, the query finds the same requests.
+        format!("{} | where journey({all})", scope.text())
+    } else {
+        format!("{all} | where journey({})", scope.text())
+    }
 }
 
 /// The records of a finding among those that could have had its symptom.
@@ -35,9 +38,16 @@ pub(super) fn comparison(
     timeline: &Timeline,
     finding: &Finding,
     example: Option<&Record>,
+    scope: Option<&Query>,
 ) -> Option<CauseComparison> {
     let mut conditions = conditions(timeline, finding, example).filter(|all| all.len() > 1)?;
     let mut pick = conditions.pop()?;
+    let query = match scope {
+        None => String::new(),
+        Some(scope) if matches_its_records(timeline, finding) => scope.text().to_owned(),
+        Some(scope) if scope.has_steps() => return None,
+        Some(scope) => format!("{} | where journey({})", conditions[0], scope.text()),
+    };
     match example {
         Some(Record::Span(span))
             if span.kind == SpanKind::SERVER && span.status == StatusCode::ERROR =>
@@ -49,7 +59,21 @@ pub(super) fn comparison(
         Some(Record::Log(_)) => conditions.push("kind:log".to_owned()),
         None => {}
     }
-    Some(CauseComparison { of: conditions.join(" "), pick })
+    Some(CauseComparison { query, of: conditions.join(" "), pick })
+}
+
+/// Whether the scope matches the records of a finding. It selects requests, and may match only
+/// other records of them, such as the span of the caller that names the user.
+fn matches_its_records(timeline: &Timeline, finding: &Finding) -> bool {
+    let points = if finding.rise.hurt.is_empty() { &finding.spared } else { &finding.rise.hurt };
+    points.iter().map(|point| timeline.visit(point)).all(|visit| match finding.symptom {
+        Symptom::Errors { .. } => visit.failures.iter().all(|failure| failure.is_match),
+        Symptom::Slow { measure: Measure::OutsideCall(name), .. } => {
+            visit.outside_calls.iter().all(|call| call.name != name || call.is_match)
+        }
+        Symptom::Slow { measure: Measure::Gap(_), .. } => visit.call.is_some_and(|it| it.is_match),
+        _ => visit.is_match,
+    })
 }
 
 /// The last one is about the symptom, unless it is the only one.

@@ -150,7 +150,7 @@ impl<R: BulkReader> Collector<'_, R> {
                 let step = view.body(row).map_or(Name::NONE, |body| names.step(body));
                 found.insert(
                     view.record_id(row),
-                    Details { step, is_match, ..reader.read(row, names) },
+                    Details { step, ..reader.read(row, is_match, names) },
                 );
             }
         })?;
@@ -198,7 +198,7 @@ impl<R: BulkReader> Collector<'_, R> {
         let coverage = self.source.reader.scan(&scan, &mut |view, rows| {
             let (mut reader, durations) = (DetailReader::new(view), DurationReader::new(view));
             for row in rows.iter().map(|row| *row as usize) {
-                let Details { instance, failure, error, .. } = reader.read(row, names);
+                let Details { instance, failure, error, .. } = reader.read(row, true, names);
                 let (time, duration_ns) = (view.time(row), durations.get(row).unwrap_or(0));
                 let visit = Visit {
                     service: names.of(view.service(row)),

@@ -3,7 +3,7 @@
 
 use needle_storage::predicate::{Field, Predicate};
 
-use crate::language::is_on_status_of_logs;
+use crate::language::{Query, describe, is_on_status_of_logs};
 
 pub(crate) const NOTE: &str = "conditions on levels, statuses and durations are left out, because \
     failed and slow requests are compared with the others";
@@ -13,6 +13,31 @@ pub(crate) fn without_outcomes(filter: &Predicate) -> Option<(Predicate, &'stati
     let mut kept = Vec::new();
     let is_changed = keep_scope(filter, &mut kept);
     is_changed.then(|| (if kept.is_empty() { Predicate::All } else { Predicate::And(kept) }, NOTE))
+}
+
+/// The query for the records that select the requests: without its conditions on outcomes, and
+/// without a table. None if it selects all.
+pub(crate) fn scope_of(query: &Query) -> Option<Query> {
+    let records = query.records_text();
+    let (filter, steps) = records.split_at(Query::pipe_position(records).unwrap_or(records.len()));
+    let text = format!("{} {steps}", kept_text(filter.trim()).join(" "));
+    Query::parse(text.trim()).ok().filter(|scope| !matches!(scope.text(), "" | "*"))
+}
+
+/// The parts of a filter that [`without_outcomes`] keeps.
+fn kept_text(text: &str) -> Vec<&str> {
+    let Ok(Query { filter, .. }) = Query::parse(text) else { return Vec::new() };
+    if without_outcomes(&filter).is_none() {
+        return vec![text];
+    }
+    let clauses = describe(text, None).clauses;
+    match clauses.first().map(|filter| filter.terms.as_slice()) {
+        _ if is_outcome(&filter) => Vec::new(),
+        Some(terms @ [_, _, ..]) => {
+            terms.iter().flat_map(|term| kept_text(&text[term.range.clone()])).collect()
+        }
+        _ => text.strip_prefix('(').and_then(|it| it.strip_suffix(')')).map_or(vec![], kept_text),
+    }
 }
 
 /// Returns whether a condition is left out.

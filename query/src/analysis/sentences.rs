@@ -7,7 +7,7 @@ use needle_storage::model::Record;
 use super::causes::{
     Comparison, FailureKind, Finding, Measure, Name, REQUESTS_MIN, Step, Suspect, Symptom, Timeline,
 };
-use crate::first_error;
+use crate::first_error::{self, without_own_ids};
 use crate::human_duration::human_duration;
 use crate::response::{CauseKind, Verdict, WhyAnswer};
 
@@ -59,7 +59,7 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
     let (name, rise) = (|name| service_name(timeline, name), &finding.rise);
     let service = name(finding.service);
     let has_ids =
-        rise.hurt.first().is_none_or(|it| !timeline.requests[it.request as usize].id.is_empty());
+        rise.hurt.first().is_none_or(|it| timeline.requests[it.request as usize].has_id());
     let unit = unit(timeline, finding, has_ids);
     let (share, usual_share) = (percent(rise.during.value()), percent(rise.usual.value()));
     let shares = match rise.is_by_time {
@@ -74,8 +74,8 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             let statement = statement.map(|it| timeline.names.text(it));
             let code =
                 statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
-            let message =
-                code.or_else(|| example.and_then(first_error::text).map(|it| quoted(&it)));
+            let message = code
+                .or_else(|| Some(quoted(without_own_ids(example?, &first_error::text(example?)?))));
             let lead = if statement.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));
             match kind {
@@ -155,25 +155,24 @@ fn slow(
     }
 }
 
-pub(super) fn verdict(answer: &WhyAnswer) -> String {
+/// `unit` is what was counted.
+pub(super) fn verdict(answer: &WhyAnswer, unit: &str) -> String {
     let WhyAnswer { requests, baseline_requests, .. } = *answer;
     match (answer.verdict, answer.causes.len()) {
         (Verdict::Causes, 1) => "1 cause was found.".to_owned(),
         (Verdict::Causes, count) => format!("{count} causes were found."),
         (Verdict::Quiet, _) if requests.min(baseline_requests) < FEW_REQUESTS => format!(
-            "No cause was found, but only large changes show in {requests} requests and \
+            "No cause was found, but only large changes show in {requests} {unit} and \
              {baseline_requests} of the baseline."
         ),
         (Verdict::Quiet, _) => {
-            "No cause was found: requests are as they were in the baseline.".to_owned()
+            format!("No cause was found: {unit} are as they were in the baseline.")
         }
         (Verdict::TooLittleData, _) if baseline_requests > 0 || requests == 0 => {
-            format!("Too little data to judge: the time range has {requests} requests.")
+            format!("Too little data to judge: the time range has {requests} {unit}.")
         }
         (Verdict::TooLittleData, _) => {
-            format!(
-                "Too little data to judge: {requests} requests have no baseline to compare with."
-            )
+            format!("Too little data to judge: {requests} {unit} have no baseline to compare with.")
         }
     }
 }

@@ -8,7 +8,7 @@ use needle_test_support::random::Random;
 use super::Budget;
 use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
-use crate::response::{Cause, CauseKind, Verdict, WhyAnswer, WhyRequest};
+use crate::response::{Cause, CauseComparison, CauseKind, Verdict, WhyAnswer, WhyRequest};
 use crate::test_shop::{self as shop, Fate, at_minute};
 use crate::test_store::{SECOND, TestStore};
 
@@ -287,6 +287,7 @@ fn errors_in_logs_without_ids_are_a_cause() {
             cause.summary.ends_with(": \"disk 3 is full\".") && cause.requests == 100,
             "{cause:#?}"
         );
+        assert!(!cause.has_ids);
         assert_eq!(fields(&cause), Vec::from_iter((service == "store").then_some("host=h1")));
     }
 }
@@ -340,6 +341,58 @@ fn the_query_selects_requests_and_not_their_outcome() {
         "{failed:#?}"
     );
     assert_eq!(why("customer:nobody").verdict, Verdict::TooLittleData);
+}
+
+#[test]
+fn the_queries_of_a_cause_stay_within_the_query() {
+    // Only the span of `web` names the customer.
+    let change = failing("bank", 502, |it| it.minute > 90.0 && it.customer < 4);
+    let mut records = shop::records(1, &|_| 20.0, &change);
+    for record in &mut records {
+        if let Record::Span(span) = record
+            && span.common.service != "web"
+        {
+            span.common.attributes.retain(|(key, _)| key != "customer");
+        }
+    }
+    let case = Case::with(&records);
+    let count = |query: &str| case.store.count(query).count;
+    let failed = count("service:bank level:error | where journey(service:web customer:c3)");
+    assert!(failed > 0 && failed < count("service:bank level:error"));
+    for text in [
+        "service:web customer:c3",
+        "service:web (customer:c3 status:error) duration>1ms",
+        "service:web | set c = customer | where c:c3",
+    ] {
+        let request = WhyRequest { query: Query::parse(text).unwrap(), ..second_hour() };
+        let cause = case.ask(request, WHY_RECORDS_MAX).causes.remove(0);
+        let requests = count(&format!("{} | where service:bank OR is:root", cause.query));
+        assert_eq!((cause.requests, requests), (failed, failed), "{text}: {}", cause.query);
+        assert_eq!(cause.comparison.is_none(), text.contains("set"), "{text}");
+        if let Some(CauseComparison { query, of, pick }) = cause.comparison {
+            assert_eq!(count(&format!("{query} | where {of} {pick}")), failed, "{query}");
+        }
+    }
+    let request = WhyRequest { query: Query::parse("service:bank").unwrap(), ..second_hour() };
+    assert_eq!(case.ask(request, WHY_RECORDS_MAX).causes[0].query, "service:bank level>=error");
+}
+
+#[test]
+fn a_silence_counts_no_requests_that_never_came() {
+    let mut records = shop::records(1, &|_| 5.0, &|_| {});
+    records.retain(|record| record.common().time < at_minute(100.0));
+    let cause = Case::with(&records).why().causes.remove(0);
+    assert_eq!((cause.requests, cause.has_ids), (0, true), "{cause:#?}");
+
+    let log = |(minute, service): (u32, &str)| {
+        let (time, service) = (at_minute(minute.into()), service.to_owned());
+        let common = CommonFields { time, service, ..CommonFields::default() };
+        Record::Log(Log { common, ..Log::default() })
+    };
+    let logs = (0..100).flat_map(|minute| ["a", "b", "c"].map(|service| (minute, service)));
+    let cause = Case::with(&Vec::from_iter(logs.map(log))).why().causes.remove(0);
+    let missed = Vec::from_iter(cause.affected.iter().map(|it| it.requests));
+    assert_eq!((cause.requests, cause.has_ids, missed), (0, false, vec![0, 0]), "{cause:#?}");
 }
 
 #[test]

@@ -31,10 +31,10 @@ fn why(
     budget: Budget,
 ) -> Result<WhyAnswer, QueryError> {
     in_order(request.start, request.end)?;
-    let mut is_scope_text = !request.query.has_steps();
+    let scope = analysis::scope_of(&request.query);
     if let Some((filter, note)) = analysis::without_outcomes(&request.query.filter) {
         context.report.add_notes(vec![note.to_owned()]);
-        (request.query.filter, is_scope_text) = (filter, false);
+        request.query.filter = filter;
     }
     let now = now();
     let periods = analysis::periods(&request, context.snapshot.time_bounds(), now)?;
@@ -42,8 +42,7 @@ fn why(
     let (start, end) = (all().map(|it| it.start).min(), all().map(|it| it.end).max());
     let predicate = context.select(&request.query, start, end)?.stored()?;
     let source = Source { reader: context, predicate, budget, now, is_late: &|| context.is_late() };
-    let mut answer =
-        analysis::why(&source, periods, Some(&request.query).filter(|_| is_scope_text))?;
+    let mut answer = analysis::why(&source, periods, scope.as_ref())?;
     if answer.requests == 0 {
         answer.notes.extend(context.notes(&request.query, &source.predicate, true));
     }

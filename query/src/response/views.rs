@@ -137,6 +137,8 @@ pub struct RecordSource {
     pub same: &'static str,
     /// Its name.
     pub value: String,
+    /// The pod, host, namespace or service within which that name is meant.
+    pub within: Vec<String>,
     /// The query for its records.
     pub query: String,
 }

@@ -80,8 +80,11 @@ pub struct Cause {
     pub ended: Option<UnixNanos>,
     /// The time that it is compared with.
     pub baseline: Range<UnixNanos>,
-    /// The hurt requests of the time range, without those that usually have the symptom.
+    /// The hurt requests of the time range, without those that usually have the symptom. A
+    /// silence has none.
     pub requests: u64,
+    /// False if it rests on logs without ids. Each then counts as a request.
+    pub has_ids: bool,
     /// The same in equal parts of the time range.
     pub trend: Vec<u64>,
     /// The services that suffer from it, the most hurt first.
@@ -126,7 +129,7 @@ impl CauseKind {
 pub struct AffectedService {
     /// `service.name`.
     pub service: String,
-    /// Its hurt requests.
+    /// Its hurt requests. A silence has none.
     pub requests: u64,
 }
 
@@ -146,6 +149,8 @@ pub struct CauseField {
 /// Two sets of records to compare.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CauseComparison {
+    /// The query within which both sets lie. It is empty for all records.
+    pub query: String,
     /// The conditions for both sets.
     pub of: String,
     /// The condition for the hurt ones.

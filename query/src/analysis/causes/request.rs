@@ -42,6 +42,8 @@ pub(crate) struct Failure {
     pub(crate) statement: Name,
     pub(crate) kind: FailureKind,
     pub(crate) record: RecordKey,
+    /// Whether that record matches the query.
+    pub(crate) is_match: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -69,6 +71,13 @@ pub(crate) struct Request {
     pub(crate) is_arriving: bool,
     /// Callers come before their callees.
     pub(crate) visits: Vec<Visit>,
+}
+
+impl Request {
+    /// Whether it is a request, and no log without ids.
+    pub(crate) fn has_id(&self) -> bool {
+        !self.id.is_empty()
+    }
 }
 
 /// What one service did for one call.
@@ -105,6 +114,7 @@ pub(crate) struct Call {
     pub(crate) name: Name,
     pub(crate) peer: Name,
     pub(crate) record: RecordKey,
+    pub(crate) is_match: bool,
     pub(crate) is_message: bool,
     pub(crate) duration_ns: i64,
     /// The time of the call outside of the callee, or the time that a message has waited.
@@ -195,6 +205,7 @@ fn call_of(node: &RequestNode) -> Call {
         name: node.name,
         peer: node.peer,
         record: node.record,
+        is_match: node.is_match,
         is_message: node.kind == SpanKind::PRODUCER,
         duration_ns: length(&node.time),
         gap_ns: 0,

@@ -105,7 +105,8 @@ fn sources(record: &Record, fields: &Attributes) -> Vec<RecordSource> {
         let own = condition(&names)?;
         let all = [kind.to_owned(), own].into_iter().chain(within.iter().filter_map(condition));
         let value = first_text(fields, names).unwrap_or_default().1;
-        Some(RecordSource { same, value, query: Vec::from_iter(all).join(" ") })
+        let within = within.iter().filter_map(|names| Some(first_text(fields, names)?.1)).collect();
+        Some(RecordSource { same, value, within, query: Vec::from_iter(all).join(" ") })
     };
     SOURCES.into_iter().filter_map(source).collect()
 }

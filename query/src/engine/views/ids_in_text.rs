@@ -7,9 +7,10 @@ use needle_storage::predicate::{IdKind, IdTest, Predicate};
 
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
+use crate::id_prefix::is_long_enough;
 use crate::ids::{is_certain_id, test_of, without_header, without_punctuation};
-use crate::language::{Query, is_field_name};
-use crate::limits::{ID_PREFIX_CHARACTERS_MIN, IDS_FOUND, QUERY_BYTES_MAX};
+use crate::language::{Query, is_field_name, quoted_text};
+use crate::limits::{IDS_FOUND, QUERY_BYTES_MAX};
 use crate::prefer_ids::is_carried;
 use crate::response::{IdsInText, IdsRequest, MeantId, Scope};
 
@@ -52,8 +53,17 @@ impl QueryEngine {
             return Ok(IdsInText::default());
         }
         let found = self.carried(tenant, candidates(text)).await?;
-        if !found.ids.is_empty() || !is_beginning(text) {
+        if !found.ids.is_empty() {
             return Ok(found);
+        }
+        if !is_beginning(text) {
+            // Any other word may be the beginning of an id too, but a search for it comes first.
+            let may_begin_id = is_one_word && is_long_enough(text) && may_be_id(text);
+            let word = Query::parse(&quoted_text(text)).ok().filter(|_| may_begin_id);
+            let Some(query) = word else { return Ok(found) };
+            if self.has_records(tenant, Scope { query, start, end }).await? {
+                return Ok(found);
+            }
         }
         let begun = self.ids(tenant, IdsRequest { prefix: text.to_owned(), start, end }).await?;
         // A number may be that of an order, and the beginning of every counted id of a day.
@@ -128,15 +138,10 @@ fn is_meant_as_query(text: &str, query: &Query) -> bool {
 /// The words of a text that may be ids, and their parts between the signs of keys and addresses.
 fn candidates(text: &str) -> Vec<String> {
     let is_separator = |c: char| !c.is_ascii_graphic() || "\"'`<>()[]{},|*\\".contains(c);
-    let may_be_id = |word: &&str| {
-        let has_inner_capital =
-            word.chars().skip(1).any(char::is_uppercase) && word.contains(char::is_lowercase);
-        word.len() >= ID_BYTES_MIN
-            && (word.contains(|c: char| c.is_ascii_digit())
-                || has_inner_capital
-                || word.len() >= 16)
-    };
-    let mut found = Vec::new();
+    // The `Request-Id` of .NET begins with a bar and ends with a dot: `|b9e7f119-45d782aa.1.`.
+    let with_bar = text.split(|c| c != '|' && is_separator(c));
+    let with_bar = with_bar.filter_map(|word| Some(&word[word.find('|')?..]));
+    let mut found = Vec::from_iter(with_bar.filter(|it| may_be_id(it)).map(str::to_owned));
     let pairs = url::form_urlencoded::parse(if text.contains('%') { text.as_bytes() } else { b"" });
     let decoded = Vec::from_iter(pairs.map(|(key, value)| format!("{key}={value}"))).join(" ");
     for word in text.split(is_separator).chain(decoded.split(is_separator)) {
@@ -154,18 +159,25 @@ fn candidates(text: &str) -> Vec<String> {
             .chain(parts)
             .filter(|_| without_header(word) == word)
             .map(without_punctuation);
-        found.extend([word].into_iter().chain(parts).filter(may_be_id).map(str::to_owned));
+        found.extend([word].into_iter().chain(parts).filter(|it| may_be_id(it)).map(str::to_owned));
     }
     found
 }
 
-/// Whether a text is the beginning of an id as people read it out, or as needle shortens it.
+fn may_be_id(word: &str) -> bool {
+    let has_inner_capital =
+        word.chars().skip(1).any(char::is_uppercase) && word.contains(char::is_lowercase);
+    word.len() >= ID_BYTES_MIN
+        && (word.contains(|c: char| c.is_ascii_digit()) || has_inner_capital || word.len() >= 16)
+}
+
+/// Whether a text is the beginning of a hex id, or an id as needle shortens it.
 fn is_beginning(text: &str) -> bool {
     let (begins, ends) =
         text.split_once('…').or_else(|| text.split_once("...")).unwrap_or((text, ""));
     let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
     let is_shortened = !ends.is_empty() && !text.contains(char::is_whitespace);
-    begins.replace('-', "").chars().count() >= ID_PREFIX_CHARACTERS_MIN
+    is_long_enough(begins)
         && (is_shortened
             || (is_hex(begins)
                 && ends.is_empty()

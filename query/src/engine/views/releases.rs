@@ -1,4 +1,4 @@
-//! Finds the times at which services began to report a new `service.version`.
+//! Finds the times at which services began to report another `service.version`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,16 @@ struct Run {
     version: String,
 }
 
+impl Run {
+    /// The records that it would send in some time, at its own rate.
+    fn records_in(&self, ns: i64) -> f64 {
+        (self.count - 1.0) / self.last.since(self.first).max(1) as f64 * ns as f64
+    }
+}
+
+/// A service and its environment.
+type Place = (String, Option<String>);
+
 impl QueryEngine {
     /// The releases in a time range, of the services and environments that have matching records.
     pub async fn releases(
@@ -50,8 +60,14 @@ impl QueryEngine {
             };
             runs.extend(self.runs(tenant, past, &mut completeness).await?);
         }
-        let mut releases =
-            Vec::from_iter(runs.into_iter().flat_map(|(place, runs)| releases(&place, runs)));
+        let mut releases = Vec::new();
+        for (place, mut runs) in runs {
+            runs.sort_by_key(|run| run.first);
+            releases.extend(new_versions(&place, &runs));
+            for (older, newer) in runs.iter().zip(runs.iter().skip(1)) {
+                releases.extend(self.rollback(tenant, &scope, &place, older, newer).await?);
+            }
+        }
         releases.retain(|release| scope.start.is_none_or(|start| release.time >= start));
         if !releases.is_empty() && !matches!(scope.query.records_text(), "" | "*") {
             let matching = self.aggregate(tenant, scope.table("count() by service, env")?).await?;
@@ -65,13 +81,42 @@ impl QueryEngine {
         Ok(ReleasesAnswer { releases, completeness })
     }
 
+    /// The return of a version that has paused while a newer one ran, and has outlasted it.
+    async fn rollback(
+        &self,
+        tenant: &Tenant,
+        scope: &Scope,
+        place @ (service, environment): &Place,
+        older: &Run,
+        newer: &Run,
+    ) -> Result<Option<Release>, QueryError> {
+        if newer.records_in(older.last.since(newer.last)) < MISSED_RECORDS_MIN {
+            return Ok(None);
+        }
+        let quarter_ns = newer.last.since(newer.first) / 4;
+        let middle = newer.first.saturating_add_signed(2 * quarter_ns);
+        let environment =
+            environment.as_ref().map_or("-env:*".to_owned(), |it| format!("env:{}", listed(it)));
+        let (service, version) = (listed(service), listed(&older.version));
+        let own =
+            scope.with(&format!("service:{service} {environment} service.version:{version}"))?;
+        let since = Scope { start: Some(middle), ..own };
+        let table = self.aggregate(tenant, since.table("min(timestamp)")?).await?;
+        let is_after_pause = |back: &UnixNanos| {
+            let pause_ns = back.since(middle);
+            pause_ns >= quarter_ns && older.records_in(2 * pause_ns) >= MISSED_RECORDS_MIN
+        };
+        let back = table.rows().next().and_then(|row| row[0].time()).filter(is_after_pause);
+        Ok(back.map(|time| release(place, newer, older, time)))
+    }
+
     /// The runs by service and environment.
     async fn runs(
         &self,
         tenant: &Tenant,
         scope: Scope,
         completeness: &mut Completeness,
-    ) -> Result<BTreeMap<(String, Option<String>), Vec<Run>>, QueryError> {
+    ) -> Result<BTreeMap<Place, Vec<Run>>, QueryError> {
         let steps = "min(timestamp), max(timestamp), count() by service, env, service.version";
         let table =
             self.aggregate(tenant, scope.narrowed("service.version:*")?.table(steps)?).await?;
@@ -93,19 +138,22 @@ impl QueryEngine {
     }
 }
 
-fn releases((service, environment): &(String, Option<String>), mut runs: Vec<Run>) -> Vec<Release> {
-    runs.sort_by_key(|run| run.first);
-    let Some(oldest) = runs.first() else { return Vec::new() };
-    let release = |(previous, run): (&Run, &Run)| {
-        let rate = (run.count - 1.0) / run.last.since(run.first).max(1) as f64;
-        let missed = rate * run.first.since(oldest.first) as f64;
-        (previous.last < run.first || missed >= MISSED_RECORDS_MIN).then(|| Release {
-            service: service.clone(),
-            environment: environment.clone(),
-            version: run.version.clone(),
-            previous: previous.version.clone(),
-            time: run.first,
-        })
+/// The releases among runs that are in the order of their first records.
+fn new_versions(place: &Place, runs: &[Run]) -> Vec<Release> {
+    let is_new = |(previous, run): &(&Run, &Run)| {
+        previous.last < run.first
+            || run.records_in(run.first.since(runs[0].first)) >= MISSED_RECORDS_MIN
     };
-    runs.iter().zip(&runs[1..]).filter_map(release).collect()
+    let pairs = runs.iter().zip(runs.iter().skip(1)).filter(is_new);
+    pairs.map(|(previous, run)| release(place, previous, run, run.first)).collect()
+}
+
+fn release((service, environment): &Place, previous: &Run, run: &Run, time: UnixNanos) -> Release {
+    Release {
+        service: service.clone(),
+        environment: environment.clone(),
+        version: run.version.clone(),
+        previous: previous.version.clone(),
+        time,
+    }
 }

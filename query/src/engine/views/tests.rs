@@ -66,6 +66,20 @@ fn a_varying_word_makes_no_new_group_and_hides_no_other_error() {
 }
 
 #[test]
+fn a_group_is_named_without_the_head_of_its_lines() {
+    let mut shop = Shop::default();
+    let id = "d8450fb5a294feecfbcb60fd13148a75";
+    for message in [
+        format!("16:51:51.647 ERROR  c.s.Pay#37 TraceID: {id} no card"),
+        format!("[req-{id} -] no card"),
+    ] {
+        shop.log("shop", 1, &message).severity(Severity::ERROR);
+    }
+    let groups = errors(&TestStore::of_records(&shop.records), "", 0).groups;
+    assert_eq!(Vec::from_iter(groups.iter().map(|it| (&*it.message, it.count))), [("no card", 2)]);
+}
+
+#[test]
 fn the_release_of_a_quiet_service_is_found() {
     let mut shop = Shop::default();
     shop.log("cron", 0, "ran").attribute("service.version", "1");
@@ -121,6 +135,46 @@ fn a_release_is_listed_for_its_environment_and_time() {
 }
 
 #[test]
+fn a_rollback_is_a_release_and_the_end_of_a_canary_is_none() {
+    let mut shop = Shop::default();
+    for minute in 0..120 {
+        let is_new = (70..90).contains(&minute);
+        let mut runs = |service, version| {
+            shop.log(service, minute * MINUTE_MS, "paid").attribute("service.version", version);
+        };
+        runs("shop", if is_new { "2" } else { "1" });
+        runs("bank", "1");
+        if is_new {
+            runs("bank", "2");
+        }
+    }
+    let store = TestStore::of_records(&shop.records);
+    let (engine, tenant) = (store.engine(), Tenant::default());
+    let answer = store.runtime.block_on(engine.releases(&tenant, scope("", 60))).unwrap();
+    let found =
+        answer.releases.iter().map(|it| (&*it.service, &*it.previous, &*it.version, it.time));
+    let [up, down] = [70, 90].map(|minute| at(minute * MINUTE_MS));
+    assert_eq!(
+        Vec::from_iter(found),
+        [("bank", "1", "2", up), ("shop", "1", "2", up), ("shop", "2", "1", down)]
+    );
+}
+
+#[test]
+fn a_search_for_the_name_of_a_pod_suggests_its_field() {
+    let mut shop = Shop::default();
+    shop.log("shop", 1, "paid").attribute("k8s.pod.name", "shop-7d9f-x2x");
+    let store = TestStore::of_records(&shop.records);
+    for (query, meant) in
+        [("paid shop-7d9f-x2x", "`paid pod:shop-7d9f-x2x`"), ("shop", "`service:shop`")]
+    {
+        let notes = store.search(query).notes;
+        assert!(notes.len() == 1 && notes[0].ends_with(meant), "{notes:?}");
+    }
+    assert_eq!(store.search("refused shop-7d9f-x2x").notes, [""; 0]);
+}
+
+#[test]
 fn the_lines_around_a_line_are_those_of_its_pod_also_within_one_millisecond() {
     let mut shop = Shop::default();
     for number in 0..9 {
@@ -159,6 +213,8 @@ fn a_text_means_the_stored_ids_in_it_whatever_their_form() {
     for id in ids {
         shop.log("shop", 1, "refused us-east-1").request(id).attribute("order", id);
     }
+    shop.log("shop", 1, "paid").request("|4bf92f35.77b34da6.");
+    shop.log("shop", 1, "paid").request("us-east-1-0001");
     let store = TestStore::of_records(&shop.records);
     let (engine, tenant) = (store.engine(), Tenant::default());
     let meant = |text: &str| {
@@ -183,6 +239,12 @@ fn a_text_means_the_stored_ids_in_it_whatever_their_form() {
     }
     assert_eq!(meant("https://x/e?rid=0HN7Q2V9K3L1M%3A00000001"), [ids[0]]);
     assert_eq!(meant("refused us-east-1"), [""; 0]);
+    for id in ids.into_iter().filter(|id| id.len() > 10) {
+        assert_eq!(meant(&id[..10]), [id]);
+    }
+    assert_eq!(meant("req_HkQz"), [ids[1]]);
+    assert_eq!(meant("us-east-1"), [""; 0], "a word of a message is searched");
+    assert_eq!(meant("Request-Id: |4bf92f35.77b34da6. failed"), ["|4bf92f35.77b34da6."]);
     assert_eq!(meant(&format!("{} and {}", ids[2], ids[1])), [ids[2], ids[1]]);
 }
 

@@ -33,12 +33,15 @@ fn write_cause(text: &mut Text, cause: &Cause) {
     let ended =
         cause.ended.map_or_else(|| "goes on".to_owned(), |it| format!("ended {}", time_text(it)));
     text.line("");
+    let hurt = match cause.requests {
+        0 => String::new(),
+        count => format!(", {count} hurt {}", if cause.has_ids { "requests" } else { "logs" }),
+    };
     text.line(&format!(
-        "cause: {} ({}), began {}, {ended}, {} hurt requests",
+        "cause: {} ({}), began {}, {ended}{hurt}",
         cause.service,
         cause.kind.name(),
-        time_text(cause.began),
-        cause.requests
+        time_text(cause.began)
     ));
     if !cause.affected.is_empty() {
         let victims = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));

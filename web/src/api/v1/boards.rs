@@ -37,6 +37,9 @@ pub(crate) struct BoardToSave {
     /// The version that the stored board must have; 0 if there must be none.
     #[schema(nullable = false)]
     version: Option<u64>,
+    /// Renames the board of this name. `version` is then that of this board.
+    #[schema(nullable = false)]
+    previous_name: Option<String>,
 }
 
 /// Lists the boards. All users of a tenant share them.
@@ -54,7 +57,7 @@ pub(crate) async fn list_boards(
     Ok(response::json(move || BoardsAnswer { boards }).await)
 }
 
-/// Creates or replaces a board.
+/// Creates, replaces or renames a board.
 #[utoipa::path(
     put,
     path = "/api/v1/boards/{name}",
@@ -76,9 +79,11 @@ pub(crate) async fn save_board(
     body: Bytes,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
-    let BoardToSave { panels, version } = serde_json::from_slice(&body)
+    let BoardToSave { panels, version, previous_name } = serde_json::from_slice(&body)
         .map_err(|error| BoardError::Refused(format!("the board cannot be read: {error}")))?;
-    let board = blocking(move || web.boards().save(&tenant, &name, &panels, version)).await?;
+    let save =
+        move || web.boards().save(&tenant, (&name, previous_name.as_deref()), &panels, version);
+    let board = blocking(save).await?;
     Ok(response::json(move || board).await)
 }
 

@@ -68,6 +68,8 @@ pub(crate) struct RecordSource {
     same: &'static str,
     /// Its name.
     value: String,
+    /// The pod, host, namespace or service within which that name is meant.
+    within: Vec<String>,
     /// The query for its records.
     query: String,
 }
@@ -105,7 +107,12 @@ pub(crate) async fn context(
     };
     let answer = web.within(timeout, web.engine().context(&tenant, request)).await?;
     let answer = answer.ok_or(ApiError::UnknownRecord)?;
-    let source = |query::RecordSource { same, value, query }| RecordSource { same, value, query };
+    let source = |query::RecordSource { same, value, within, query }| RecordSource {
+        same,
+        value,
+        within,
+        query,
+    };
     Ok(response::json(move || ContextAnswer {
         record: answer.record.into(),
         before: answer.before.into_iter().map(Record::from).collect(),

@@ -95,8 +95,11 @@ pub(crate) struct Cause {
     baseline_start: Rfc3339Time,
     /// Its end.
     baseline_end: Rfc3339Time,
-    /// The hurt requests of the time range, without those that usually have the symptom.
+    /// The hurt requests of the time range, without those that usually have the symptom. A
+    /// silence has none.
     requests: u64,
+    /// False if it rests on logs without ids. Each then counts as a request.
+    has_ids: bool,
     /// The same in equal parts of the time range.
     trend: Vec<u64>,
     /// The services that suffer from it, the most hurt first.
@@ -130,7 +133,7 @@ pub(crate) enum CauseKind {
 pub(crate) struct AffectedService {
     /// `service.name`.
     service: String,
-    /// Its hurt requests.
+    /// Its hurt requests. A silence has none.
     requests: u64,
 }
 
@@ -147,9 +150,11 @@ pub(crate) struct CauseField {
     usual_share: f64,
 }
 
-/// Two sets of records for `/api/v1/compare`.
+/// Two sets of records for `/api/v1/compare/plan`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct CauseComparison {
+    /// The query within which both sets lie. It is empty for all records.
+    query: String,
     /// The conditions for both sets.
     of: String,
     /// The condition for the hurt ones.
@@ -246,11 +251,16 @@ impl From<query::Cause> for Cause {
             baseline_start: cause.baseline.start.into(),
             baseline_end: cause.baseline.end.into(),
             requests: cause.requests,
+            has_ids: cause.has_ids,
             trend: cause.trend,
             affected: cause.affected.into_iter().map(affected).collect(),
             fields: cause.fields.into_iter().map(field).collect(),
             query: cause.query,
-            comparison: cause.comparison.map(|it| CauseComparison { of: it.of, pick: it.pick }),
+            comparison: cause.comparison.map(|it| CauseComparison {
+                query: it.query,
+                of: it.of,
+                pick: it.pick,
+            }),
             evidence: cause.evidence.into_iter().map(evidence).collect(),
         }
     }

@@ -1,10 +1,10 @@
-//! Suggests `a | where journey(b)` when `a b` finds nothing, because `a` and `b` hold on different
-//! records of one request.
+//! Suggests another query when a search without steps finds nothing.
 //!
-//! The suggestion is not worth a long wait. So each probe has a bound, and without a proof that the
+//! A suggestion is not worth a long wait. So each probe has a bound, and without a proof that the
 //! suggested query finds something, there is no note.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use needle_sql::steps::RecordPage;
@@ -12,12 +12,38 @@ use needle_storage::Search;
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::selection::Selection;
-use crate::language::{Query, describe};
+use crate::language::{Query, describe, listed};
 use crate::limits::{ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX};
 
+/// The fields that name where a record comes from. Words do not search them.
+const SOURCE_FIELDS: [&str; 6] = ["service", "pod", "host", "instance", "container", "namespace"];
+/// The first words of a query that are tried as their values.
+const NAME_WORDS_MAX: usize = 2;
+
 impl Selection {
-    /// The note for a search without steps that has found nothing.
-    pub(super) fn note_across_records(&self) -> Option<String> {
+    /// The note with the suggestion.
+    pub(super) fn suggestion(&self) -> Option<String> {
+        self.note_on_name().or_else(|| self.note_across_records())
+    }
+
+    /// Suggests `pod:a` for the word `a`.
+    fn note_on_name(&self) -> Option<String> {
+        let text = self.query.translated_text();
+        let terms = describe(text, None).clauses.into_iter().next()?.terms;
+        let words = terms.iter().filter(|term| term.field.is_none() && !term.negated);
+        let with_field = |(range, field): (Range<usize>, &str)| {
+            let name = text[range.clone()].trim_matches('"');
+            let (before, after) = (&text[..range.start], &text[range.end..]);
+            let query = format!("{before}{field}:{}{after}", listed(name));
+            self.is_found(&query)
+                .then(|| format!("words search messages, not the field `{field}`: try `{query}`"))
+        };
+        let words = words.take(NAME_WORDS_MAX).map(|word| &word.range);
+        words.flat_map(|word| SOURCE_FIELDS.map(|field| (word.clone(), field))).find_map(with_field)
+    }
+
+    /// Suggests `a | where journey(b)` for `a b`, if these hold on different records of a request.
+    fn note_across_records(&self) -> Option<String> {
         let text = self.query.translated_text();
         let clauses = describe(text, None).clauses;
         let [filter] = clauses.as_slice() else { return None };
