@@ -33,6 +33,7 @@ async function ids(page) {
     [`"${nanoid}" failed`, nanoid],
     [uuid.slice(0, 8), uuid],
     [short, short],
+    [stripe.slice(0, 8), stripe],
     [`${uuid.slice(0, 8)}…${uuid.slice(-4)}`, uuid],
   ];
   for (const [text, id] of texts) {
@@ -48,6 +49,14 @@ async function ids(page) {
 }
 
 async function linesWithoutIds(page) {
+  await open(page, "service:(ids OR cron)");
+  await page.getByText("Not listed: 400 matching records without").waitFor();
+  await button(page, "Show them").click();
+  await tab(page, "Records 400").waitFor();
+  await open(page, "cron-b");
+  await button(page, "pod:cron-b").click();
+  await tab(page, "Records 40").waitFor();
+
   await open(page, "service:cron");
   await table(page, "Records").getByText("job 399 ").waitFor();
   assert.equal(await tab(page, "Records 400").getAttribute("aria-selected"), "true");
@@ -131,9 +140,12 @@ async function columns(page) {
     button(page, "Records as CSV").click(),
   ]);
   const lines = (await readFile(await file.path(), "utf8")).trimEnd().split("\r\n");
-  assert.equal(lines[0], "time,service,level,pod,user.id,message");
-  assert.match(lines.at(-1), /Z,ids,info,ids-a,a&b 0,\[.*\] payment 0 accepted$/i);
+  assert.equal(lines[0], "time,service,level,pod,user.id,message,status,duration_ns,error,id");
+  assert.match(lines.at(-1), /Z,ids,info,ids-a,a&b 0,\[.*\] payment 0 accepted,,,,0HN7\S+$/i);
   await page.getByText(`Saved ${IDS.length} records.`).waitFor();
+
+  await open(page, "service:ids");
+  await requests.getByRole("cell", { name: "a&b 0" }).waitFor();
 }
 
 async function linesAround(page) {
@@ -149,6 +161,7 @@ async function linesAround(page) {
   const copied = await page.evaluate(() => navigator.clipboard.readText());
   await page.getByRole("link", { name: "Lines around" }).click();
   await page.waitForURL(copied);
+  await poll("an empty box", async () => (await box(page).inputValue()) === "");
   await page.reload();
 
   const list = page.getByRole("list", { name: "Lines around" });

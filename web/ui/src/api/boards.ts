@@ -19,6 +19,10 @@ export function saveBoard(name: string, panels: Panel[], version?: number): Prom
   return send("put", "/api/v1/boards/{name}", { name }, body);
 }
 
+export function renameBoard({ name: previous_name, ...board }: Board, name: string) {
+  return send("put", "/api/v1/boards/{name}", { name }, { ...board, previous_name });
+}
+
 export async function deleteBoard(name: string): Promise<void> {
   await send("delete", "/api/v1/boards/{name}", { name });
 }

@@ -8,7 +8,7 @@ import { tableRequest } from "../explore/table";
 import { recordsPart } from "../query/edit";
 import { useScope, type Scope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
-import { NameField } from "./FormDialog";
+import { NAME_TAKEN, NameField } from "./FormDialog";
 import { PanelDialog } from "./PanelDialog";
 import { useBoards } from "./useBoards";
 
@@ -43,7 +43,7 @@ function AddDialog({ panel, onClose }: { panel: Panel; onClose: () => void }) {
   const existing = chosen ?? names[0] ?? "";
   const name = existing || typed.trim();
   const save = async (added: Panel) => {
-    const stored = (await boards()).find((board) => board.name === name);
+    const stored = (await boards()).find((board) => board.name === existing);
     return saveBoard(name, [...(stored?.panels ?? []), added], stored?.version ?? NEW_BOARD);
   };
   return (
@@ -52,6 +52,7 @@ function AddDialog({ panel, onClose }: { panel: Panel; onClose: () => void }) {
       panel={panel}
       save={save}
       onSaved={() => void navigate({ to: "/boards/$name", params: { name }, search })}
+      conflict={existing === "" ? NAME_TAKEN : undefined}
       onClose={onClose}
     >
       <label className="block text-sm font-medium">

@@ -2,7 +2,7 @@
 
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
-import { boards, deleteBoard, NEW_BOARD, saveBoard, type Board } from "../api";
+import { boards, deleteBoard, NEW_BOARD, renameBoard, saveBoard, type Board } from "../api";
 import { DataLine } from "../components/Data";
 import { saveFile } from "../design/saveFile";
 import { useScope } from "../scope/ScopeProvider";
@@ -57,10 +57,8 @@ export function BoardMenu({ board }: { board: Board }) {
   );
 }
 
-/** Copies the stored board, which may be newer than the one on the page. */
+/** Renames the stored board, which may be newer than the one on the page. */
 async function rename(board: Board, name: string): Promise<void> {
-  if (name === board.name) return;
   const stored = (await boards()).find((one) => one.name === board.name);
-  await saveBoard(name, (stored ?? board).panels, NEW_BOARD);
-  if (stored) await deleteBoard(board.name);
+  await (stored ? renameBoard(stored, name) : saveBoard(name, board.panels, NEW_BOARD));
 }

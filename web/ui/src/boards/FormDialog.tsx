@@ -6,6 +6,7 @@ import { Dialog } from "../design/Dialog";
 import { Notice } from "../design/Notice";
 import { isConflict } from "./useBoards";
 
+export const NAME_TAKEN = "A board with this name exists. Choose another name.";
 const CHANGED =
   "Somebody else has changed this board, and it is loaded again with their changes. " +
   "Yours is not saved yet: repeat it to apply it on top of theirs.";

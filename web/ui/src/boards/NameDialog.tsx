@@ -3,7 +3,7 @@
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { useScope } from "../scope/ScopeProvider";
-import { FormDialog, NameField } from "./FormDialog";
+import { FormDialog, NAME_TAKEN, NameField } from "./FormDialog";
 import { isConflict, useBoardChange } from "./useBoards";
 
 interface NameDialogProps {
@@ -38,7 +38,7 @@ export function NameDialog({
       title={title}
       action={action}
       error={error}
-      conflict="A board with this name exists. Choose another name."
+      conflict={NAME_TAKEN}
       onSubmit={() => run(() => save(name), open)}
       onClose={onClose}
       otherAction={

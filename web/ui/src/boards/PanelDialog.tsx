@@ -11,13 +11,15 @@ interface PanelDialogProps {
   title: string;
   panel: Panel;
   save: (panel: Panel) => Promise<unknown>;
+  /** What a conflict means here. */
+  conflict?: string | undefined;
   onSaved: () => void;
   onClose: () => void;
   children?: ReactNode;
 }
 
 export function PanelDialog(props: PanelDialogProps) {
-  const { title, save, onSaved, onClose, children } = props;
+  const { title, save, conflict, onSaved, onClose, children } = props;
   const [panel, setPanel] = useState(props.panel);
   const { run, error } = useBoardChange();
   const change = (changed: Partial<Panel>) => setPanel({ ...panel, ...changed });
@@ -27,6 +29,7 @@ export function PanelDialog(props: PanelDialogProps) {
       title={title}
       action="Save"
       error={error}
+      conflict={conflict}
       onSubmit={() => run(() => save(trimmed), onSaved)}
       onClose={onClose}
     >

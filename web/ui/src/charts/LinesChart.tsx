@@ -3,7 +3,7 @@
 import { useCallback, useMemo, useState } from "react";
 import uPlot from "uplot";
 import type { Series } from "./numbers";
-import { COLOR_COUNT } from "../services/color";
+import { COLOR_COUNT, slotColor } from "../services/color";
 import { visibleText } from "../text/visible";
 import { clockAt, instantOfMillis, type Zone } from "../time/instant";
 import { inZone, timeAxis, valueAxis } from "./axes";
@@ -13,8 +13,8 @@ interface LinesChartProps {
   label: string;
   xs: readonly number[];
   series: readonly Series[];
-  /** Colours by name of series; without one they follow each other. */
-  colors?: readonly string[];
+  /** The CSS colour of each series; without them, the hues follow each other. */
+  colors?: readonly string[] | undefined;
   format: (value: number) => string;
   range: [number, number] | null;
   zone: Zone;
@@ -30,7 +30,7 @@ export function LinesChart(props: LinesChartProps) {
   const [hovered, setHovered] = useState<number | null>(null);
   const names = series.map((one) => one.name).join("\n");
   const colors = useMemo(
-    () => props.colors ?? names.split("\n").map((_, i) => `svc-${(i * 5) % COLOR_COUNT}`),
+    () => props.colors ?? names.split("\n").map((_, i) => slotColor((i * 5) % COLOR_COUNT)),
     [props.colors, names],
   );
   const options = useCallback(
@@ -44,8 +44,9 @@ export function LinesChart(props: LinesChartProps) {
       axes: [timeAxis(color), valueAxis(color, format)],
       series: [
         {},
-        ...colors.map((name) => ({
-          stroke: color(name),
+        ...colors.map((css) => ({
+          // A canvas knows no variables.
+          stroke: css.replaceAll(/var\(--([\w-]+)\)/g, (_, name: string) => color(name)),
           width: 1.5,
           spanGaps: false,
           points: { size: 4, filter: lonePoints },
@@ -86,7 +87,7 @@ export function LinesChart(props: LinesChartProps) {
             <span
               key={one.name}
               className="chart-key"
-              style={{ "--key": `var(--${colors[i]})` } as React.CSSProperties}
+              style={{ "--key": colors[i] } as React.CSSProperties}
             >
               {visibleText(one.name)}
               {hovered !== null && <b className="font-semibold text-text">{value(one, hovered)}</b>}

@@ -83,11 +83,9 @@ export function valueAxis(color: Color, format: (value: number) => string): uPlo
 }
 
 export function formatCount(value: number): string {
-  if (value >= 1e6) return `${Number((value / 1e6).toFixed(1))} M`;
-  if (value >= 1e4) return `${Number((value / 1e3).toFixed(0))} k`;
-  return Number.isInteger(value)
-    ? value.toLocaleString("en")
-    : String(Number(value.toPrecision(2)));
+  if (value >= 1e6) return `${Number((value / 1e6).toPrecision(3))} M`;
+  if (value >= 1e4) return `${Number((value / 1e3).toPrecision(3))} k`;
+  return value.toLocaleString("en", { maximumSignificantDigits: Math.abs(value) < 1 ? 2 : 4 });
 }
 
 export const formatNanos = (value: number) => formatDuration(value);

@@ -11,6 +11,7 @@ import { LoadingRows } from "../design/Loading";
 import { canFilter, recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
+import { slotColor, slotsAmong } from "../services/color";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { AnswerTable } from "./AnswerTable";
@@ -163,7 +164,12 @@ export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: b
   const lines = useMemo(() => {
     const columns = columnsOf(answer, roles);
     const numbers = columns.numbers.filter((i) => isDuration(answer.columns[i]) === ofDurations);
-    return timeSeriesOf(answer, { ...columns, numbers });
+    const all = timeSeriesOf(answer, { ...columns, numbers });
+    const groups = columns.groups.map((i) => answer.columns[i]?.name);
+    const isOfServices = numbers.length === 1 && groups.join() === "service";
+    const names = all?.series.map((one) => one.name) ?? [];
+    const colors = isOfServices ? names.map(slotsAmong(names)).map(slotColor) : undefined;
+    return all && { ...all, colors };
   }, [answer, roles, ofDurations]);
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
@@ -176,6 +182,7 @@ export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: b
         label={ofDurations ? "Durations over time" : "Numbers over time"}
         xs={lines.xs}
         series={lines.series}
+        colors={lines.colors}
         format={ofDurations ? formatNanos : formatCount}
         range={range}
         zone={zone}

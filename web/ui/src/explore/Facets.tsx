@@ -2,6 +2,7 @@
 
 import { useState } from "react";
 import { canFilter } from "../query/edit";
+import { store, storedTexts } from "../session/stored";
 import { visibleText } from "../text/visible";
 import { Facet } from "./Facet";
 import { useFields } from "./useFields";
@@ -10,23 +11,11 @@ import { useFields } from "./useFields";
 const FIRST_FIELDS = ["service", "level", "status", "name", "version", "env", "host"];
 const STORAGE_KEY = "needle.facets";
 
-function storedFields(): string[] {
-  try {
-    return JSON.parse(localStorage.getItem(STORAGE_KEY) ?? "[]") as string[];
-  } catch {
-    return [];
-  }
-}
-
 export function Facets({ open }: { open: boolean }) {
-  const [added, setAdded] = useState(storedFields);
+  const [added, setAdded] = useState(() => storedTexts(STORAGE_KEY));
   const change = (next: string[]) => {
     setAdded(next);
-    try {
-      localStorage.setItem(STORAGE_KEY, JSON.stringify(next));
-    } catch {
-      // Without storage the fields hold for this page.
-    }
+    store(STORAGE_KEY, JSON.stringify(next));
   };
   return (
     <aside aria-label="Filters" className="facets" data-open={open}>

@@ -20,6 +20,7 @@ import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { EarlierResults } from "../query/EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
 import type { FoundJourneys } from "./useJourneys";
+import { WithoutIds } from "./WithoutIds";
 
 interface JourneysViewProps {
   found: FoundJourneys;
@@ -46,6 +47,7 @@ export function JourneysView({ found: query, fields, sort, onSort, placeKey }: J
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={query.isPlaceholderData}>
       <EarlierResults isShown={query.isPlaceholderData} />
       <Notes notes={pages?.[0]?.notes} />
+      <WithoutIds />
       <DataTable
         label="Journeys"
         columns={columns}

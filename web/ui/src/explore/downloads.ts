@@ -8,10 +8,11 @@ import {
   type AggregateParameters,
   type Completeness,
   type JourneysParameters,
+  type LogOrSpan,
   type SearchParameters,
 } from "../api";
 import { saveFile } from "../design/saveFile";
-import { fieldOf } from "../records/message";
+import { fieldOf, journeyIdOf, reasonOf } from "../records/message";
 import { counted } from "../text/counted";
 import { csvText } from "../text/csv";
 import { jsonText, messageOf } from "../text/value";
@@ -28,6 +29,14 @@ export interface Saved {
 const RECORDS = { noun: "record", page: 5_000, max: 50_000 };
 const REQUESTS = { noun: "request", page: 1_000, max: 10_000 };
 
+/** What a row shows beside its columns and its message. */
+const RECORD_CELLS: Record<string, (record: LogOrSpan) => string> = {
+  status: (record) => record.status ?? "",
+  duration_ns: (record) => String(record.duration_ns ?? ""),
+  error: reasonOf,
+  id: (record) => journeyIdOf(record) ?? "",
+};
+
 export async function saveRecords(
   wanted: Omit<SearchParameters, "limit">,
   format: Format,
@@ -37,10 +46,13 @@ export async function saveRecords(
     return { ...page, rows: page.records };
   });
   const columns = wanted.fields ?? [];
-  save(rows, "records", format, ["time", ...columns, "message"], (record) => [
+  const more = Object.entries(RECORD_CELLS).filter(([name]) => !columns.includes(name));
+  const head = ["time", ...columns, "message", ...more.map(([name]) => name)];
+  save(rows, "records", format, head, (record) => [
     record.timestamp,
     ...columns.map((name) => fieldOf(record, name)),
     messageOf(record),
+    ...more.map(([, cellOf]) => cellOf(record)),
   ]);
   return saved;
 }

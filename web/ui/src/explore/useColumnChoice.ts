@@ -1,10 +1,12 @@
-// Which fields are columns of a list. The reader's choice stands in the address.
+// Which fields are columns of a list. The reader's choice stands in the address. The browser
+// keeps it for addresses without one.
 
 import { useQuery } from "@tanstack/react-query";
 import { useSearch } from "@tanstack/react-router";
-import { useMemo } from "react";
+import { useMemo, useState } from "react";
 import { uiSettings } from "../api";
 import { useScope } from "../scope/ScopeProvider";
+import { store, stored } from "../session/stored";
 
 export interface ColumnChoice {
   names: readonly string[];
@@ -19,6 +21,7 @@ export interface ColumnChoice {
 const RECORD_COLUMNS = ["service", "level"];
 /** In the address: no column. An empty parameter would be left out, and mean the defaults. */
 const NONE = ",";
+const NO_FIELDS: readonly string[] = [];
 
 export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   const { query, go } = useScope();
@@ -30,19 +33,35 @@ export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
     const given = settings?.record_columns ?? [];
     return distinct([...RECORD_COLUMNS, ...given, ...query.fields]);
   }, [list, settings, query.fields]);
-  const names = useMemo(
-    () => (chosen === undefined ? defaults : distinct(chosen.split(","))),
-    [chosen, defaults],
-  );
+  const [kept, keep] = useKept(`needle.columns.${list}`);
+  const made = list === "records" ? query.fields : NO_FIELDS;
+  const names = useMemo(() => {
+    if (chosen !== undefined) return distinct(chosen.split(","));
+    return kept === null ? defaults : distinct([...kept.split(","), ...made]);
+  }, [chosen, kept, defaults, made]);
+  const reset = () => {
+    keep(null);
+    go({ [parameter]: "" });
+  };
   return {
     names,
     defaults,
     toggle: (name) => {
       const next = names.includes(name) ? names.filter((one) => one !== name) : [...names, name];
+      keep(next.filter((one) => !made.includes(one)).join(","));
       go({ [parameter]: next.join(",") || NONE });
     },
-    reset: chosen === undefined ? undefined : () => go({ [parameter]: "" }),
+    reset: chosen === undefined && kept === null ? undefined : reset,
   };
+}
+
+function useKept(key: string): [string | null, (text: string | null) => void] {
+  const [kept, setKept] = useState(() => stored(key));
+  const keep = (text: string | null) => {
+    setKept(text);
+    store(key, text);
+  };
+  return [kept, keep];
 }
 
 /** `body` is the message, which is always shown. */

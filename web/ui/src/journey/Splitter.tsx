@@ -1,6 +1,7 @@
 // The line between text and bars; drag it, or use the arrow keys on it.
 
 import { useLayoutEffect, type RefObject } from "react";
+import { store, stored } from "../session/stored";
 
 const STORAGE_KEY = "needle.split";
 const MIN_PX = 180;
@@ -12,22 +13,13 @@ export function Splitter({ root }: { root: RefObject<HTMLElement | null> }) {
     if (!element) return;
     const split = Math.round(Math.min(Math.max(MIN_PX, pixels), element.clientWidth - MIN_PX));
     element.style.setProperty("--split", `${split}px`);
-    try {
-      localStorage.setItem(STORAGE_KEY, String(split));
-    } catch {
-      // The width holds for this page.
-    }
+    store(STORAGE_KEY, String(split));
   };
   useLayoutEffect(() => {
     const element = root.current;
-    let stored = 0;
-    try {
-      stored = Number(localStorage.getItem(STORAGE_KEY) ?? 0);
-    } catch {
-      // As designed, then.
-    }
-    if (element && stored >= MIN_PX && stored < element.clientWidth - MIN_PX)
-      element.style.setProperty("--split", `${stored}px`);
+    const split = Number(stored(STORAGE_KEY));
+    if (element && split >= MIN_PX && split < element.clientWidth - MIN_PX)
+      element.style.setProperty("--split", `${split}px`);
   }, [root]);
   const current = () => {
     const element = root.current?.querySelector<HTMLElement>("[data-split]");

@@ -6,17 +6,19 @@ import { JourneyLink } from "../components/JourneyLink";
 import { Spark } from "../design/Spark";
 import { useScope } from "../scope/ScopeProvider";
 import { ServiceLink } from "../services/ServiceLink";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { clockAt, instantOfMillis } from "../time/instant";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-const RECORDS_LINK: Record<Cause["kind"], string> = {
-  errors: "Failed requests",
-  slow: "Slow requests",
-  network: "Slow requests",
-  changed: "Requests",
+/** With ids, and without. */
+const RECORDS_LINK: Record<Cause["kind"], [string, string]> = {
+  errors: ["Failed requests", "Error logs"],
+  slow: ["Slow requests", "Slow logs"],
+  network: ["Slow requests", "Slow logs"],
+  changed: ["Requests", "Logs"],
 };
 
 /** Whole minutes read better in the address and above the page. */
@@ -34,13 +36,19 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
     return `${isOld ? `${date} ` : ""}${ofDay.slice(0, 5)}`;
   };
   const tz = search.tz ? { tz: search.tz } : {};
-  const from = minute(cause.began, Math.floor);
-  const during = { ...tz, from, to: minute(cause.ended ?? answer.end, Math.ceil) };
+  // The records of a silence lie before it.
+  const first = cause.requests > 0 ? cause.began : cause.baseline_start;
+  const during = {
+    ...tz,
+    from: minute(first, Math.floor),
+    to: minute(cause.ended ?? answer.end, Math.ceil),
+  };
   const whole = {
     ...tz,
     from: minute(answer.start, Math.floor),
     to: minute(answer.end, Math.ceil),
   };
+  const { comparison } = cause;
   const isSlow = cause.kind === "slow" || cause.kind === "network";
   const isEstimate = answer.requests_total > answer.requests;
   return (
@@ -52,8 +60,8 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
           {cause.ended
             ? `${clock(cause.began)}–${clock(cause.ended)}`
             : `since ${clock(cause.began)}`}
-          {` · ${isEstimate ? "about " : ""}${cause.requests.toLocaleString("en")} `}
-          {cause.requests === 1 ? "request" : "requests"}
+          {cause.requests > 0 &&
+            ` · ${isEstimate ? "about " : ""}${counted(cause.requests, cause.has_ids ? "request" : "log")}`}
         </span>
       </h2>
       <p className="text-sm wrap-anywhere">{visibleText(cause.summary)}</p>
@@ -66,10 +74,16 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
       )}
       <Details cause={cause} />
       <div className="mt-auto flex flex-wrap gap-2 pt-1">
-        {cause.comparison && (
+        {comparison && (
           <Link
             to="/explore"
-            search={{ ...whole, view: "compare", ...cause.comparison }}
+            search={{
+              ...whole,
+              view: "compare",
+              q: comparison.query,
+              of: comparison.of,
+              pick: comparison.pick,
+            }}
             className="button button-primary"
           >
             What differs?
@@ -80,7 +94,7 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
           search={{ ...during, q: cause.query, ...(isSlow ? { sort: "slowest" } : {}) }}
           className="button"
         >
-          {RECORDS_LINK[cause.kind]}
+          {RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}
         </Link>
       </div>
     </article>

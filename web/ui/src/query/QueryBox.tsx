@@ -17,14 +17,17 @@ const IdChoices = lazy(async () => ({ default: (await import("./IdChoices")).IdC
 
 export function QueryBox() {
   const scope = useScope();
-  const [draft, setDraft] = useState(scope.q);
+  // The lines around a record are not filtered, and a query in the box would say that they are.
+  const path = useRouterState({ select: (state) => state.location.pathname });
+  const applied = path.startsWith("/record/") ? "" : scope.q;
+  const [draft, setDraft] = useState(applied);
   const [choices, setChoices] = useState<IdsInText | null>(null);
   const [looking, setLooking] = useState(false);
   const box = useRef<HTMLTextAreaElement>(null);
   const runs = useRef(0);
   const completion = useCompletion(box, draft, setDraft);
   const { open, search } = useOpen();
-  useEffect(() => setDraft(scope.q), [scope.q]);
+  useEffect(() => setDraft(applied), [applied]);
 
   const run = async (text: string) => {
     completion.close();
@@ -53,7 +56,7 @@ export function QueryBox() {
       <Icon name={looking ? "refresh" : "search"} size={16} />
       <div className="query-text">
         <div>
-          <Colored text={draft} known={completion.known} isTyping={draft.trim() !== scope.q} />
+          <Colored text={draft} known={completion.known} isTyping={draft.trim() !== applied} />
           <textarea
             ref={box}
             id="query"

@@ -56,7 +56,7 @@ function Found({ around, middle }: { around: Around; middle: ContextAnswer }) {
           onChange={(same) => go({ same })}
         />
         <DataLine
-          text={source?.value ?? ""}
+          text={source ? [source.value, ...source.within].join(" · ") : ""}
           className="min-w-24 flex-1 truncate font-mono text-sm text-muted"
         />
         <button type="button" className="button" aria-pressed={wrap} onClick={() => setWrap(!wrap)}>

@@ -1,6 +1,7 @@
 // The scope of every page: a query and a time range, as they stand in the address.
 
 import type { Times } from "../api";
+import { store, stored } from "../session/stored";
 import { shiftedPeriod, type Period, type TimeRange } from "../time/range";
 
 export interface ScopeSearch {
@@ -22,21 +23,13 @@ const DEFAULT_FROM = "1h";
 
 /** The range that a page without one begins with: the reader's last relative one, else an hour. */
 export function defaultFrom(): string {
-  try {
-    return localStorage.getItem(STORAGE_KEY) ?? DEFAULT_FROM;
-  } catch {
-    return DEFAULT_FROM;
-  }
+  return stored(STORAGE_KEY) ?? DEFAULT_FROM;
 }
 
 /** Points in time are for one incident; only relative ranges are kept for the next visit. */
 export function rememberRange({ from, to }: TimeRange): void {
   if (to !== "" || !/^\d+[smhdw]$/.test(from)) return;
-  try {
-    localStorage.setItem(STORAGE_KEY, from);
-  } catch {
-    // The address has it.
-  }
+  store(STORAGE_KEY, from);
 }
 
 export function rangeOf({ from, to }: ScopeSearch): TimeRange {

@@ -14,11 +14,11 @@ import { OF_REQUESTS, type Counted } from "./requests";
 
 const BUCKETS = 70;
 
-const COUNT = { columns: ["all"], colors: ["svc-0"], format: formatCount };
-const FAILED = { columns: ["failed"], colors: ["error-bar"], format: formatCount };
+const COUNT = { columns: ["all"], colors: ["var(--svc-0)"], format: formatCount };
+const FAILED = { columns: ["failed"], colors: ["var(--error-bar)"], format: formatCount };
 const LATENCY = {
   columns: ["p50", "p95", "p99"],
-  colors: ["svc-1", "svc-6", "svc-4"],
+  colors: ["var(--svc-1)", "var(--svc-6)", "var(--svc-4)"],
   format: formatNanos,
 };
 

@@ -1,31 +1,20 @@
 // How close rows stand. The choice stands on the root element, where style sheets read it.
 
 import { useSyncExternalStore } from "react";
+import { store, stored } from "../session/stored";
 
 export type Density = "normal" | "compact";
 
 const STORAGE_KEY = "needle.density";
 const listeners = new Set<() => void>();
 
-function stored(): Density {
-  try {
-    return localStorage.getItem(STORAGE_KEY) === "compact" ? "compact" : "normal";
-  } catch {
-    return "normal";
-  }
-}
-
-let density = stored();
+let density: Density = stored(STORAGE_KEY) === "compact" ? "compact" : "normal";
 document.documentElement.dataset["density"] = density;
 
 export function setDensity(next: Density): void {
   density = next;
   document.documentElement.dataset["density"] = next;
-  try {
-    localStorage.setItem(STORAGE_KEY, next);
-  } catch {
-    // Without storage the choice holds for this page.
-  }
+  store(STORAGE_KEY, next);
   for (const listener of listeners) listener();
 }
 

@@ -2,6 +2,7 @@
 // it before the first paint.
 
 import { useSyncExternalStore } from "react";
+import { store } from "../session/stored";
 
 export type Theme = "system" | "light" | "dark";
 
@@ -16,12 +17,7 @@ export function currentTheme(): Theme {
 export function setTheme(theme: Theme): void {
   if (theme === "system") delete document.documentElement.dataset["theme"];
   else document.documentElement.dataset["theme"] = theme;
-  try {
-    if (theme === "system") localStorage.removeItem(STORAGE_KEY);
-    else localStorage.setItem(STORAGE_KEY, theme);
-  } catch {
-    // Without storage the choice holds for this page.
-  }
+  store(STORAGE_KEY, theme === "system" ? null : theme);
   for (const listener of listeners) listener();
 }
 

@@ -2,17 +2,14 @@
 // browser's.
 
 import { useNavigate, useSearch } from "@tanstack/react-router";
+import { store, stored } from "../session/stored";
 import { isZone, type Zone } from "./instant";
 
 const STORAGE_KEY = "needle.zone";
 
 function storedZone(): Zone {
-  try {
-    const stored = localStorage.getItem(STORAGE_KEY);
-    return stored && isZone(stored) ? stored : "local";
-  } catch {
-    return "local";
-  }
+  const zone = stored(STORAGE_KEY);
+  return zone && isZone(zone) ? zone : "local";
 }
 
 export function useZone(): Zone {
@@ -23,12 +20,7 @@ export function useZone(): Zone {
 export function useSetZone(): (zone: Zone) => void {
   const navigate = useNavigate();
   return (zone) => {
-    try {
-      if (zone === "local") localStorage.removeItem(STORAGE_KEY);
-      else localStorage.setItem(STORAGE_KEY, zone);
-    } catch {
-      // The address holds it.
-    }
+    store(STORAGE_KEY, zone === "local" ? null : zone);
     void navigate({
       to: ".",
       search: ({ tz: _tz, ...before }: { tz?: string }) =>

@@ -1,0 +1,27 @@
+// Says how many matches the list of requests leaves out, because they have no id.
+
+import { useQuery } from "@tanstack/react-query";
+import { count } from "../api";
+import { Notice } from "../design/Notice";
+import { addCondition, withoutTable } from "../query/edit";
+import { useScope } from "../scope/ScopeProvider";
+import { counted } from "../text/counted";
+
+export function WithoutIds() {
+  const { query, times, asOf, go } = useScope();
+  const q = addCondition(withoutTable(query), "-id:*");
+  const records = useQuery({
+    queryKey: ["without-ids", q, times, asOf],
+    queryFn: ({ signal }) => count({ q, ...times }, signal),
+    retry: false,
+  }).data?.count;
+  if (!records) return null;
+  return (
+    <Notice tone="info" className="m-2">
+      Not listed: {counted(records, "matching record")} without a trace ID or request ID.{" "}
+      <button type="button" className="link" onClick={() => go({ q, view: "records" })}>
+        Show {records === 1 ? "it" : "them"}
+      </button>
+    </Notice>
+  );
+}
