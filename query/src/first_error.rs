@@ -38,7 +38,7 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
     let own = errors.iter().filter(|record| record.common().service == first.common().service);
     let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
     let text = match said {
-        Some((record, text)) => without_own_ids(record, &text).to_owned(),
+        Some((record, text)) => without_own_ids(record, &text),
         None => outcome(first),
     };
     Some(JourneyError { service: first.common().service.clone(), text: clip(text) })
@@ -91,11 +91,12 @@ pub(crate) fn text(record: &Record) -> Option<String> {
 }
 
 /// A message without the ids of its record at its start.
-pub(crate) fn without_own_ids<'t>(record: &Record, message: &'t str) -> &'t str {
+pub(crate) fn without_own_ids(record: &Record, message: &str) -> String {
     let common = record.common();
     let ids = [common.trace_id.map(|id| id.to_string()), common.span_id.map(|id| id.to_string())];
     let ids = Vec::from_iter(ids.iter().flatten().chain(&common.request_ids));
-    needle_sql::without_head(message, |part| ids.iter().any(|id| part.contains(id.as_str())))
+    let has_id = |part: &str| ids.iter().any(|id| part.contains(id.as_str()));
+    needle_sql::without_head(needle_sql::unwrapped(message).trim_end(), has_id).to_owned()
 }
 
 fn clip(mut text: String) -> String {

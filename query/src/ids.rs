@@ -8,7 +8,11 @@ use needle_storage::predicate::{IdKind, IdTest};
 pub(crate) fn test_of(kind: IdKind, text: &str) -> Option<IdTest> {
     let text = text.trim();
     let trimmed = without_punctuation(text);
-    let test = IdTest::of(kind, trace_in_header(trimmed).unwrap_or(trimmed));
+    let mut test = IdTest::of(kind, trace_in_header(trimmed).unwrap_or(trimmed));
+    // A service may log the whole header as its request id.
+    if let (Some(test), IdKind::Any | IdKind::Request) = (&mut test, kind) {
+        test.ids.extend(trace_in_header(trimmed).and_then(|_| CanonicalId::of(trimmed)));
+    }
     match test.as_ref().and_then(|test| test.ids.first()) {
         // In an opaque id, every character is significant.
         Some(CanonicalId::Opaque(_)) => IdTest::of(kind, text),
@@ -145,6 +149,8 @@ mod tests {
             "req-4bf92f35-77b3-4da6-a3ce-929d0e0e4736,",
             "[req-4bf92f35-77b3-4da6-a3ce-929d0e0e4736]",
         ] {
+            let whole = trace_in_header(pasted).and(CanonicalId::of(pasted));
+            let wanted = Vec::from_iter(wanted.iter().cloned().chain(whole));
             assert_eq!(test_of(IdKind::Any, pasted).expect("an id").ids, wanted, "{pasted}");
             assert!(looks_like_id(pasted), "{pasted}");
         }

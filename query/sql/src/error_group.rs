@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use needle_storage::{readable, template_of};
 use regex::Regex;
 
-use crate::message_head::without_head;
+use crate::message_head::{unwrapped, without_head};
 use crate::stack_trace::StackTrace;
 
 /// The start of the line of each frame in the text of a group.
@@ -90,9 +90,17 @@ impl<'a> ErrorText<'a> {
     }
 
     /// The first lines of the message and of the reason.
-    pub fn summary(&self) -> String {
-        let message = without_head(first_line(self.message), |part| LABELLED_ID.is_match(part));
+    fn summary(&self) -> String {
+        let line = unwrapped(first_line(self.message));
+        let message = without_head(first_line(&line), |part| LABELLED_ID.is_match(part));
         joined([message, first_line(self.reason)])
+    }
+
+    /// The message of the exception. It stands beside the type, so it does not repeat it.
+    pub fn title(&self) -> String {
+        let of_trace = self.trace().zip(self.exception_type());
+        let thrown = of_trace.and_then(|(trace, kind)| trace.message_of(kind));
+        thrown.map_or_else(|| self.summary(), |message| joined([message]))
     }
 
     /// The stack trace, if there is one.
@@ -198,6 +206,14 @@ PDOException: gone
 order 17 of ann@shop.example timed out after 3.5s
   at step one
 => order <num> of <mail> timed out after <duration>
+  + Exception Group Traceback (most recent call last):
+  |   File "/app/web.py", line 3, in post
+  | ExceptionGroup: two (1 sub-exception)
+  +-+---------------- 1 ----------------
+    | KeyError: 'ann'
+=> KeyError < app/web.py post
+{"log":"16:53:05 ERROR TraceID: 4bf92f3577b34da6 card 7 declined\n","stream":"stdout"}
+=> card <num> declined
 ORA-01017: denied
 => ORA-01017: ORA-<num>: denied
 "#;
@@ -212,7 +228,15 @@ ORA-01017: denied
             assert_eq!(group.replace(FRAME_START, " < "), expected);
             cases += 1;
         }
-        assert_eq!(cases, 11);
+        assert_eq!(cases, 13);
+    }
+
+    #[test]
+    fn the_title_is_the_message_of_the_exception() {
+        let title = |message| ErrorText { message, ..ErrorText::default() }.title();
+        assert_eq!(title("paying\nTraceback:\n  File \"a.py\", line 3\nKeyError: 'a'"), "'a'");
+        assert_eq!(title("TypeError: no x\n    at pay (/app/a.js:3:9)"), "no x");
+        assert_eq!(title("not paid\na.GoneException\n\tat a.Pay.run(Pay.java:3)"), "not paid");
     }
 
     #[test]

@@ -38,7 +38,7 @@ pub use error_group::{ErrorText, FRAME_START};
 pub use execute::Executor;
 pub use limits::REGEX_BYTES_MAX;
 pub use memory_charge::MemoryCharge;
-pub use message_head::without_head;
+pub use message_head::{unwrapped, without_head};
 pub use named_journeys::{JourneyTables, NamedJourney, NamedJourneyVisitor, NodeRow};
 pub use names::NameResolver;
 pub use rows::Rows;

@@ -2,6 +2,7 @@
 //!
 //! The body of an OTLP log is stored as it was sent, so it may still have all of these.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -15,6 +16,14 @@ static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Of a head before its ids.
 const WORDS_MAX: usize = 8;
+
+/// The line within a record of Docker's `json-file` driver, or else the message.
+pub fn unwrapped(message: &str) -> Cow<'_, str> {
+    let line = message.strip_prefix("{\"log\":").and_then(|rest| {
+        serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
+    });
+    line.map_or(Cow::Borrowed(message), Cow::Owned)
+}
 
 /// A message without the ids at its start: `[req-7 ann] text`, `10:00:00 INFO TraceID: 7 text`.
 /// `has_id` gets what stands in brackets, or a word with its label.

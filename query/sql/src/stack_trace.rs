@@ -19,8 +19,8 @@ static FRAME: LazyLock<Regex> = LazyLock::new(|| {
         format!(r"[ \t]+at (?:async |new )?(?:(\S+)(?: \[as \S+\])? \()?{FILE}:\d+:\d+\)?"),
         // Java's `Throwable.printStackTrace`, and .NET.
         r"[ \t]+at (?:\S+/)?([^\s(/]+)\(".to_owned(),
-        // Python's `traceback` module.
-        r#"[ \t]+File "(?:[^"]*?[/\\])??((?:[^"/\\]+[/\\])?[^"/\\]+)", line \d+(?:, in (\S+))?"#
+        // Python's `traceback` module. The lines of a group of exceptions have a bar.
+        r#"[ \t|]+File "(?:[^"]*?[/\\])??((?:[^"/\\]+[/\\])?[^"/\\]+)", line \d+(?:, in (\S+))?"#
             .to_owned(),
         // Go's `runtime.Stack` and zap: the function, and the file on the next line.
         r"(?:\S*/)?([^/\s]+?)(?:\([^()\n]*\))?\r?\n[ \t]+\S+\.go:\d+".to_owned(),
@@ -70,6 +70,13 @@ impl<'a> StackTrace<'a> {
     pub(crate) fn exception_type(self) -> Option<&'a str> {
         let mut types = TYPE.captures_iter(self.0).filter_map(|found| found.get(1));
         if self.is_python() { types.last() } else { types.next() }.map(|found| found.as_str())
+    }
+
+    /// What stands behind the type of the exception on its line.
+    pub(crate) fn message_of(self, kind: &str) -> Option<&'a str> {
+        let text = self.cause().unwrap_or(self).0;
+        let mut found = text.lines().filter_map(|line| line.split_once(kind)?.1.strip_prefix(": "));
+        if self.is_python() { found.next_back() } else { found.next() }
     }
 
     /// The innermost frames of the program's own code, or else of any code.

@@ -74,8 +74,9 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             let statement = statement.map(|it| timeline.names.text(it));
             let code =
                 statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
-            let message = code
-                .or_else(|| Some(quoted(without_own_ids(example?, &first_error::text(example?)?))));
+            let message = code.or_else(|| {
+                Some(quoted(&without_own_ids(example?, &first_error::text(example?)?)))
+            });
             let lead = if statement.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));
             match kind {

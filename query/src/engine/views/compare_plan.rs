@@ -63,12 +63,24 @@ impl QueryEngine {
     ) -> Result<(String, Option<String>), QueryError> {
         let requests = if of.is_empty() { REQUESTS } else { of };
         let of_requests = requests.contains(REQUESTS).then_some((requests, "is:failed"));
-        for (of, pick) in of_requests.into_iter().chain([(of, "has:error")]) {
-            if self.has_records(tenant, scope.narrowed(of)?.narrowed(pick)?).await? {
-                return Ok((of.to_owned(), Some(pick.to_owned())));
-            }
+        let has = async |of: &str, pick: &str| {
+            self.has_records(tenant, scope.narrowed(of)?.narrowed(pick)?).await
+        };
+        if let Some((of, pick)) = of_requests
+            && has(of, pick).await?
+        {
+            return Ok((of.to_owned(), Some(pick.to_owned())));
         }
-        Ok((of.to_owned(), None))
+        let mut kinds = Vec::new();
+        for kind in ["kind:log", "kind:span"] {
+            kinds.extend(has(of, &format!("has:error {kind}")).await?.then_some(kind));
+        }
+        // Compared with spans too, error logs would differ in every field that only logs have.
+        let of = match kinds[..] {
+            [kind] if of.is_empty() && has(of, &format!("-{kind}")).await? => kind,
+            _ => of,
+        };
+        Ok((of.to_owned(), (!kinds.is_empty()).then(|| "has:error".to_owned())))
     }
 
     async fn slowest(

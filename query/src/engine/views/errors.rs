@@ -264,7 +264,7 @@ fn described(
                 XxHash3_64::oneshot(format!("{}\n{}", group.service, group.text).as_bytes())
             ),
             kind: text.exception_type().map(str::to_owned),
-            message: if location.is_some() { text.summary() } else { readable(&group.text) },
+            message: if location.is_some() { text.title() } else { readable(&group.text) },
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
