@@ -134,6 +134,11 @@ function EditDialog(props: Editing & { board: Board; onClose: () => void }) {
       title={panelKey === undefined ? "Add panel" : "Edit panel"}
       panel={panel}
       save={(edited) => store(withPanel(board.panels, edited, panelKey))}
+      conflict={
+        board.version === NEW_BOARD
+          ? "This board was deleted or renamed. Save again to create it anew."
+          : undefined
+      }
       onSaved={onClose}
       onClose={onClose}
     >

@@ -10,6 +10,7 @@ import { Failure } from "../design/Notice";
 import { EarlierResults } from "../query/EarlierResults";
 import { allOf } from "../query/edit";
 import { Notes } from "../query/Notes";
+import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
@@ -99,7 +100,8 @@ function Findings({ plan, choice }: { plan: ComparePlan; choice: Choice }) {
     return (
       <p className="text-muted">
         {choice.pick === "slowest" ? "No match has a duration." : "No match has failed."} Drag over
-        the chart above to compare one time with the rest.
+        the chart above to compare one time with the rest.{" "}
+        <WholeRequests className="link underline" />
       </p>
     );
   return (

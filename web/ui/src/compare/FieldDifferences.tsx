@@ -12,7 +12,7 @@ import {
 import { Meter } from "../design/Meter";
 import { Failure } from "../design/Notice";
 import { describing, undescribed } from "../query/described";
-import { addCondition, canFilter, condition } from "../query/edit";
+import { addCondition, condition } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
 import type { Sides } from "./plan";
@@ -153,7 +153,7 @@ function Difference({
             </bdi>
             <Share part={value.selected} of={value.selected_total} tone="accent" label="selected" />
             <Share part={value.baseline} of={value.baseline_total} tone="quiet" label="others" />
-            {value.value !== null && canFilter(field.field) && (
+            {value.value !== null && (
               <span className="difference-actions">
                 <button
                   type="button"

@@ -6,7 +6,7 @@ import { createContext, use, type ReactNode } from "react";
 import { uiSettings, type LogOrSpan } from "../api";
 import { CopyButton } from "../design/Copy";
 import { Icon, type IconName } from "../design/Icon";
-import { canFilter, condition } from "../query/edit";
+import { condition } from "../query/edit";
 import { visibleText } from "../text/visible";
 import { DataBlock } from "./Data";
 import { addressOf } from "./links";
@@ -35,7 +35,7 @@ const FILTERED_LENGTH_MAX = 500;
 
 export function Field({ record, name, value, query, keys, onFilter, children }: FieldProps) {
   const columns = use(ListColumns);
-  const field = query !== undefined && canFilter(query) ? query : null;
+  const field = query ?? null;
   return (
     <div className="group/field relative grid min-h-7 grid-cols-[minmax(96px,min(38%,240px))_1fr] items-start gap-x-3 px-2.5 py-0.5 hover:bg-hover pointer-coarse:grid-cols-[1fr_auto]">
       <dt className="data py-0.5 font-mono text-sm text-muted pointer-coarse:col-span-2 pointer-coarse:pb-0 pointer-coarse:text-xs">

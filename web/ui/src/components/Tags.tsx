@@ -26,13 +26,33 @@ export function ServiceName(props: ServiceNameProps) {
         className={`size-2 shrink-0 rounded-[2.5px] border-[1.5px] ${inferred ? "border-dashed" : ""}`}
         style={dot}
       />
-      <bdi
-        className={wraps ? "line-clamp-3 wrap-anywhere whitespace-normal" : "truncate"}
-        title={text}
-      >
-        {text}
-      </bdi>
+      {wraps ? (
+        <bdi className="line-clamp-3 wrap-anywhere whitespace-normal" title={text}>
+          {text}
+        </bdi>
+      ) : (
+        <LongName text={text} />
+      )}
     </span>
+  );
+}
+
+/** Long names often differ only at their end, so the middle gives way. */
+export function LongName({ text }: { text: string }) {
+  const [, start = text, end] = /^([ -~]{16,})([!-~]{10})$/.exec(text) ?? [];
+  return (
+    <bdi className="inline-block max-w-full min-w-0 truncate align-bottom" title={text}>
+      {end ? (
+        <>
+          <span className="inline-block max-w-[calc(100%-11ch)] truncate align-bottom whitespace-pre">
+            {start}
+          </span>
+          {end}
+        </>
+      ) : (
+        text
+      )}
+    </bdi>
   );
 }
 

@@ -7,6 +7,8 @@ const AROUND_MS = 15 * 60_000;
 
 /** Null unless the result is an address of http or https. */
 export function addressOf({ url }: FieldLink, value: string, record: LogOrSpan): string | null {
+  // A browser would read these as steps of the path, also if they are encoded.
+  if (value === "." || value === "..") return null;
   const millis = Date.parse(record.timestamp);
   const parts = new Map([
     ["{value}", value],

@@ -11,6 +11,7 @@ import { recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { ALL_TIME } from "../scope/scope";
+import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { groupColumns, NarrowGroup } from "./columns";
@@ -120,7 +121,8 @@ function NoErrors() {
   return (
     <Empty title={q ? "No errors match in this time" : "No errors in this time"}>
       <p>Failed spans, and log records of the level error or above, are grouped here.</p>
-      <p className="flex gap-2">
+      <p className="flex flex-wrap gap-2">
+        <WholeRequests />
         {q && (
           <button type="button" className="button" onClick={() => go({ q: "" })}>
             Clear the query

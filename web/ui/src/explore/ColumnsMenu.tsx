@@ -3,7 +3,6 @@
 import { useState } from "react";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
-import { canFilter } from "../query/edit";
 import { visibleText } from "../text/visible";
 import type { ColumnChoice } from "./useColumnChoice";
 import { useFields } from "./useFields";
@@ -25,11 +24,14 @@ export function ColumnsMenu({ choice }: { choice: ColumnChoice }) {
   );
 }
 
+const focusOnce = (input: HTMLInputElement | null) => input?.focus();
+
 function FieldList({ names, defaults, toggle, reset }: ColumnChoice) {
   const [typed, setTyped] = useState("");
   // The columns at the time of opening come first, so that no line moves below the pointer.
   const [first] = useState([...names, ...defaults]);
-  const known = useFields().flatMap(({ name }) => (canFilter(name) ? [name] : []));
+  // The parameter `fields` separates names with commas.
+  const known = useFields().flatMap(({ name }) => (name.includes(",") ? [] : [name]));
   const offered = [...new Set([...first, ...known])].filter(
     (name) => name !== "body" && name.toLowerCase().includes(typed.trim().toLowerCase()),
   );
@@ -37,6 +39,7 @@ function FieldList({ names, defaults, toggle, reset }: ColumnChoice) {
     <div className="w-56 p-1 sm:w-72">
       <input
         className="field mb-1 w-full"
+        ref={focusOnce}
         aria-label="Find a field"
         placeholder="Find a field"
         value={typed}

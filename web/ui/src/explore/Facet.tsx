@@ -4,6 +4,7 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { fieldValues, type FieldValuesAnswer } from "../api";
+import { LongName } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { moveFocus } from "../design/moveFocus";
 import {
@@ -144,7 +145,7 @@ function Value({ name, value, isStop, children }: ValueProps) {
         onKeyDown={(event) => event.key === "Delete" && exclude()}
         onClick={toggle}
       >
-        <bdi>{shown}</bdi>
+        <LongName text={shown} />
       </button>
       <button
         type="button"

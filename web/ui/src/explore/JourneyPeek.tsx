@@ -7,9 +7,8 @@ import { JourneyLink } from "../components/JourneyLink";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { isErrorStatus, levelOf } from "../level";
-import { prefixLength } from "../records/message";
+import { shortMessage } from "../records/message";
 import { serviceColor } from "../services/color";
-import { messageOf } from "../text/value";
 import { formatDuration, formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
 
@@ -109,7 +108,7 @@ function LogWords({ log }: { log: LogOrSpan }) {
     <>
       <LevelWord level={levelOf(log)} />
       <span className="truncate font-mono text-xs">
-        <DataLine text={messageOf(log).slice(prefixLength(log))} />
+        <DataLine text={shortMessage(log)} />
       </span>
     </>
   );

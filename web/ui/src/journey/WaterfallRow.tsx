@@ -5,9 +5,8 @@ import { DataLine } from "../components/Data";
 import { LevelWord } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
-import { prefixLength } from "../records/message";
+import { shortMessage } from "../records/message";
 import { useServiceColor } from "../services/ServiceColors";
-import { messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import type { AlikeGroup } from "./alike";
@@ -219,10 +218,7 @@ function LogWords({ model, log }: { model: JourneyModel; log: number }) {
     <>
       <LevelWord level={level} />
       {isOthers && <bdi className="wf-service text-xs">{visibleText(record.service ?? "")}</bdi>}
-      <DataLine
-        text={messageOf(record).slice(prefixLength(record))}
-        className={`wf-message ${isBad ? "text-error" : ""}`}
-      />
+      <DataLine text={shortMessage(record)} className={`wf-message ${isBad ? "text-error" : ""}`} />
     </>
   );
 }

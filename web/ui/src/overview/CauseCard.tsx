@@ -43,9 +43,12 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
     from: minute(first, Math.floor),
     to: minute(cause.ended ?? answer.end, Math.ceil),
   };
+  // The comparison needs the time before the cause.
+  const isEarlier = Date.parse(cause.baseline_start) < Date.parse(answer.start);
+  const earliest = isEarlier ? cause.baseline_start : answer.start;
   const whole = {
     ...tz,
-    from: minute(answer.start, Math.floor),
+    from: minute(earliest, Math.floor),
     to: minute(answer.end, Math.ceil),
   };
   const { comparison } = cause;
@@ -54,7 +57,12 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   return (
     <article className="incident panel" data-kind={cause.kind}>
       <h2 className="flex min-w-0 flex-wrap items-baseline gap-x-2 font-semibold">
-        <ServiceLink name={cause.service} wraps className="font-semibold hover:underline" />
+        <ServiceLink
+          name={cause.service}
+          q={search.q && comparison?.query}
+          wraps
+          className="font-semibold hover:underline"
+        />
         <span className={cause.kind === "errors" ? "text-error" : "text-warn"}>{cause.kind}</span>
         <span className="text-sm font-normal text-muted tabular-nums">
           {cause.ended
@@ -94,7 +102,9 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
           search={{ ...during, q: cause.query, ...(isSlow ? { sort: "slowest" } : {}) }}
           className="button"
         >
-          {RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}
+          {cause.query.startsWith("id:")
+            ? "Example requests"
+            : RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}
         </Link>
       </div>
     </article>

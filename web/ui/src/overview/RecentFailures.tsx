@@ -9,9 +9,10 @@ import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
 import { allOf, condition, narrowable } from "../query/edit";
+import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
-import { messageOf } from "../text/value";
+import { shortMessage } from "../records/message";
 import { formatDuration } from "../time/duration";
 import { TimeCell } from "../time/TimeCell";
 
@@ -50,7 +51,10 @@ export function RecentFailures() {
         </Link>
       ) : (
         data && (
-          <p className="text-sm text-muted">No {scope.q && "matching "}errors in this time.</p>
+          <p className="text-sm text-muted">
+            No {scope.q && "matching "}errors in this time.{" "}
+            <WholeRequests className="link underline" />
+          </p>
         )
       )}
     </section>
@@ -81,7 +85,7 @@ function ErrorRecord({ q, record }: { q: string; record: LogOrSpan }) {
         search={{ ...scope.search, q: ofService, view: "records" }}
         className={LINK_CLASS}
       >
-        <DataLine text={messageOf(record) || "(no message)"} />
+        <DataLine text={shortMessage(record) || "(no message)"} />
       </Link>
       <Origin service={record.service ?? ""} time={record.timestamp} />
     </li>

@@ -53,6 +53,7 @@ describe("a condition", () => {
     expect(canFilter("http.response.status_code")).toBe(true);
     expect(canFilter("weird key")).toBe(false);
     expect(canFilter('a"b')).toBe(false);
+    expect(condition("weird key", "x", true)).toBe('-"weird key":x');
   });
 });
 

@@ -10,6 +10,11 @@ export function canFilter(field: string): boolean {
   return FIELD_NAME.test(field);
 }
 
+/** A field name, quoted when it could be read otherwise. */
+export function fieldName(field: string): string {
+  return FIELD_NAME.test(field) ? field : quote(field);
+}
+
 export function quote(value: string): string {
   return `"${value.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
@@ -27,7 +32,7 @@ export function literal(value: string): string {
 
 /** `field:value`; negated with `-`. */
 export function condition(field: string, value: string, excluded = false): string {
-  return `${excluded ? "-" : ""}${field}:${literal(value)}`;
+  return `${excluded ? "-" : ""}${fieldName(field)}:${literal(value)}`;
 }
 
 /** The query without the steps that make a table or patterns of its records. */
@@ -84,6 +89,13 @@ export function addCondition(query: Query, added: string): string {
   if (query.filter_takes_conditions && !usesSteps)
     return joined(filterOf(query), added, query.text.slice(query.filter_end));
   return joined(allOf(narrowable(query), added), tablePart(query));
+}
+
+/** All records of the requests that have a match. Null if the query cannot be written so. */
+export function wholeRequests(query: Query): string | null {
+  const filter = recordsPart(query);
+  const isPlain = query.records_end === query.filter_end && !query.error;
+  return isPlain && !["", "*"].includes(filter) ? `* | where journey(${filter})` : null;
 }
 
 /** The conditions that every record of a query fulfils. */

@@ -4,9 +4,8 @@ import type { LogOrSpan } from "../api";
 import { DataLine } from "../components/Data";
 import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
-import { messageOf } from "../text/value";
 import { formatDuration } from "../time/duration";
-import { madeField, prefixLength, reasonOf } from "./message";
+import { madeField, shortMessage, reasonOf } from "./message";
 
 interface MessageProps {
   record: LogOrSpan;
@@ -19,7 +18,7 @@ interface MessageProps {
 export function Message({ record, words, wrap = false, loud = true }: MessageProps) {
   const isBad = ["error", "fatal"].includes(levelOf(record));
   const reason = record.kind === "span" ? reasonOf(record) : "";
-  const text = messageOf(record).slice(prefixLength(record));
+  const text = shortMessage(record);
   return (
     <span className={wrap ? "block py-1 whitespace-pre-wrap" : ""}>
       <span className={record.kind === "log" ? "font-mono text-xs" : "font-medium"}>

@@ -19,12 +19,22 @@ const LOGGER = /^[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?[ \t]+/;
 const BRACKETS = /^\[([^\]]*)\][ \t]*/;
 const LABELLED = /^[A-Za-z_.-]*id[:=] ?([\w-]+),?[ \t]+/i;
 
-/**
- * The length of the time, level, process, logger and ids that stand before the text of a log line.
- */
-export function prefixLength(record: LogOrSpan): number {
-  if (record.kind !== "log") return 0;
-  const text = messageOf(record);
+/** A record of Docker's `json-file` driver. The body of an OTLP log is stored as it was sent. */
+const DOCKER = /^\{"log":("(?:[^"\\]|\\.)*")/;
+
+function unwrapped(text: string): string {
+  const line = DOCKER.exec(text)?.[1];
+  try {
+    return line ? (JSON.parse(line) as string).trimEnd() : text;
+  } catch {
+    return text;
+  }
+}
+
+/** A message without the time, level, process, logger and ids that stand before it. */
+export function shortMessage(record: LogOrSpan): string {
+  if (record.kind !== "log") return messageOf(record);
+  const text = unwrapped(messageOf(record));
   const ids = [record.trace_id, record.span_id, ...record.request_ids].filter(
     (id) => id !== undefined,
   );
@@ -33,7 +43,7 @@ export function prefixLength(record: LogOrSpan): number {
   let rest = text;
   for (;;) {
     const part = ownIds(rest, ids) ?? forms.map((form) => form.exec(rest)?.[0]).find(Boolean);
-    if (!part || part.length === rest.length) return text.length - rest.length;
+    if (!part || part.length === rest.length) return rest;
     rest = rest.slice(part.length);
   }
 }

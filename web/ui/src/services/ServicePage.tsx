@@ -11,6 +11,7 @@ import { ErrorsLink } from "../errors/ErrorsLink";
 import { allOf, condition, narrowable, recordsPart } from "../query/edit";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { ALL_TIME } from "../scope/scope";
+import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 import { describeChange, describeNumbers } from "./format";
@@ -75,6 +76,7 @@ function NoRecords({ isSilent }: { isSilent: boolean }) {
     <Empty title={`No ${q ? "matching " : ""}records of this service in this time`}>
       {isSilent && <p>It had records in the time before.</p>}
       <p className="flex flex-wrap gap-2">
+        <WholeRequests />
         {q && (
           <button type="button" className="button" onClick={() => go({ q: "" })}>
             Remove the query

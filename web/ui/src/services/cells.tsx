@@ -2,8 +2,7 @@
 
 import type { ServiceSummary } from "../api";
 import { Spark } from "../design/Spark";
-import { counted } from "../text/counted";
-import { formatLatency, formatRate, formatShare } from "./format";
+import { formatLatency, formatRate, formatShare, otherErrors } from "./format";
 import { numbersBefore, numbersOf, OF_RECORDS } from "./requests";
 import type { Trend } from "./trends";
 
@@ -53,12 +52,10 @@ export function RateCell({ service, trend, title }: CellProps & { title: string 
 export function ErrorsCell({ service, trend }: CellProps) {
   const before = numbersBefore(service);
   const { errorShare } = numbersOf(service);
-  // A service may log errors while its spans say that all requests went well.
-  const hasOtherErrors = errorShare === 0 && service.errors > 0;
   return (
     <NumberCell
       text={formatShare(errorShare)}
-      unit={hasOtherErrors ? counted(service.errors, "other error") : undefined}
+      unit={otherErrors(service)}
       before={before && formatShare(before.errorShare)}
       isWorse={service.has_more_errors}
       values={trend?.errors}

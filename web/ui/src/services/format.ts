@@ -1,6 +1,7 @@
 // The numbers of a service as text.
 
 import type { ServiceSummary } from "../api";
+import { counted } from "../text/counted";
 import { formatDuration } from "../time/duration";
 import { numbersBefore, numbersOf, OF_RECORDS } from "./requests";
 
@@ -23,10 +24,17 @@ export function formatLatency(nanos: number | null): string {
   return nanos === null ? "–" : formatDuration(nanos);
 }
 
+/** A service may log errors while its spans say that all requests went well. */
+export function otherErrors(service: ServiceSummary): string | undefined {
+  const hasOthers = numbersOf(service).errorShare === 0 && service.errors > 0;
+  return hasOthers ? counted(service.errors, "other error") : undefined;
+}
+
 /** "0.5 requests/s · 2 % errors · p95 40 ms" */
 export function describeNumbers(service: ServiceSummary): string {
-  const { counted, rate, errorShare, p95 } = numbersOf(service);
-  const parts = [`${formatRate(rate)} ${counted.noun}/s`, `${formatShare(errorShare)} errors`];
+  const { counted: what, rate, errorShare, p95 } = numbersOf(service);
+  const errors = otherErrors(service) ?? `${formatShare(errorShare)} errors`;
+  const parts = [`${formatRate(rate)} ${what.noun}/s`, errors];
   return [...parts, ...(p95 === null ? [] : [`p95 ${formatDuration(p95)}`])].join(" · ");
 }
 

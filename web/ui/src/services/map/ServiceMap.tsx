@@ -9,6 +9,7 @@ import { Segments } from "../../design/Segments";
 import { useNarrow } from "../../design/useMedia";
 import { narrowable } from "../../query/edit";
 import { QueryFailure } from "../../query/QueryProblem";
+import { WholeRequests } from "../../query/WholeRequests";
 import { useScope } from "../../scope/ScopeProvider";
 import { visibleText } from "../../text/visible";
 import { CallSample } from "../CallNumbers";
@@ -52,6 +53,7 @@ function NoCalls() {
     <Empty title="No calls between these services">
       <p>The map needs spans with parents, or logs of several services with one request ID.</p>
       <p className="flex flex-wrap gap-2">
+        <WholeRequests />
         <Link to="/services" search={search} className="button">
           Show the table
         </Link>

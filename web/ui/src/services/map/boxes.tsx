@@ -4,7 +4,7 @@ import { Handle, Position, type Node, type NodeProps } from "@xyflow/react";
 import type { GraphNode, ServiceSummary } from "../../api";
 import { ServiceName } from "../../components/Tags";
 import { visibleText } from "../../text/visible";
-import { formatLatency, formatShare } from "../format";
+import { formatLatency, formatShare, otherErrors } from "../format";
 import { numbersOf } from "../requests";
 
 export type ServiceNode = Node<
@@ -46,7 +46,7 @@ function State({ service }: { service: ServiceSummary }) {
   const { errorShare, p95 } = numbersOf(service);
   if (service.is_slower && !service.has_more_errors)
     return <span className="text-warn">p95 {formatLatency(p95)}</span>;
-  if (errorShare === 0) return "no errors";
+  if (errorShare === 0) return otherErrors(service) ?? "no errors";
   return <span className="text-error">{formatShare(errorShare)} errors</span>;
 }
 
