@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
+use futures::FutureExt as _;
 use needle_ingest::{Ingest, decoder};
 use needle_query::{QueryEngine, summarize};
 use needle_storage::{LocalDisk, OpenError, PeerSettings, Store, SystemClock};
@@ -20,10 +21,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth_setup::AuthSetup;
 use crate::exit::{ConfigError, ExitStatus};
-use crate::jobs::{AlertJob, RuleFile};
+use crate::jobs::{AlertJob, KafkaJob, KafkaSettings, RuleFile};
 use crate::server::{
-    ErrorFormat, ListenerConfig, ProtectedRouter, RefusedSenders, ServerMetrics, peers,
-    raise_descriptors,
+    ErrorFormat, ListenerConfig, ProtectedRouter, RefusedSenders, ServerMetrics, SourceListener,
+    peers, raise_descriptors,
 };
 use crate::settings::{PeerListener, ServeFlags, Settings};
 use crate::shutdown::Signals;
@@ -124,6 +125,8 @@ pub(crate) struct Listeners {
     http: TcpListener,
     /// For the other nodes of a cluster.
     peer: Option<(PeerListener, TcpListener)>,
+    /// For the protocols that are not HTTP.
+    sources: Vec<SourceListener>,
 }
 
 impl Listeners {
@@ -144,7 +147,13 @@ impl Listeners {
             }
             None => None,
         };
-        Ok(Listeners { otlp, http: bound("http", &settings.http).await?, peer })
+        let mut sources = Vec::new();
+        for port in settings.source_ports()? {
+            let bound = SourceListener::bind(port.source, port.address, port.has_udp).await;
+            sources
+                .push(bound.map_err(|error| bind_error(port.source.name, port.address, &error))?);
+        }
+        Ok(Listeners { otlp, http: bound("http", &settings.http).await?, peer, sources })
     }
 
     /// How the other nodes of a cluster reach this one, and this one them.
@@ -182,7 +191,8 @@ impl Listeners {
                 .require_scope(TokenScope::Ingest, ErrorFormat::OtlpGrpc, ingest.grpc_routes())
                 .merge(ingest.grpc_health_routes());
             served.push(("otlp-grpc", otlp_grpc, grpc_routes));
-            served.push(("otlp-http", otlp_http, auth.ingest_routes(ingest.http_routes())));
+            let http_routes = auth.ingest_routes(ingest.http_routes()).merge(ingest.open_routes());
+            served.push(("otlp-http", otlp_http, http_routes));
         }
         let authenticated = served.into_iter().map(|(name, listener, routes)| {
             (name, listener, auth.layer.with_authentication(refused.watch(name, routes)))
@@ -193,7 +203,7 @@ impl Listeners {
         authenticated.chain(peer).collect()
     }
 
-    /// Each listener with its name.
+    /// Each listener for HTTP with its name.
     fn named(&self) -> impl Iterator<Item = (&'static str, &TcpListener)> {
         let otlp = ["otlp-grpc", "otlp-http"].into_iter().zip(self.otlp.iter().flatten());
         let peer = self.peer.iter().map(|(_, listener)| ("peer", listener));
@@ -203,6 +213,7 @@ impl Listeners {
     /// The name and address of each listener.
     fn addresses(&self) -> anyhow::Result<Vec<(&'static str, SocketAddr)>> {
         self.named()
+            .chain(self.sources.iter().map(|listener| (listener.source.name, &listener.tcp)))
             .map(|(name, listener)| {
                 Ok((name, listener.local_addr().context("a listener has no address")?))
             })
@@ -341,6 +352,9 @@ pub(crate) struct Server {
     web: Web,
     alerts: AlertJob,
     listening: JoinSet<&'static str>,
+    /// The ports without HTTP, and Kafka. They end before ingest refuses records.
+    sources: JoinSet<&'static str>,
+    sources_shutdown: CancellationToken,
     shutdown: CancellationToken,
     cut: CancellationToken,
     drain_timeout: Duration,
@@ -352,8 +366,11 @@ pub(crate) struct Server {
 
 impl Server {
     /// Opens the data folder and serves all listeners.
-    pub(crate) async fn start(settings: &Settings, listeners: Listeners) -> anyhow::Result<Server> {
-        let addresses = listeners.addresses()?;
+    pub(crate) async fn start(
+        settings: &Settings,
+        mut listeners: Listeners,
+    ) -> anyhow::Result<Server> {
+        let (addresses, kafka) = (listeners.addresses()?, KafkaSettings::of(settings)?);
         let (peers, rule_file) = (listeners.peers(settings)?, RuleFile::open(settings)?);
         let Opened { store, mut registry, tokens, has_announced } =
             open(settings, &listeners).await?;
@@ -364,10 +381,13 @@ impl Server {
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
         let url = settings.external_url(address(&addresses, "http")?)?;
         let alerts = AlertJob::new(settings, rule_file, &store, &engine, &url, &mut registry)?;
+        let kafka =
+            kafka.map(|it| KafkaJob::new(it, ingest.clone(), store.metadata(), &mut registry));
         let roles = settings.roles();
         let mut further = auth.layer.session_routes();
         if roles.ingest {
-            further = auth.ingest_routes(ingest.routes()).merge(further);
+            further =
+                auth.ingest_routes(ingest.routes()).merge(ingest.open_routes()).merge(further);
         }
         let otlp = roles.ingest.then(|| [addresses[0].1, addresses[1].1]);
         let refused = RefusedSenders::new(otlp);
@@ -381,22 +401,12 @@ impl Server {
             .with_alerts(alerts.store(), alerts.receiver_names())
             .with_external_url(&url)
             .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));
-        let (shutdown, cut) = (CancellationToken::new(), CancellationToken::new());
-        let limits = Arc::new(settings.server.clone());
-        let serving = ListenerConfig {
-            external_url: settings
-                .given_external_url()?
-                .as_ref()
-                .map(crate::server::ExternalUrl::of)
-                .unwrap_or_default(),
-            limits,
-            metrics,
-            tls: auth.tls.clone(),
-            shutdown: shutdown.clone(),
-            cut: cut.clone(),
-        };
+        let serving = listener_config(settings, &auth, metrics)?;
+        let ports = std::mem::take(&mut listeners.sources);
+        let (sources, sources_shutdown) = start_sources(ports, kafka, &serving, &ingest, &refused);
         let served = listeners.with_routes(&auth, &ingest, &web, &store, tasks, &refused);
         let listening = listen(settings, &serving, served);
+        let ListenerConfig { shutdown, cut, .. } = serving;
         auth.watch_certificates(&shutdown);
         let shutdown_timeout = Duration::from_millis(settings.shutdown_timeout_ms);
         let drain_timeout = settings.server.drain_timeout();
@@ -406,6 +416,8 @@ impl Server {
             web,
             alerts,
             listening,
+            sources,
+            sources_shutdown,
             shutdown,
             cut,
             drain_timeout,
@@ -440,10 +452,8 @@ impl Server {
                 tracing::info!("{reason}: finishing open requests");
                 Ok(())
             }
-            Some(ended) = self.listening.join_next() => match ended {
-                Ok(name) => Err(anyhow!("the listener {name} ended unexpectedly")),
-                Err(error) => Err(anyhow!("a listener failed: {error}")),
-            },
+            Some(ended) = self.listening.join_next() => Err(failure(ended)),
+            Some(ended) = self.sources.join_next() => Err(failure(ended)),
         }
     }
 
@@ -455,6 +465,9 @@ impl Server {
                 // The listeners stay open during this step. Clients that connect get a retry hint
                 // instead of a refused connection.
                 self.web.close();
+                self.ingest.lift_rate_limits();
+                self.sources_shutdown.cancel();
+                join_listeners(&mut self.sources).await;
                 self.ingest.drain().await;
                 self.shutdown.cancel();
                 join_listeners(&mut self.listening).await;
@@ -463,6 +476,13 @@ impl Server {
             if tokio::join!(self.alerts.stop(), requests).1.is_err() {
                 self.shutdown.cancel();
                 self.cut.cancel();
+                if !self.sources.is_empty() {
+                    tracing::warn!(
+                        "the store was busy until the shutdown: messages without an \
+                         acknowledgement may be lost"
+                    );
+                }
+                self.sources.shutdown().await;
                 join_listeners(&mut self.listening).await;
             }
             self.store.shutdown().await;
@@ -474,6 +494,51 @@ impl Server {
                  log and are restored at the next start"
             );
         }
+    }
+}
+
+fn listener_config(
+    settings: &Settings,
+    auth: &AuthSetup,
+    metrics: ServerMetrics,
+) -> Result<ListenerConfig, ConfigError> {
+    let external_url = settings.given_external_url()?;
+    Ok(ListenerConfig {
+        external_url: external_url.as_ref().map(crate::server::ExternalUrl::of).unwrap_or_default(),
+        limits: Arc::new(settings.server.clone()),
+        metrics,
+        tls: auth.tls.clone(),
+        shutdown: CancellationToken::new(),
+        cut: CancellationToken::new(),
+    })
+}
+
+/// Serves the ports without HTTP, and reads from Kafka, until the returned token is cancelled.
+fn start_sources(
+    listeners: Vec<SourceListener>,
+    kafka: Option<Arc<KafkaJob>>,
+    serving: &ListenerConfig,
+    ingest: &Ingest,
+    refused: &RefusedSenders,
+) -> (JoinSet<&'static str>, CancellationToken) {
+    let (mut tasks, shutdown) = (JoinSet::new(), CancellationToken::new());
+    for listener in listeners {
+        let serving = ListenerConfig { shutdown: shutdown.clone(), ..serving.clone() };
+        let name = listener.source.name;
+        tasks.spawn(listener.serve(serving, ingest.clone(), refused.clone()).map(move |()| name));
+    }
+    if let Some(kafka) = kafka {
+        let refused = refused.clone();
+        let report = Box::new(move |tenant: &_, problem: &str| refused.of_kafka(tenant, problem));
+        tasks.spawn(kafka.run(report, shutdown.clone()).map(|()| "kafka"));
+    }
+    (tasks, shutdown)
+}
+
+fn failure(ended: Result<&'static str, tokio::task::JoinError>) -> anyhow::Error {
+    match ended {
+        Ok(name) => anyhow!("the listener {name} ended unexpectedly"),
+        Err(error) => anyhow!("a listener failed: {error}"),
     }
 }
 

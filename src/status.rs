@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use needle_web::{DiskSpace, Listener, ServerStatus, StatusSource};
+use needle_ingest::SOURCES;
+use needle_web::{DiskSpace, Listener, Protocol, ServerStatus, StatusSource};
 
 use crate::server::RefusedSenders;
 use crate::settings::Settings;
@@ -23,12 +24,20 @@ pub(crate) fn source(
         tls,
     };
     let listeners: Vec<Listener> = addresses.iter().map(listener).collect();
+    let protocols = SOURCES.iter().filter(|_| settings.roles().ingest).map(|source| Protocol {
+        name: source.name,
+        title: source.title,
+        path: source.paths.first().copied(),
+        has_port: source.has_port(),
+    });
+    let protocols = Vec::from_iter(protocols);
     let (data, retention, started) =
         (settings.storage.data.clone(), settings.storage.retention.clone(), Timestamp::now());
     Arc::new(move || ServerStatus {
         version: env!("CARGO_PKG_VERSION"),
         started,
         listeners: listeners.clone(),
+        protocols: protocols.clone(),
         refused: refused.list(),
         disk: disk_space(&data),
         retention_ms: [retention.logs_ms, retention.spans_ms],

@@ -3,6 +3,8 @@
 //! limit: a body that arrives too slowly ends with an I/O error of the kind `TimedOut`.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use http::HeaderMap;
@@ -61,6 +63,35 @@ where
             Some(chunk) => chunk,
             None => return Ok(whole.into()),
         };
+    }
+}
+
+pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, IngestError> {
+    const KEY_BYTES_MAX: usize = 256;
+    let Some(value) = headers.get("idempotency-key") else { return Ok(None) };
+    match value.to_str() {
+        Ok(key) if key.len() <= KEY_BYTES_MAX => {
+            Ok(Some(key.to_owned()).filter(|key| !key.is_empty()))
+        }
+        _ => Err(IngestError::Parameter(format!(
+            "idempotency-key is longer than {KEY_BYTES_MAX} bytes or not ASCII"
+        ))),
+    }
+}
+
+/// In the extensions of a request. The server lifts its time limit for the body when the route has
+/// allowed that, which is after the client was authenticated.
+#[derive(Clone, Debug, Default)]
+pub struct MayStayOpen(Arc<AtomicBool>);
+
+impl MayStayOpen {
+    pub(crate) fn allow(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the body may pause for any time.
+    pub fn is_allowed(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
     }
 }
 

@@ -32,11 +32,22 @@ pub(crate) enum Compression {
     /// form (opentelemetry-collector, config/confighttp/compression.go, `snappyHandler`).
     Snappy,
     Lz4,
+    /// The one that [`Compression::of_start`] finds.
+    Detected,
 }
 
 impl Compression {
     pub(crate) fn of(headers: &HeaderMap) -> Result<Compression, IngestError> {
         Compression::named(headers.get(CONTENT_ENCODING))
+    }
+
+    /// The compression of JSON that may be gzip (RFC 1952, section 2.3.1) or zlib.
+    pub(crate) fn of_start(body: &[u8]) -> Compression {
+        match body {
+            [0x1f, 0x8b, ..] => Compression::Gzip,
+            _ if is_zlib(body) => Compression::Zlib,
+            _ => Compression::Identity,
+        }
     }
 
     /// Parses the value of a `Content-Encoding` header. Without one the body is not compressed.
@@ -66,6 +77,9 @@ impl Compression {
         };
         match self {
             Compression::Identity => Ok(body),
+            Compression::Detected => {
+                Compression::of_start(&body).decompress(body, limit, in_flight)
+            }
             // An empty body is neither a gzip member nor a zstd frame, but clients without data
             // send it.
             _ if body.is_empty() => Ok(body),
@@ -141,6 +155,12 @@ fn snappy_block(
     snap::raw::Decoder::new().decompress_vec(body).map(Bytes::from).map_err(failed)
 }
 
+/// A zlib header has the method 8 and 16 bits that are a multiple of 31 (RFC 1950, section 2.2).
+fn is_zlib(body: &[u8]) -> bool {
+    matches!(body, [method, flags, ..]
+        if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0)
+}
+
 /// Reads a zlib or deflate stream. Unlike the readers of `flate2`, it reports a truncated stream as
 /// an error.
 struct Inflate<'a> {
@@ -151,11 +171,7 @@ struct Inflate<'a> {
 
 impl<'a> Inflate<'a> {
     fn new(body: &'a [u8]) -> Inflate<'a> {
-        // A zlib header has the method 8 and 16 bits that are a multiple of 31 (RFC 1950, section
-        // 2.2).
-        let is_zlib = matches!(body, [method, flags, ..]
-            if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0);
-        Inflate { stream: Decompress::new(is_zlib), rest: body, is_ended: false }
+        Inflate { stream: Decompress::new(is_zlib(body)), rest: body, is_ended: false }
     }
 }
 

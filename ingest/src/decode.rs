@@ -61,6 +61,9 @@ pub(crate) enum DecodeError {
     LineFormat(String),
     #[error("{0}")]
     Encoding(String),
+    /// The body breaks a rule of its protocol.
+    #[error("{0}")]
+    Protocol(String),
     #[error("a value is nested more than {0} deep: flatten it, or raise nesting_max")]
     Nesting(usize),
     #[error(

@@ -19,6 +19,8 @@ pub(crate) enum IngestError {
          request_bytes_max"
     )]
     TooLarge { limit: usize, when: &'static str },
+    #[error("it has more than {0} bytes: send less, or raise record_bytes_max")]
+    MessageTooLarge(usize),
     #[error("content-type {given:?} is not supported: send {wanted}")]
     ContentType { given: String, wanted: &'static str },
     #[error("invalid gRPC call: {0}")]
@@ -28,7 +30,7 @@ pub(crate) enum IngestError {
     #[error("{method} is not supported at {path}: send POST")]
     Method { method: String, path: String },
     #[error("{path} does not exist: {hint}")]
-    NotFound { path: String, hint: &'static str },
+    NotFound { path: String, hint: String },
     #[error("invalid request header or parameter: {0}")]
     Parameter(String),
     #[error("none of the {count} {what} can be stored: {reasons}")]
@@ -106,7 +108,9 @@ impl IngestError {
             IngestError::Parameter(_) | IngestError::Frame(_) | IngestError::Broken(_) => {
                 StatusCode::BAD_REQUEST
             }
-            IngestError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
+            IngestError::TooLarge { .. } | IngestError::MessageTooLarge(_) => {
+                StatusCode::PAYLOAD_TOO_LARGE
+            }
             IngestError::ContentType { .. } | IngestError::Encoding(_) => {
                 StatusCode::UNSUPPORTED_MEDIA_TYPE
             }
@@ -160,7 +164,7 @@ impl IngestError {
             IngestError::Undecodable(_)
             | IngestError::Compression { .. }
             | IngestError::Frame(_) => "undecodable",
-            IngestError::TooLarge { .. } => "too_large",
+            IngestError::TooLarge { .. } | IngestError::MessageTooLarge(_) => "too_large",
             IngestError::ContentType { .. } | IngestError::Encoding(_) => "unsupported",
             IngestError::Method { .. }
             | IngestError::NotFound { .. }

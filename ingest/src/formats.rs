@@ -1,4 +1,4 @@
-//! Selects the decoder for the format of a body.
+//! Decodes a body with the decoder of its format: on arrival, in replay and for a dry run.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, Sha
 
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::settings::IngestSettings;
-use crate::{lines, otlp};
+use crate::{lines, sources};
 
 /// Raise it when a release finds other records in a body than the release before it. Older nodes
 /// of a cluster then leave such bodies to newer ones.
@@ -57,6 +57,7 @@ impl RequestDecoder for Decoder {
             // Each request holds them.
             line_formats: _,
             path_prefix: _,
+            elasticsearch_version: _,
             metrics: _,
         } = self.settings.clone();
         let description = ReaderDescription {
@@ -111,13 +112,11 @@ impl Decoder {
         );
         self.line_formats.of(request).map_err(DecodeError::LineFormat)?;
         match request.format {
-            BodyFormat::OtlpLogsProtobuf => otlp::logs::decode(self, request),
-            BodyFormat::OtlpTracesProtobuf => otlp::spans::decode(self, request),
-            BodyFormat::OtlpLogsJson => otlp::json::decode_logs(self, request),
-            BodyFormat::OtlpTracesJson => otlp::json::decode_spans(self, request),
+            // Only the number of records in lines has changed between versions.
             BodyFormat::JsonLogs | BodyFormat::TextLogs => {
                 lines::decode(self, request, records_max)
             }
+            format => sources::decoder_of(format)(self, request),
         }
     }
 }

@@ -31,6 +31,7 @@ pub(crate) struct Metrics {
     pub(crate) lenient_forms: Family<MalformedInputLabel, Counter>,
     pub(crate) discarded_data_points: Counter,
     pub(crate) dead_letters: Counter,
+    pub(crate) dropped_datagrams: Family<RejectionLabels, Counter>,
 }
 
 impl Metrics {
@@ -65,6 +66,12 @@ impl Metrics {
             "Requests whose decoding failed because of a bug in needle; the first ones are kept in \
              _needle/dead-letter of the data folder",
             metrics.dead_letters.clone(),
+        );
+        registry.register(
+            "dropped_datagrams",
+            "UDP datagrams that were not read: the store was busy, chunks of their message were \
+             missing, or the buffer of the kernel was full",
+            metrics.dropped_datagrams.clone(),
         );
         metrics
     }

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ::http::header::CONTENT_TYPE;
-use ::http::{Extensions, HeaderMap};
+use ::http::Extensions;
 use needle_storage::model::{Signal, Tenant, UnixNanos};
 use needle_storage::{
-    AccountLabels, AppendError, BodyFormat, InFlightRecords, PreparedWrite, RawRequest,
-    RecordAccounting, Store, WriteRequest, WriteResult,
+    AccountLabels, AppendError, InFlightRecords, PreparedWrite, RawRequest, RecordAccounting,
+    Store, WriteRequest, WriteResult,
 };
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
@@ -34,6 +35,8 @@ struct IngestInner {
     accounting: RecordAccounting,
     /// Requests that are being handled. When it is closed, new requests are rejected.
     in_flight_requests: TaskTracker,
+    /// Is cancelled at the same time, to end the requests that stay open.
+    closing: CancellationToken,
     decoder: Decoder,
     cpu_pool: CpuPool,
     tenant_limits: TenantLimits,
@@ -129,51 +132,21 @@ impl WriteTarget {
     }
 }
 
-/// The endpoint type of a request.
+/// How a request has arrived: the value of the label `transport` in metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Transport {
-    Grpc,
-    HttpProtobuf,
-    HttpJson,
-    Api,
-}
+pub(crate) struct Transport(pub(crate) &'static str);
 
 impl Transport {
-    /// Returns the endpoint type of a request over HTTP.
-    pub(super) fn of_http(headers: &HeaderMap, path: &str) -> Transport {
-        let protobuf =
-            headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().ends_with(b"protobuf"));
-        match path.starts_with("/api/") {
-            true => Transport::Api,
-            false if protobuf => Transport::HttpProtobuf,
-            false => Transport::HttpJson,
-        }
-    }
-
-    /// The endpoint types of each signal.
-    const ENDPOINTS: [(Signal, Transport); 7] = [
-        (Signal::Logs, Transport::Grpc),
-        (Signal::Logs, Transport::HttpProtobuf),
-        (Signal::Logs, Transport::HttpJson),
-        (Signal::Logs, Transport::Api),
-        (Signal::Spans, Transport::Grpc),
-        (Signal::Spans, Transport::HttpProtobuf),
-        (Signal::Spans, Transport::HttpJson),
-    ];
-
-    fn label(self) -> &'static str {
-        match self {
-            Transport::Grpc => "grpc",
-            Transport::HttpProtobuf => "http_protobuf",
-            Transport::HttpJson => "http_json",
-            Transport::Api => "api",
-        }
-    }
+    /// Those of OTLP. Each other protocol has one, which is its name.
+    pub(crate) const GRPC: Transport = Transport("grpc");
+    pub(crate) const HTTP_PROTOBUF: Transport = Transport("http_protobuf");
+    pub(crate) const HTTP_JSON: Transport = Transport("http_json");
 }
 
 /// The result of a request that was accepted, completely or partly.
 #[derive(Debug)]
 pub(crate) struct ExportResult {
+    pub(crate) signal: Signal,
     pub(crate) accepted: usize,
     /// How many of the accepted records an equal request had stored before.
     pub(crate) repeats: usize,
@@ -184,12 +157,19 @@ pub(crate) struct ExportResult {
     pub(crate) forms: Vec<(&'static str, usize)>,
 }
 
-impl Ingest {
-    /// Creates an ingest service that appends to `store`. Its metrics begin with `needle_ingest_`.
-    pub fn new(store: Arc<Store>, settings: IngestSettings, metrics: &mut Registry) -> Ingest {
-        Ingest::with_target(WriteTarget::Store(store), settings, metrics)
+impl ExportResult {
+    /// Refuses a request without valid records: partial success would mean that some were stored.
+    /// `place` is what the numbers of rejections count.
+    pub(crate) fn usable(self, place: &str) -> Result<ExportResult, IngestError> {
+        if self.accepted > 0 || self.rejections.count == 0 {
+            return Ok(self);
+        }
+        let (count, reasons) = (self.rejections.count, describe_reasons(place, &self.rejections));
+        Err(IngestError::NoneUsable { count, what: records_name(self.signal), reasons })
     }
+}
 
+impl Ingest {
     pub(crate) fn with_target(
         target: WriteTarget,
         settings: IngestSettings,
@@ -198,15 +178,13 @@ impl Ingest {
         let tenant_limits = TenantLimits::of(&settings);
         let decoder = Decoder::new(settings);
         let accounting = target.accounting();
-        Transport::ENDPOINTS.iter().for_each(|(signal, transport)| {
-            accounting.open(AccountLabels::new(*signal, transport.label()));
-        });
         let (metrics, in_flight_requests) = (Metrics::register(metrics), TaskTracker::new());
         Ingest {
             inner: Arc::new(IngestInner {
                 target,
                 accounting,
                 in_flight_requests,
+                closing: CancellationToken::new(),
                 decoder,
                 cpu_pool: CpuPool::new(),
                 tenant_limits,
@@ -220,12 +198,23 @@ impl Ingest {
     pub async fn drain(&self) {
         let in_flight_requests = &self.inner.in_flight_requests;
         in_flight_requests.close();
+        self.inner.closing.cancel();
         match &self.inner.target {
             WriteTarget::Store(store) => store.announce_shutdown(),
             #[cfg(test)]
             WriteTarget::Memory(_) => {}
         }
         in_flight_requests.wait().await;
+    }
+
+    /// For the shutdown: the messages that wait at a port cannot be sent again.
+    pub fn lift_rate_limits(&self) {
+        self.inner.tenant_limits.lift_rate();
+    }
+
+    /// Waits for the right to buffer one message beyond the bytes in flight.
+    pub(crate) async fn overdraft(&self) -> Option<tokio::sync::OwnedSemaphorePermit> {
+        self.inner.tenant_limits.overdraft.clone().acquire_owned().await.ok()
     }
 
     /// Registers a request as in flight until the returned guard is dropped.
@@ -240,6 +229,15 @@ impl Ingest {
         }
     }
 
+    pub(crate) fn closing(&self) -> &CancellationToken {
+        &self.inner.closing
+    }
+
+    /// Lets the metrics show the records of a transport before the first arrives.
+    pub(crate) fn open_account(&self, signal: Signal, transport: Transport) {
+        self.inner.accounting.open(AccountLabels::new(signal, transport.0));
+    }
+
     /// Returns whether records are accepted at the moment.
     pub(crate) fn is_ready(&self) -> bool {
         !self.inner.in_flight_requests.is_closed() && self.inner.target.is_ready()
@@ -252,6 +250,11 @@ impl Ingest {
     /// Creates the byte reservation of one request. Fails if the tenant exceeds its rate limit.
     pub(crate) fn reserve_bytes_of(&self, tenant: &Tenant) -> Result<ByteReservation, IngestError> {
         self.inner.tenant_limits.reserve(tenant)
+    }
+
+    /// The same for a stream, whose rate is checked for each batch.
+    pub(crate) fn empty_reservation(&self, tenant: &Tenant) -> ByteReservation {
+        self.inner.tenant_limits.empty_reservation(tenant)
     }
 
     /// Runs `work`, which handles `bytes` bytes, on the CPU pool. A panic in it fails only this
@@ -269,16 +272,15 @@ impl Ingest {
         )
     }
 
-    /// Decodes a received request, stores its records and returns the result.
+    /// Decodes a received request, stores its valid records and returns the result.
     pub(crate) async fn accept(
         &self,
         transport: Transport,
         request: RawRequest,
         idempotency_key: Option<String>,
     ) -> Result<ExportResult, IngestError> {
-        let format = request.format;
-        let signal = signal_of(format);
-        let source = RequestLabels { signal: signal.as_str(), transport: transport.label() };
+        let signal = request.format.signal();
+        let source = RequestLabels { signal: signal.as_str(), transport: transport.0 };
         let metrics = &self.inner.metrics;
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
         self.inner.target.check_accepting()?;
@@ -293,17 +295,21 @@ impl Ingest {
                 .get_or_create(&MalformedInputLabel { form })
                 .inc_by(*count as u64);
         }
-        let account = AccountLabels::new(signal, transport.label());
+        let account = AccountLabels::new(signal, transport.0);
         let entry = self.inner.accounting.receive(account, received, rejections.count, usable);
         let WriteResult { stored, deduplicated: repeats } = match ready {
             Some(ready) => self.inner.target.append(ready, entry).await?,
-            None => {
-                reject_unusable(format, &rejections)?;
-                WriteResult { stored: 0, deduplicated: 0 }
-            }
+            None => WriteResult { stored: 0, deduplicated: 0 },
         };
         let accepted = stored + repeats;
-        Ok(ExportResult { accepted, repeats, rejections, warning: warnings.warning(), forms })
+        Ok(ExportResult {
+            signal,
+            accepted,
+            repeats,
+            rejections,
+            warning: warnings.warning(),
+            forms,
+        })
     }
 
     /// Decodes a request and prepares it for the store. If decoding panics, the request is kept as
@@ -351,13 +357,30 @@ impl Ingest {
         if self.settings().metrics == MetricsPolicy::Discard { points } else { 0 }
     }
 
+    /// Counts messages that were rejected before or without decoding, each as one record.
+    pub(crate) fn count_unreadable(&self, transport: Transport, count: usize, error: &IngestError) {
+        self.count_rejected(transport, error);
+        let account = AccountLabels::new(Signal::Logs, transport.0);
+        drop(self.inner.accounting.receive(account, count, count, 0));
+    }
+
+    /// The counter of the datagrams that were dropped for a reason.
+    pub(crate) fn dropped_datagrams(
+        &self,
+        transport: &'static str,
+        reason: &'static str,
+    ) -> Counter {
+        let labels = RejectionLabels { reason, transport };
+        self.inner.metrics.dropped_datagrams.get_or_create(&labels).clone()
+    }
+
     /// Counts a request that was rejected as a whole.
     pub(crate) fn count_rejected(&self, transport: Transport, error: &IngestError) {
-        tracing::debug!(transport = transport.label(), %error, "request rejected");
+        tracing::debug!(transport = transport.0, %error, "request rejected");
         self.inner
             .metrics
             .rejected_requests
-            .get_or_create(&RejectionLabels { reason: error.label(), transport: transport.label() })
+            .get_or_create(&RejectionLabels { reason: error.label(), transport: transport.0 })
             .inc();
     }
 }
@@ -372,31 +395,6 @@ struct DecodedBatch {
     warnings: ParseWarnings,
     /// `None` if no record is valid.
     ready: Option<PreparedBatch>,
-}
-
-/// Rejects a request without valid records: partial success would mean that some records were
-/// stored. Only OTLP requests may be empty.
-fn reject_unusable(format: BodyFormat, rejections: &Rejections) -> Result<(), IngestError> {
-    let is_plain = matches!(format, BodyFormat::JsonLogs | BodyFormat::TextLogs);
-    match (rejections.count, is_plain) {
-        (0, true) => Err(IngestError::Nothing),
-        (0, false) => Ok(()),
-        (count, _) => {
-            let reasons = describe_reasons(if is_plain { "line" } else { "number" }, rejections);
-            Err(IngestError::NoneUsable { count, what: records_name(signal_of(format)), reasons })
-        }
-    }
-}
-
-/// Returns the signal of a format.
-pub(crate) fn signal_of(format: BodyFormat) -> Signal {
-    match format {
-        BodyFormat::OtlpTracesProtobuf | BodyFormat::OtlpTracesJson => Signal::Spans,
-        BodyFormat::OtlpLogsProtobuf
-        | BodyFormat::OtlpLogsJson
-        | BodyFormat::JsonLogs
-        | BodyFormat::TextLogs => Signal::Logs,
-    }
 }
 
 /// Returns the tenant that the authentication layer has added to the request. Routes without that

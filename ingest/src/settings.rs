@@ -34,6 +34,9 @@ pub struct IngestSettings {
     pub line_formats: Vec<LineFormat>,
     /// An additional prefix of OTLP paths, such as `/tenant/x`. Paths without it work too.
     pub path_prefix: String,
+    /// The version that needle names to clients of Elasticsearch. Filebeat refuses one that is
+    /// older than itself, and the clients of Elastic want their own major version.
+    pub elasticsearch_version: String,
     /// What happens to OTLP metrics, which are never stored. `ignore` accepts and discards them.
     /// `discard` also reports them as rejected, which some exporters log each time. `refuse`
     /// returns an error.
@@ -58,6 +61,7 @@ impl Default for IngestSettings {
                 .collect(),
             line_formats: Vec::new(),
             path_prefix: String::new(),
+            elasticsearch_version: "9.99.0".to_owned(),
             metrics: MetricsPolicy::default(),
             retention: Retention::default(),
         }

@@ -2,6 +2,7 @@
 //! flight, so that others always get some, and optionally a number of bytes per second.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -23,6 +24,9 @@ pub(crate) struct TenantLimits {
     in_flight: ByteSemaphore,
     tenant_bytes_max: usize,
     bytes_per_second_max: u64,
+    is_rate_lifted: Arc<AtomicBool>,
+    /// Its one permit lets a stream buffer a message beyond the bytes in flight.
+    pub(crate) overdraft: Arc<Semaphore>,
     /// The usage by tenant. It has at most as many entries as there are tenants with tokens.
     tenants: Arc<Mutex<HashMap<Tenant, TenantUsage>>>,
 }
@@ -66,27 +70,36 @@ impl TenantLimits {
             // The compressed and decompressed body of the largest request must fit.
             tenant_bytes_max: (all / 4 * 3).max(2 * settings.request_bytes_max).min(all),
             bytes_per_second_max: settings.tenant_bytes_per_second_max,
+            is_rate_lifted: Arc::default(),
+            overdraft: Arc::new(Semaphore::new(1)),
             tenants: Arc::default(),
         }
     }
 
     /// Accepts a request before its body is read, unless its tenant exceeds the rate limit.
     pub(crate) fn reserve(&self, tenant: &Tenant) -> Result<ByteReservation, IngestError> {
+        let is_lifted = self.is_rate_lifted.load(Ordering::Relaxed);
         self.with(tenant, |usage| {
             let early = usage.within_rate_at.saturating_duration_since(Instant::now());
-            match early.checked_sub(BURST).filter(|wait| !wait.is_zero()) {
+            match early.checked_sub(BURST).filter(|wait| !wait.is_zero() && !is_lifted) {
                 Some(wait) => Err(IngestError::TenantRate {
                     limit: self.bytes_per_second_max,
                     wait_seconds: wait.as_secs(),
                 }),
-                None => Ok(ByteReservation {
-                    all: self.in_flight.clone(),
-                    own: usage.in_flight.clone(),
-                    held: None,
-                    units: 0,
-                }),
+                None => Ok(()),
             }
-        })
+        })?;
+        Ok(self.empty_reservation(tenant))
+    }
+
+    pub(crate) fn lift_rate(&self) {
+        self.is_rate_lifted.store(true, Ordering::Relaxed);
+    }
+
+    /// A reservation without bytes, whatever the rate of the tenant is.
+    pub(crate) fn empty_reservation(&self, tenant: &Tenant) -> ByteReservation {
+        let own = self.with(tenant, |usage| usage.in_flight.clone());
+        ByteReservation { all: self.in_flight.clone(), own, held: None, units: 0 }
     }
 
     /// Charges the bytes of a received request. If they exceed the rate, the tenant has to wait
@@ -123,6 +136,23 @@ pub(crate) struct ByteReservation {
 }
 
 impl ByteReservation {
+    /// Releases all but `bytes`.
+    pub(crate) fn shrink(&mut self, bytes: usize) {
+        let freed = self.units.saturating_sub(bytes.div_ceil(UNIT_BYTES));
+        self.held.iter_mut().flatten().for_each(|permit| drop(permit.split(freed)));
+        self.units -= freed;
+    }
+
+    /// Like `grow`, for those that wait while they hold bytes. It leaves half of all bytes free.
+    pub(crate) fn grow_within_half(&mut self, bytes: usize) -> Result<(), IngestError> {
+        let more = bytes.saturating_sub(self.units * UNIT_BYTES);
+        let free = self.all.semaphore.available_permits() * UNIT_BYTES;
+        if more > 0 && free < more + self.all.bytes_max / 2 {
+            return Err(IngestError::Busy { whose: "", limit: self.all.bytes_max });
+        }
+        self.grow(bytes)
+    }
+
     /// Reserves `bytes` in total. It never waits, because a waiting request would hold bytes that
     /// others are waiting for.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), IngestError> {

@@ -24,11 +24,14 @@ pub(crate) struct Rejections {
     pub(crate) count: usize,
     /// The first of them.
     pub(crate) first: Vec<Rejection>,
+    /// The places of all.
+    pub(crate) places: Vec<usize>,
 }
 
 impl Rejections {
     pub(crate) fn add(&mut self, place: usize, reason: impl Into<String>) {
         self.count += 1;
+        self.places.push(place);
         if self.first.len() < REASONS_MAX {
             self.first.push(Rejection { place, reason: reason.into() });
         }

@@ -91,7 +91,7 @@ pub(super) struct AuthError {
 
 /// What a request shows to be authenticated.
 struct Presented {
-    /// The header `authorization`, and the token in it.
+    /// The header `authorization` or that of Datadog, and the token in it.
     authorization: Option<Option<String>>,
     cookie: Option<String>,
     peer: Option<Peer>,
@@ -174,7 +174,8 @@ impl AuthLayer {
         let headers = request.headers();
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
         Presented {
-            authorization: headers.get(AUTHORIZATION).map(|shown| token_in(shown.to_str().ok()?)),
+            authorization: (headers.get(AUTHORIZATION).map(|shown| token_in(shown.to_str().ok()?)))
+                .or_else(|| Some(headers.get("dd-api-key")?.to_str().ok().map(str::to_owned))),
             cookie: cookie(headers).map(str::to_owned),
             peer: request.extensions().get::<Peer>().copied(),
             may_use_cookie: is_read || AllowedOrigins::is_own_page(request),
@@ -398,16 +399,18 @@ pub(super) fn cross_site() -> AuthError {
 }
 
 /// Returns the token in an authorization header: `Bearer TOKEN`, or `Basic` with any user name and
-/// the token as password (RFC 7617). Many log shippers support only the latter.
+/// the token as password (RFC 7617). Many log shippers support only the latter. The clients of
+/// Splunk and Elasticsearch call these two `Splunk` and `ApiKey`.
 fn token_in(authorization: &str) -> Option<String> {
     let (scheme, credentials) = authorization.split_once(' ')?;
     let credentials = credentials.trim();
-    if scheme.eq_ignore_ascii_case("bearer") {
+    let is = |names: [&str; 2]| names.iter().any(|name| scheme.eq_ignore_ascii_case(name));
+    if is(["bearer", "splunk"]) {
         return Some(credentials.to_owned());
     }
     let pair = String::from_utf8(BASE64.decode(credentials).ok()?).ok()?;
     let (_, password) = pair.split_once(':')?;
-    scheme.eq_ignore_ascii_case("basic").then(|| password.to_owned())
+    is(["basic", "apikey"]).then(|| password.to_owned())
 }
 
 /// The name of the session cookie. With TLS it has a prefix that makes browsers reject a cookie

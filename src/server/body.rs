@@ -11,6 +11,7 @@ use axum::http::HeaderMap;
 use axum::http::header::EXPECT;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use needle_ingest::MayStayOpen;
 use tokio::runtime::Handle;
 use tokio::time::Sleep;
 
@@ -25,11 +26,19 @@ pub(super) struct MinRateBody<B> {
     deadline: Option<Pin<Box<Sleep>>>,
     /// The number of bytes since the last progress.
     since: usize,
+    /// Lets the route lift the limit.
+    pub(super) may_stay_open: MayStayOpen,
 }
 
 impl<B> MinRateBody<B> {
     pub(super) fn new(body: B, timeout: Duration) -> MinRateBody<B> {
-        MinRateBody { body, timeout, deadline: None, since: 0 }
+        MinRateBody {
+            body,
+            timeout,
+            deadline: None,
+            since: 0,
+            may_stay_open: MayStayOpen::default(),
+        }
     }
 }
 
@@ -57,6 +66,7 @@ where
             }
             Poll::Ready(Some(Err(error))) => Poll::Ready(Some(Err(error.into()))),
             Poll::Ready(None) => Poll::Ready(None),
+            Poll::Pending if self.may_stay_open.is_allowed() => Poll::Pending,
             Poll::Pending => {
                 let timeout = self.timeout;
                 let deadline =

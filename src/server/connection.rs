@@ -143,9 +143,10 @@ impl Connection {
         request: hyper::Request<ArrivedBody<Incoming>>,
         guard: RequestGuard,
     ) -> Result<Response<TrackedBody>, Infallible> {
-        let (parts, body) = request.into_parts();
-        let body =
-            DrainedBody::new(MinRateBody::new(body, self.limits.body_timeout()), &parts.headers);
+        let (mut parts, body) = request.into_parts();
+        let body = MinRateBody::new(body, self.limits.body_timeout());
+        parts.extensions.insert(body.may_stay_open.clone());
+        let body = DrainedBody::new(body, &parts.headers);
         let mut request = hyper::Request::from_parts(parts, Body::new(body));
         if !has_allowed_headers(request.headers()) {
             return Ok(too_many_headers().map(|body| TrackedBody::new(body, guard)));

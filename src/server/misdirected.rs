@@ -12,6 +12,7 @@ use axum::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue, USER_AGENT};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
+use needle_ingest::Source;
 use parking_lot::Mutex;
 
 use super::hosts::is_from_a_page;
@@ -88,7 +89,10 @@ pub(super) async fn watch(State(watch): State<Watch>, request: Request, next: Ne
                 path,
                 user_agent,
                 "{}",
-                advice(reason)
+                match Source::meant_by(path).filter(|_| reason == "unknown_path") {
+                    Some(source) => format!("a client uses an unknown path: {}", source.hint()),
+                    None => advice(reason).to_owned(),
+                }
             );
         }
     }

@@ -4,7 +4,8 @@
 //! `connection` passes them to hyper and handles the requests, whose bodies are in `body`. `idle`
 //! tracks the activity of a connection, and `connection_limit` decides whether it may stay open.
 //! `client_end` finishes the requests that bring records when their client has left.
-//! `auth` authenticates requests; `tls` encrypts connections.
+//! `auth` authenticates requests; `tls` encrypts connections. `source_listener` serves the ports
+//! of protocols that are not HTTP.
 
 mod auth;
 mod auth_throttle;
@@ -23,6 +24,7 @@ mod http1_validator;
 mod http2_flood;
 mod idle;
 mod limits;
+mod listener;
 mod metrics;
 mod misdirected;
 pub(crate) mod peers;
@@ -30,198 +32,23 @@ mod refused;
 pub(crate) mod reloader;
 mod session_routes;
 mod sessions;
+mod source_listener;
 pub(crate) mod starting;
 mod tls;
 mod validated_stream;
 
-use std::io;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-
-use axum::middleware;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
-
 pub(crate) use auth::{AuthLayer, ErrorFormat, ListenerExposure, ProtectedRouter};
-use connection::Connection;
-use connection_limit::{ConnectionLimitError, ConnectionLimiter, ConnectionPermit, Peer};
 pub(crate) use cors::AllowedOrigins;
 pub(crate) use credentials::Credentials;
 pub(crate) use external_url::ExternalUrl;
 pub(crate) use fd_limit::raise as raise_descriptors;
 pub(crate) use hosts::AllowedHosts;
-use idle::ConnectionActivity;
 pub(crate) use limits::ServerLimits;
+pub(crate) use listener::ListenerConfig;
 pub(crate) use metrics::{AuthMetrics, ServerMetrics};
-use metrics::{Listener, RejectionLabels};
-use misdirected::Watch;
 pub(crate) use refused::RefusedSenders;
+pub(crate) use source_listener::SourceListener;
 pub(crate) use tls::{CERTIFICATE_POLL_INTERVAL, ServerTls, TlsFiles, TlsMetrics};
-
-/// The pause after a failed `accept` without free file descriptors. Otherwise the loop would fail
-/// again at once.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-
-/// The configuration that all listeners share.
-#[derive(Clone)]
-pub(crate) struct ListenerConfig {
-    pub(crate) limits: Arc<ServerLimits>,
-    pub(crate) metrics: ServerMetrics,
-    pub(crate) external_url: ExternalUrl,
-    /// The TLS configuration. `None` means unencrypted.
-    pub(crate) tls: Option<Arc<ServerTls>>,
-    /// Cancelled to stop accepting connections and finish open requests.
-    pub(crate) shutdown: CancellationToken,
-    /// Cancelled after the drain timeout, to abort the remaining requests.
-    pub(crate) cut: CancellationToken,
-}
-
-impl ListenerConfig {
-    /// Serves `routes` until the shutdown. Open requests may then finish until `cut` is cancelled.
-    pub(crate) async fn serve(
-        self,
-        name: &'static str,
-        listener: TcpListener,
-        routes: ProtectedRouter,
-    ) {
-        let acceptor =
-            Acceptor { name, limiter: ConnectionLimiter::new(&self.limits), serving: self };
-        let watch = Watch::new(name, acceptor.serving.metrics.clone());
-        let router =
-            routes.into_router().layer(middleware::from_fn_with_state(watch, misdirected::watch));
-        let mut connections = JoinSet::new();
-        loop {
-            let accepted = tokio::select! {
-                () = acceptor.serving.shutdown.cancelled() => break,
-                accepted = acceptor.accept(&listener) => accepted,
-            };
-            if let Some((stream, peer, slot, activity)) = accepted {
-                let ListenerConfig { limits, shutdown, cut, tls, external_url, .. } =
-                    acceptor.serving.clone();
-                let connection = Connection {
-                    router: router.clone(),
-                    limits,
-                    external_url,
-                    peer,
-                    activity,
-                    shutdown,
-                    cut,
-                };
-                let open = acceptor
-                    .serving
-                    .metrics
-                    .connections
-                    .get_or_create(&Listener { listener: name })
-                    .clone();
-                open.inc();
-                connections.spawn(async move {
-                    match tls {
-                        None => connection.run(stream).await,
-                        Some(tls) => connection.run_encrypted(stream, &tls).await,
-                    }
-                    open.dec();
-                    drop(slot);
-                });
-            }
-            while connections.try_join_next().is_some() {}
-        }
-        drop(listener);
-        let drained = async { while connections.join_next().await.is_some() {} };
-        if acceptor.serving.cut.run_until_cancelled(drained).await.is_none() {
-            tracing::warn!(
-                "aborted {} connections of {name} at shutdown: their requests did not finish in \
-                 time",
-                connections.len()
-            );
-        }
-        connections.shutdown().await;
-    }
-}
-
-/// Accepts connections.
-struct Acceptor {
-    name: &'static str,
-    serving: ListenerConfig,
-    limiter: Arc<ConnectionLimiter>,
-}
-
-impl Acceptor {
-    /// Returns the next connection that got a slot. Cancelling this loses no connection.
-    async fn accept(
-        &self,
-        listener: &TcpListener,
-    ) -> Option<(TcpStream, Peer, ConnectionPermit, Arc<ConnectionActivity>)> {
-        let (stream, address) = match listener.accept().await {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                self.handle_accept_error(&error).await;
-                return None;
-            }
-        };
-        self.serving.metrics.accepted.get_or_create(&Listener { listener: self.name }).inc();
-        let (peer, activity) = (Peer::of(address.ip()), ConnectionActivity::begin(Instant::now()));
-        let slot = self.acquire_slot(peer, &activity).await?;
-        // Without this, small responses would wait for the acknowledgement of the previous packet
-        // (Nagle's algorithm with delayed ACK: 40 ms each).
-        if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!("cannot set TCP_NODELAY: {error}");
-        }
-        Some((stream, peer, slot, activity))
-    }
-
-    /// Acquires a slot for a connection. Waits while all connections are busy.
-    async fn acquire_slot(
-        &self,
-        peer: Peer,
-        activity: &Arc<ConnectionActivity>,
-    ) -> Option<ConnectionPermit> {
-        loop {
-            match self.limiter.acquire(peer, activity) {
-                Ok((slot, evicted)) => {
-                    if evicted {
-                        self.count_rejected("idle");
-                    }
-                    return Some(slot);
-                }
-                Err(ConnectionLimitError::PeerFull) => {
-                    self.count_rejected("peer");
-                    tracing::debug!(
-                        listener = self.name,
-                        "closed a connection of {peer}: it has too many busy connections"
-                    );
-                    return None;
-                }
-                Err(ConnectionLimitError::Full) => self.limiter.freed().await,
-            }
-        }
-    }
-
-    /// Handles an error of `accept`. Most errors affect only a connection that has already failed.
-    /// Without free file descriptors, an idle connection is closed.
-    async fn handle_accept_error(&self, error: &io::Error) {
-        if matches!(
-            error.kind(),
-            io::ErrorKind::ConnectionAborted
-                | io::ErrorKind::ConnectionReset
-                | io::ErrorKind::Interrupted
-        ) {
-            return;
-        }
-        let evicted = self.limiter.evict();
-        self.count_rejected("descriptors");
-        tracing::warn!(listener = self.name, evicted, "cannot accept a connection: {error}");
-        tokio::time::sleep(ACCEPT_PAUSE).await;
-    }
-
-    fn count_rejected(&self, reason: &'static str) {
-        self.serving
-            .metrics
-            .rejected
-            .get_or_create(&RejectionLabels { listener: self.name, reason })
-            .inc();
-    }
-}
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Senders whose requests were refused lately, with what they did wrong: a wrong port or protocol
 //! is otherwise silence.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::Router;
@@ -11,6 +11,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use jiff::Timestamp;
+use needle_ingest::{RejectedRecords, Source};
 use needle_storage::model::Tenant;
 use needle_web::RefusedSender;
 use parking_lot::Mutex;
@@ -42,6 +43,24 @@ impl RefusedSenders {
     /// Adds what a listener refuses from now on.
     pub(crate) fn watch(&self, listener: &'static str, routes: Router) -> Router {
         routes.layer(middleware::from_fn_with_state((self.clone(), listener), observe))
+    }
+
+    /// Adds a sender of a protocol that has no answers. One a minute is also logged.
+    pub(super) fn of_port(&self, listener: &'static str, sender: Option<IpAddr>, reason: String) {
+        let (peer, now) = (sender.map(|it| it.to_string()).unwrap_or_default(), Timestamp::now());
+        let is_recent = |it: &RefusedSender| {
+            it.listener == listener && it.last.as_second() / 60 == now.as_second() / 60
+        };
+        if !self.senders.lock().iter().any(is_recent) {
+            tracing::warn!(listener, peer, "a client {reason}");
+        }
+        self.add((Some(Tenant::default()), peer), listener, reason, now);
+    }
+
+    /// Adds a problem of the job that reads from Kafka.
+    pub(crate) fn of_kafka(&self, tenant: &Tenant, problem: &str) {
+        let sender = (Some(tenant.clone()), "Kafka".to_owned());
+        self.add(sender, "kafka", problem.to_owned(), Timestamp::now());
     }
 
     /// The latest first.
@@ -84,7 +103,11 @@ impl RefusedSenders {
         speaks_grpc: bool,
         response: &Response,
     ) -> Option<String> {
-        let sends = listener != "http" || path.starts_with("/v1/") || path == "/api/v1/logs";
+        let (source, meant) = (Source::at(path), Source::meant_by(path));
+        let sends = listener != "http" || source.or(meant).is_some();
+        if let Some(RejectedRecords(reason)) = response.extensions().get() {
+            return Some(format!("sent a record that was rejected: {reason}"));
+        }
         let Some([grpc, http]) = self.otlp.map(|otlp| otlp.map(|address| address.port())) else {
             return (sends || speaks_grpc).then(|| {
                 "sends to a node that accepts no records: use one with the role ingest".to_owned()
@@ -112,16 +135,20 @@ impl RefusedSenders {
             StatusCode::NOT_FOUND => {
                 let path: String =
                     path.chars().filter(|c| !c.is_control()).take(PATH_CHARACTERS_MAX).collect();
-                Some(format!("sends to {path}: use /v1/traces or /v1/logs"))
+                let hint = meant.map_or("use /v1/traces or /v1/logs".to_owned(), Source::hint);
+                Some(format!("sends to {path}: {hint}"))
             }
             StatusCode::UNSUPPORTED_MEDIA_TYPE => {
-                Some("sends an unsupported content type: use protobuf or JSON".to_owned())
+                Some("sends an unsupported content type or compression".to_owned())
             }
             // It is to try again, and does.
             StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => None,
             status if status.is_client_error() => Some(format!(
-                "was refused with status {}: its own log has the reason",
-                status.as_u16()
+                "was refused with status {}{}: its own log has the reason",
+                status.as_u16(),
+                source
+                    .filter(|_| listener == "http")
+                    .map_or_else(String::new, |it| format!(" at {}", it.paths[0]))
             )),
             _ => None,
         }

@@ -4,14 +4,19 @@ mod floods;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::response::sse::{Event, Sse};
 use axum::routing::{get, post};
 use futures::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
 
+use super::metrics::{Listener, RejectionLabels};
 use super::*;
 
 struct Served {

@@ -23,12 +23,14 @@ mod effective;
 mod memory;
 mod renamed;
 mod retention;
+mod sources;
 
 pub(crate) use alerts::{AlertSettings, Destination, MessageFormat};
 pub(crate) use cluster::PeerListener;
 pub(crate) use effective::{EffectiveSetting, effective};
 pub(crate) use memory::MemoryPlan;
 pub(crate) use retention::RetentionTable;
+use sources::SourceFlags;
 
 /// The value of `--insecure-listen` that confirms the risk.
 const INSECURE_PHRASE: &str = "i-understand";
@@ -119,6 +121,8 @@ pub(crate) struct ServeFlags {
     /// Log level or filter, e.g. debug or needle_storage=debug,warn [default: info]
     #[arg(long, env = "NEEDLE_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
+    #[command(flatten)]
+    pub(crate) sources: SourceFlags,
 }
 
 /// The settings file with defaults for missing keys. `make docs` generates `docs/settings.md` from
@@ -135,6 +139,37 @@ pub(crate) struct Settings {
     pub(crate) otlp_http: String,
     /// The address for the UI and the API.
     pub(crate) http: String,
+    /// The address for syslog over TCP and UDP. Example: `"127.0.0.1:5514"`.
+    pub(crate) syslog: Option<String>,
+    /// The address for GELF over TCP and UDP. Example: `"127.0.0.1:12201"`.
+    pub(crate) gelf: Option<String>,
+    /// The address for the forward protocol of Fluentd and Fluent Bit. Example:
+    /// `"127.0.0.1:24224"`.
+    pub(crate) forward: Option<String>,
+    /// The Kafka brokers to read from. Example: `["kafka.example:9092"]`.
+    pub(crate) kafka: Vec<String>,
+    /// The topics with log lines or OTLP. Example: `["logs"]`.
+    pub(crate) kafka_topics: Vec<String>,
+    /// The name under which needle keeps its offsets. A new one reads the topics from their start.
+    pub(crate) kafka_group: String,
+    /// The tenant of the records from Kafka.
+    pub(crate) kafka_tenant: String,
+    /// Whether the brokers use TLS.
+    pub(crate) kafka_tls: bool,
+    /// The CA of the brokers (PEM). It enables TLS. By default those of the system. Example:
+    /// `"/etc/needle/kafka-ca.pem"`.
+    pub(crate) kafka_ca: Option<PathBuf>,
+    /// The client certificate for the brokers (PEM). It enables TLS. Example:
+    /// `"/etc/needle/kafka-cert.pem"`.
+    pub(crate) kafka_cert: Option<PathBuf>,
+    /// The private key of that certificate (PEM). Example: `"/etc/needle/kafka-key.pem"`.
+    pub(crate) kafka_key: Option<PathBuf>,
+    /// The SASL mechanism: `plain`, `scram-sha-256` or `scram-sha-512`. Example: `"plain"`.
+    pub(crate) kafka_sasl: Option<String>,
+    /// The user for SASL. Example: `"needle"`.
+    pub(crate) kafka_user: Option<String>,
+    /// The file with the password of that user. Example: `"/etc/needle/kafka-password"`.
+    pub(crate) kafka_password_file: Option<PathBuf>,
     /// What this node of a cluster does: `ingest`, `index`, `query`, several of them, or `all`,
     /// which is the default. Example: `"ingest,index"`.
     pub(crate) role: Option<String>,
@@ -231,6 +266,20 @@ impl Default for Settings {
             otlp_grpc: "127.0.0.1:4317".to_owned(),
             otlp_http: "127.0.0.1:4318".to_owned(),
             http: "127.0.0.1:7117".to_owned(),
+            syslog: None,
+            gelf: None,
+            forward: None,
+            kafka: Vec::new(),
+            kafka_topics: Vec::new(),
+            kafka_group: "needle".to_owned(),
+            kafka_tenant: "default".to_owned(),
+            kafka_tls: false,
+            kafka_ca: None,
+            kafka_cert: None,
+            kafka_key: None,
+            kafka_sasl: None,
+            kafka_user: None,
+            kafka_password_file: None,
             role: None,
             store: None,
             catalog: None,
@@ -364,6 +413,7 @@ impl Settings {
         } = flags.clone();
         let ServeFlags { tls_cert, tls_key, tls_client_ca, cors_origins, allowed_hosts, .. } =
             flags.clone();
+        self.overlay_sources(flags.sources.clone());
         self.data = data.or(self.data.take());
         self.role = flags.role.clone().or(self.role.take());
         self.store = flags.store.clone().or(self.store.take());
@@ -470,7 +520,8 @@ impl Settings {
     /// phrase.
     pub(crate) fn exposure(&self, has_token: bool) -> Result<ListenerExposure, ConfigError> {
         let tls = self.tls_cert.is_some();
-        let mut exposure = ListenerExposure { loopback: true, tls, insecure: false };
+        let insecure = self.source_ports()?.iter().any(|port| port.is_insecure);
+        let mut exposure = ListenerExposure { loopback: true, tls, insecure };
         for (name, text) in
             [("otlp-grpc", &self.otlp_grpc), ("otlp-http", &self.otlp_http), ("http", &self.http)]
         {

@@ -36,6 +36,7 @@ fn generated_metrics_page_is_current() {
     let sections = [
         ("Server", of_one_machine(&cluster.path("machine.toml"))),
         ("Only with TLS", with_tls(&cluster.path("cert.pem"), &cluster.path("key.pem"))),
+        ("Only with Kafka", with_kafka()),
         ("Only in a cluster", cluster.node("all").get("/metrics", &[]).text()),
     ];
     let (mut page, mut listed) = (PAGE_START.to_owned(), BTreeSet::new());
@@ -60,7 +61,7 @@ fn generated_metrics_page_is_current() {
 /// A scrape after an event for each metric with labels. Without one, a scrape lacks the metric.
 fn of_one_machine(settings: &str) -> String {
     std::fs::write(settings, format!("[server]\nconnections_max = {CONNECTIONS_MAX}")).unwrap();
-    let server = Server::start_with(&["--config", settings]);
+    let server = Server::start_with(&["--config", settings, "--syslog=127.0.0.1:0"]);
     server.send_lines(&lines(0..1));
     server.search("*");
     let lenient = r#"{"resource_logs":[{"scope_logs":[{"log_records":[{}]}]}]}"#;
@@ -77,6 +78,15 @@ fn of_one_machine(settings: &str) -> String {
         let scrape = request_with("GET", &(server.url() + "/metrics"), &headers).text();
         scrape.contains("listener=\"otlp-http\",reason=").then_some(scrape)
     })
+}
+
+/// The lag has a sample only with a broker, which only `make interop` has.
+fn with_kafka() -> String {
+    const LAG: &str = "# HELP needle_kafka_lag Messages of a partition that are not stored yet.\n\
+        # TYPE needle_kafka_lag gauge\nneedle_kafka_lag{topic=\"a\",partition=\"0\"} 0\n";
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let broker = format!("--kafka={}", silent.local_addr().unwrap());
+    Server::start_with(&[&broker, "--kafka-topics=a"]).get("/metrics", &[]).text() + LAG
 }
 
 fn with_tls(cert: &str, key: &str) -> String {

@@ -57,7 +57,7 @@ fn scrape(server: &Server) -> BTreeMap<String, Terms> {
         };
         *term = value.parse().unwrap();
     }
-    assert_eq!(accounts.len(), 7, "logs have four endpoints and spans three:\n{text}");
+    assert_eq!(accounts.len(), 18, "logs have thirteen transports and spans five:\n{text}");
     for (labels, terms) in &accounts {
         assert_eq!(terms.received, terms.settled(), "{labels}: {terms:?}");
     }

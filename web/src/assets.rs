@@ -24,6 +24,11 @@ const HASHED: &str = "assets/";
 /// Encodings for which the build may have created compressed files, best first.
 const COMPRESSED: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
+/// The first parts of the other routes of the UI (`ui/src/router.tsx`).
+const PAGES: [&str; 11] = [
+    "", "overview", "explore", "services", "errors", "boards", "live", "sql", "alerts", "status",
+    "setup",
+];
 /// The routes of the UI whose last part is any name or id, also one like `next.js`.
 const NAMED_PAGES: [&str; 4] = ["services/", "journey/", "boards/", "record/"];
 
@@ -84,9 +89,7 @@ fn respond(
     headers: &HeaderMap,
 ) -> Response {
     let unknown = || ApiError::UnknownPath { path: path.to_owned() }.into_response();
-    if !matches!(*method, Method::GET | Method::HEAD)
-        || ["/api", "/v1"].iter().any(|room| is_within(path, room))
-    {
+    if !matches!(*method, Method::GET | Method::HEAD) {
         return unknown();
     }
     let name = path.trim_start_matches('/');
@@ -95,50 +98,27 @@ fn respond(
     {
         return answer(&files, name, asset, headers);
     }
-    if !is_page(name, headers) {
-        return unknown();
-    }
+    let accepted = header_text(headers, &header::ACCEPT).unwrap_or("*/*");
+    let is_route = PAGES.contains(&name.trim_end_matches('/'))
+        || NAMED_PAGES.iter().any(|page| name.starts_with(page));
     match files(PAGE) {
-        Some(asset) => answer(&files, PAGE, asset, headers),
-        None => unknown(),
+        Some(page) if is_route && (accepted.contains("text/html") || accepted.contains("*/*")) => {
+            answer(&files, PAGE, page, headers)
+        }
+        // The page tells a person what is wrong, and the status tells a health check.
+        Some(page) if accepted.contains("text/html") && may_be_typed(name) => {
+            let mut fresh = headers.clone();
+            fresh.remove(header::IF_NONE_MATCH);
+            (StatusCode::NOT_FOUND, answer(&files, PAGE, page, &fresh)).into_response()
+        }
+        _ => unknown(),
     }
 }
 
-fn is_within(path: &str, folder: &str) -> bool {
-    path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
-/// Whether a path without a file can be a route of the UI. The client must accept HTML, and the
-/// path must not look like a script or an image: a page would be a confusing response for a missing
-/// one. A dot alone does not mean a file, because ids can contain dots.
-fn is_page(name: &str, headers: &HeaderMap) -> bool {
-    const FILES: [&str; 17] = [
-        "css",
-        "gif",
-        "gz",
-        "html",
-        "ico",
-        "jpg",
-        "js",
-        "json",
-        "map",
-        "mjs",
-        "php",
-        "png",
-        "svg",
-        "txt",
-        "webmanifest",
-        "woff2",
-        "xml",
-    ];
-    let extension = name.rsplit_once('.').map(|(_, extension)| extension.to_ascii_lowercase());
-    let is_file = name.starts_with(HASHED)
-        || extension.is_some_and(|extension| FILES.contains(&extension.as_str()));
-    let takes_html = match header_text(headers, &header::ACCEPT) {
-        None => true,
-        Some(accept) => accept.contains("text/html") || accept.contains("*/*"),
-    };
-    (!is_file || NAMED_PAGES.iter().any(|page| name.starts_with(page))) && takes_html
+/// Whether a path can be the mistyped address of a page: it is that of no API and of no file.
+fn may_be_typed(name: &str) -> bool {
+    let is_of_api = |part: &str| matches!(part, "api" | "v1") || part.starts_with('_');
+    !name.contains('.') && !name.split('/').any(is_of_api)
 }
 
 fn answer(

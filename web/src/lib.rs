@@ -23,5 +23,5 @@ pub use metrics::WebMetrics;
 pub use saved::SavedSearches;
 pub use settings::{SettingsError, WebSettings};
 pub use state::Web;
-pub use status::{DiskSpace, Listener, RefusedSender, ServerStatus, StatusSource};
+pub use status::{DiskSpace, Listener, Protocol, RefusedSender, ServerStatus, StatusSource};
 pub use ui_settings::{FieldLink, UiSettings};

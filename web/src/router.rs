@@ -32,9 +32,11 @@ impl Web {
         }
         own = if self.has_queries {
             let base: Arc<str> = self.base_path().into();
-            own.fallback(async move |method, uri, headers| {
-                assets::serve(&base, &method, &uri, &headers)
-            })
+            let page = move |method, uri, headers| {
+                std::future::ready(assets::serve(&base, &method, &uri, &headers))
+            };
+            // Splunk's clients post to the page of a service with this name.
+            own.route("/services/collector", get(page.clone())).fallback(page)
         } else {
             own.fallback(async || ApiError::NoQueries)
         };

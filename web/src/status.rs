@@ -14,6 +14,8 @@ pub struct ServerStatus {
     pub started: Timestamp,
     /// Where it listens.
     pub listeners: Vec<Listener>,
+    /// What it can receive.
+    pub protocols: Vec<Protocol>,
     /// Senders that were refused lately, the latest first.
     pub refused: Vec<RefusedSender>,
     /// The disk of the data folder, where it can be read.
@@ -25,12 +27,25 @@ pub struct ServerStatus {
 /// A port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listener {
-    /// `otlp-grpc`, `otlp-http` or `http`.
+    /// `otlp-grpc`, `otlp-http`, `http`, `peer`, or the name of a protocol.
     pub name: &'static str,
     /// Address and port.
     pub address: String,
     /// Whether clients have to use TLS.
     pub tls: bool,
+}
+
+/// A protocol by which this node can receive records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Protocol {
+    /// Its name. With a port of its own, also that of its listener and its flag.
+    pub name: &'static str,
+    /// Its name for people.
+    pub title: &'static str,
+    /// The path on the listener `http` that its clients are configured with.
+    pub path: Option<&'static str>,
+    /// Whether it can have a port of its own.
+    pub has_port: bool,
 }
 
 /// A sender whose requests were refused.

@@ -42,7 +42,11 @@ pub(crate) fn text_of<'b>(
     Ok(decode(&request.body, stated.map_err(DecodeError::Encoding)?, warnings))
 }
 
-fn decode<'b>(body: &'b [u8], stated: Option<Charset>, warnings: &ParseWarnings) -> Cow<'b, str> {
+pub(super) fn decode<'b>(
+    body: &'b [u8],
+    stated: Option<Charset>,
+    warnings: &ParseWarnings,
+) -> Cow<'b, str> {
     let mut decoder = TextDecoder::new(body, stated);
     let text = decoder.whole(body);
     for notice in decoder.take_notices() {

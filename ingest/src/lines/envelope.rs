@@ -158,6 +158,24 @@ fn priority(line: &str) -> Option<(i64, usize)> {
     Some((rest[..digits].parse().ok().filter(|number| *number < 192)?, start + digits + 2))
 }
 
+/// Only the priority of a syslog message, before a text that may begin with a time of its own.
+pub(super) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
+    let (number, inner) = priority(line)?;
+    let level = Scale::Syslog.severity(number).map(Level::of);
+    Some(Envelope { level, inner, ..Envelope::default() })
+}
+
+/// Takes the program from a message that has no time: `<14>shop[901]: text`.
+pub(super) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
+    let Some((tag, process, end)) = tag_of(&message[header.inner..]) else { return };
+    // `Payment: declined` and `error: no card` are sentences.
+    let is_name = tag.starts_with(|c: char| c.is_ascii_lowercase()) || process.is_some();
+    if is_name && severity_of_word(tag).is_none() && message[..header.inner + end].ends_with(": ") {
+        header.fields.extend(process.map(|it| Field::typed("process.pid", Cow::Borrowed(it))));
+        (header.service, header.inner) = (Some(Cow::Borrowed(tag)), header.inner + end);
+    }
+}
+
 fn syslog_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let mut at = priority.map_or(0, |(_, end)| end);
@@ -276,7 +294,8 @@ fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelop
             level: Some(level),
             fields: vec![Field::text("host.name", host)],
             of_records: true,
-            inner: at + tag_at,
+            // Cisco's ASA writes `host : text`.
+            inner: at + tag_at + if rest[tag_at..].starts_with(": ") { 2 } else { 0 },
             ..Envelope::default()
         });
     };
@@ -350,7 +369,9 @@ fn is_log_line(text: &str, times: &TimestampParser<'_>) -> bool {
 fn tag_of(text: &str) -> Option<(&str, Option<&str>, usize)> {
     let end = text.find(|c: char| c.is_whitespace() || matches!(c, '[' | ':' | '('))?;
     let tag = &text[..end];
-    if !tag.contains(|c: char| c.is_alphabetic()) || tag.contains(['"', '{', '=']) {
+    // `CEF:0|` and `LEEF:2.0|` begin the events of security products.
+    let is_event = matches!(tag, "CEF" | "LEEF");
+    if is_event || !tag.contains(|c: char| c.is_alphabetic()) || tag.contains(['"', '{', '=']) {
         return None;
     }
     let (process, rest) = match text[end..].strip_prefix('[').and_then(|rest| rest.split_once(']'))

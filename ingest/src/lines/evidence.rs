@@ -59,6 +59,8 @@ pub(super) struct Grounds {
     pub(super) service: Evidence,
     /// Whether the time was written without a year and a zone, as the older syslog does.
     pub(super) is_time_partial: bool,
+    /// Whether the time of a line counts before that of its envelope, also if they disagree.
+    pub(super) does_envelope_yield: bool,
     /// Whether the time was read as UTC for want of a zone.
     pub(super) is_zone_assumed: bool,
 }
@@ -81,6 +83,7 @@ impl Grounds {
         let envelope = slot.filter(|_| self.time == Evidence::Envelope);
         let is_near = envelope.is_some_and(|envelope| agrees(envelope, time));
         let is_confirmed = is_near
+            || self.does_envelope_yield && envelope.is_some() && evidence >= Evidence::Form
             || self.is_time_partial && envelope.is_some_and(|it| agrees_but_for_zone(it, time));
         let is_taken =
             self.time.offer(slot, time, if is_confirmed { Evidence::Stated } else { evidence });

@@ -11,6 +11,8 @@
 //! 4. `evidence` decides between the times, levels and services that the parts of a line offer.
 //! 5. `records` appends the finished records to the columns (`rows`).
 //!
+//! `messages` reads the records of a protocol that has separated them already.
+//!
 //! No step drops a word: where the body of a record is less than its lines, the record keeps them.
 
 mod body;
@@ -33,6 +35,7 @@ mod journal;
 mod json;
 mod keys;
 mod message;
+mod messages;
 mod opening;
 mod options;
 mod pairs;
@@ -48,6 +51,10 @@ mod votes;
 pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
+pub(crate) use evidence::Evidence;
+pub(crate) use fields::{Field, FieldValue};
+pub(crate) use json::{Object, object};
+pub(crate) use messages::{Message, MessageReader};
 pub(crate) use options::options_of;
 pub(crate) use reader::decode;
 

@@ -70,6 +70,25 @@ pub(super) fn open<'t>(
     all
 }
 
+/// Takes the header off a message that is known to be syslog, and offers what it says to the entry.
+/// Returns where the line within begins.
+pub(super) fn open_syslog<'t>(
+    message: &'t str,
+    entry: &mut Entry<'t>,
+    times: &TimestampParser<'_>,
+) -> usize {
+    let is_syslog = |it: &Envelope<'_>| it.name.starts_with("syslog") && it.sign >= Sign::Likely;
+    let header =
+        envelope::open_if(message, times, is_syslog).or_else(|| envelope::bare_priority(message));
+    let Some(mut header) = header else { return 0 };
+    if header.time.is_none() && !header.of_records {
+        envelope::add_program(&mut header, message);
+    }
+    let inner = header.inner;
+    offer(header, entry, times);
+    inner
+}
+
 fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampParser<'_>) {
     let Envelope { time, clock, level, service, fields, .. } = envelope;
     let time = time.and_then(|text| times.within(entry.time, || times.leading(text)));

@@ -1,10 +1,10 @@
 //! Appends records of all decoders to the columns: finds their ids, validates them and adds a row.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use needle_storage::model::{
-    LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId,
-    UnixNanos, Value, ValueKind,
+    Attributes, LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder,
+    TraceId, UnixNanos, Value, ValueKind,
 };
 use needle_storage::{DecodedRequest, RawRequest};
 
@@ -13,7 +13,7 @@ use super::entry::Entry;
 use super::envelope::workload_of;
 use super::fields::Field;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
-use crate::ids::{FoundIds, KnownKeys, RecordIds};
+use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
 use crate::line_formats::LineFormats;
 use crate::timestamps::TimestampParser;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
@@ -46,6 +46,23 @@ const SERVICE_KEYS: [&str; 12] = [
 ];
 
 impl Resource {
+    /// The resource with these attributes. Of a repeated key, the last counts.
+    pub(crate) fn of(attributes: Attributes, finder: &IdFinder) -> Resource {
+        let attributes = Vec::from_iter(BTreeMap::from_iter(attributes));
+        let (mut resource, mut known) = (Resource::default(), KnownKeys::default());
+        let texts =
+            attributes.iter().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)));
+        resource.service =
+            texts.clone().find(|(key, _)| *key == "service.name").map(|it| it.1.to_owned());
+        finder.attributes(
+            texts.map(|(key, it)| (key, ValueKind::String, it)),
+            &mut known,
+            &mut resource.ids,
+        );
+        Value::Map(attributes).write_json(&mut resource.json);
+        resource
+    }
+
     /// Returns the service. SDKs without a configured name send `unknown_service:node`, which is
     /// used only if no other attribute names the service.
     fn service_name(&self) -> Option<String> {
@@ -253,13 +270,14 @@ impl<'d> LogAppender<'d> {
         }
         let time = self.time_of(raw);
         let ids = self.find_ids(raw, message);
+        let severity = severity(raw.severity_number, raw.severity_text);
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
         self.builder.append(&LogRow {
             timestamp: time,
             original_time: (raw.time == 0).then_some(0),
             observed_timestamp: Some(raw.observed_time).filter(|time| *time != 0).map(UnixNanos),
             ids: ids.row(),
-            severity: severity(raw.severity_number, raw.severity_text),
+            severity,
             severity_text: raw.severity_text,
             event_name: raw.event_name,
             body: raw.body,

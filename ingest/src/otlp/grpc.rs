@@ -14,9 +14,8 @@ use http_body_util::{BodyExt as _, Full};
 use needle_storage::model::{Signal, Tenant};
 use needle_storage::{BodyFormat, RawRequest};
 
-use super::http::idempotency_key;
 use super::{discard_metrics, response, status};
-use crate::body::receive;
+use crate::body::{idempotency_key, receive};
 use crate::compression::{Compression, EXPANSION};
 use crate::error::IngestError;
 use crate::service::{Ingest, Transport, now, tenant_of};
@@ -85,7 +84,7 @@ async fn accept(ingest: &Ingest, request: Request, signal: Signal) -> Result<Vec
         options: Vec::new(),
         body,
     };
-    let acknowledgement = ingest.accept(Transport::Grpc, request, key).await?;
+    let acknowledgement = ingest.accept(Transport::GRPC, request, key).await?.usable("number")?;
     drop(in_flight);
     Ok(response::protobuf(signal, &acknowledgement))
 }
@@ -155,7 +154,7 @@ fn respond(ingest: &Ingest, result: Result<Vec<u8>, IngestError>) -> Response {
     match result {
         Ok(message) => message_response(&message),
         Err(error) => {
-            ingest.count_rejected(Transport::Grpc, &error);
+            ingest.count_rejected(Transport::GRPC, &error);
             let mut response = grpc_status(&error).into_http::<Body>();
             if matches!(error, IngestError::Encoding(_)) {
                 response.headers_mut().insert("grpc-accept-encoding", ENCODINGS);

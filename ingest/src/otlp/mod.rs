@@ -19,4 +19,6 @@ mod value;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub(crate) use protobuf_reader::{ProtobufReader, WireValue};
+
 pub(crate) use crate::decode::{DecodeBudget, DecodeError};

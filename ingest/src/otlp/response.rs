@@ -80,6 +80,7 @@ mod tests {
 
     fn result(rejections: Rejections, warning: &str) -> ExportResult {
         ExportResult {
+            signal: needle_storage::model::Signal::Logs,
             accepted: 1,
             repeats: 1,
             rejections,

@@ -134,13 +134,13 @@ impl SpansDecoder<'_> {
 }
 
 /// Begins the next item of a JSON list. [`close_list`] ends the list.
-pub(super) fn next_item(list: &mut String) -> &mut String {
+pub(crate) fn next_item(list: &mut String) -> &mut String {
     list.push(if list.is_empty() { '[' } else { ',' });
     list
 }
 
 /// Closes a list. A list without items stays an empty string.
-pub(super) fn close_list(list: &mut String) {
+pub(crate) fn close_list(list: &mut String) {
     if !list.is_empty() {
         list.push(']');
     }
@@ -188,7 +188,7 @@ fn write_event(
 }
 
 /// Writes the typed JSON of a span event.
-pub(super) fn event_json(time: u64, name: &str, attributes: &str, dropped: u32, out: &mut String) {
+pub(crate) fn event_json(time: u64, name: &str, attributes: &str, dropped: u32, out: &mut String) {
     let mut object = Object::begin(out);
     object.number("time", time);
     object.text("name", name);
@@ -199,13 +199,13 @@ pub(super) fn event_json(time: u64, name: &str, attributes: &str, dropped: u32, 
 
 /// A decoded span link. `attributes` is typed JSON.
 #[derive(Default)]
-pub(super) struct RawLink<'a> {
-    pub(super) trace_id: Option<TraceId>,
-    pub(super) span_id: Option<SpanId>,
-    pub(super) trace_state: &'a str,
-    pub(super) attributes: &'a str,
-    pub(super) dropped_attributes_count: u32,
-    pub(super) flags: u32,
+pub(crate) struct RawLink<'a> {
+    pub(crate) trace_id: Option<TraceId>,
+    pub(crate) span_id: Option<SpanId>,
+    pub(crate) trace_state: &'a str,
+    pub(crate) attributes: &'a str,
+    pub(crate) dropped_attributes_count: u32,
+    pub(crate) flags: u32,
 }
 
 fn write_link(
@@ -234,7 +234,7 @@ fn write_link(
 }
 
 /// Writes the typed JSON of a span link.
-pub(super) fn link_json(link: &RawLink<'_>, out: &mut String) {
+pub(crate) fn link_json(link: &RawLink<'_>, out: &mut String) {
     let mut object = Object::begin(out);
     if let Some(id) = link.trace_id {
         object.text("trace_id", &id.to_string());

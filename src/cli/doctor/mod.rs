@@ -4,6 +4,7 @@ mod grpc;
 mod host;
 mod ports;
 mod round_trip;
+mod senders;
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -182,6 +183,9 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
     let (server, runs) =
         round_trip::readiness(&client(&endpoints.server, round_trip::TIMEOUT)?, endpoints.is_named);
     findings.push(server);
+    if runs {
+        findings.extend(senders::findings(&client(&endpoints.server, round_trip::TIMEOUT)?));
+    }
     findings.extend(ports::findings(&settings, &endpoints, &listed)?);
     let is_here = is_this_machine(&endpoints.url);
     if !endpoints.is_named || (is_here && folder_holder(&settings.storage.data).is_some()) {

@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
+use needle_ingest::Source;
+
 use super::{CheckResult, CheckStatus, Endpoints, is_set};
 use crate::cli::arguments::ServerArguments;
 use crate::exit::ConfigError;
@@ -25,8 +27,11 @@ pub(super) fn findings(
     // The default ports say nothing about another server.
     let known =
         listeners.into_iter().filter(|(_, key, _)| !endpoints.is_named || is_set(listed, key));
-    let ports = known.map(|(name, _, text)| {
-        let address = settings.listen_address(name, text)?;
+    let addresses = known.map(|(name, _, text)| Ok((name, settings.listen_address(name, text)?)));
+    let of_sources =
+        settings.source_ports()?.into_iter().map(|it| Ok((it.source.name, it.address)));
+    let ports = addresses.chain(of_sources).map(|port| {
+        let (name, address) = port?;
         Ok(Port { check: format!("port {name}"), name, address, endpoints }.examine())
     });
     ports.collect()
@@ -67,7 +72,31 @@ impl Port<'_> {
                 false => self.foreign("the program there does not accept OTLP over gRPC"),
             },
             "otlp-http" => self.ask(otlp_http, "/v1/logs", Some("{}"), "accepts OTLP over HTTP"),
-            _ => self.ask(http, "/healthz", None, "is a needle server"),
+            "http" => self.ask(http, "/healthz", None, "is a needle server"),
+            _ => self.listed_by(http),
+        }
+    }
+
+    /// The protocols without HTTP answer nothing, so the status of the server has to name the port.
+    fn listed_by(&self, server: &ServerArguments) -> CheckResult {
+        let title = Source::named(self.name).map_or(self.name, |source| source.title);
+        let status = super::client(server, TIMEOUT)
+            .and_then(|client| client.ask::<serde_json::Value>("/api/v1/status", &Vec::new()));
+        let port = format!(":{}", self.address.port());
+        let is_it = |listener: &serde_json::Value| {
+            listener["name"] == self.name
+                && listener["address"].as_str().is_some_and(|it| it.ends_with(&port))
+        };
+        match status {
+            Ok(status)
+                if status["listeners"].as_array().is_some_and(|all| all.iter().any(is_it)) =>
+            {
+                self.good(format!("{} accepts {title}", self.address))
+            }
+            Ok(_) => self.foreign(&format!("the server does not listen for {title} there")),
+            Err(error) => {
+                self.foreign(&format!("no server names this port in its status ({error:#})"))
+            }
         }
     }
 

@@ -94,13 +94,20 @@ impl Target {
         let path = |signal| if signal == Signal::Logs { "/v1/logs" } else { "/v1/traces" };
         match self {
             Target::Lines => ("/api/v1/logs", "text/plain; charset=utf-8"),
+            Target::Zipkin => ("/api/v2/spans", "application/json"),
+            Target::Jaeger => ("/jaeger/import", "application/json"),
             Target::OtlpJson(signal) => (path(signal), "application/json"),
             Target::OtlpProtobuf(signal) => (path(signal), "application/x-protobuf"),
         }
     }
 
     pub(super) fn unit(self) -> &'static str {
-        if matches!(self, Target::OtlpProtobuf(_)) { "message" } else { "line" }
+        match self {
+            Target::OtlpProtobuf(_) => "message",
+            Target::Zipkin => "span",
+            Target::Jaeger => "trace",
+            Target::Lines | Target::OtlpJson(_) => "line",
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::{BufRead, Cursor, Read};
 use needle_ingest::TextDecoder;
 
 use super::input::{Input, Reader, Unreadable};
-use super::{Format, SendCommand, protobuf};
+use super::{Format, SendCommand, Target, protobuf};
 
 /// Bytes looked at.
 const HEAD_BYTES: usize = 64 << 10;
@@ -20,6 +20,8 @@ pub(super) enum DetectedFormat {
     Lines,
     OtlpJson,
     OtlpProtobuf,
+    /// Of Zipkin or Jaeger.
+    Traces(Target),
 }
 
 /// The beginning of an input.
@@ -97,6 +99,8 @@ impl Head {
             Format::OtlpProto => Ok(DetectedFormat::OtlpProtobuf),
             _ if is_in_folder && refused(&self.text).is_some() => of_head(&self.text, false),
             Format::OtlpJson => Ok(DetectedFormat::OtlpJson),
+            Format::Zipkin => Ok(DetectedFormat::Traces(Target::Zipkin)),
+            Format::Jaeger => Ok(DetectedFormat::Traces(Target::Jaeger)),
             Format::Json | Format::Text | Format::Raw => Ok(DetectedFormat::Lines),
         }
     }
@@ -128,7 +132,6 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
     if text.is_empty() {
         return Ok(if whole { DetectedFormat::Empty } else { DetectedFormat::Lines });
     }
-    let has = |key: &str| memchr::memmem::find(text, key.as_bytes()).is_some();
     let is_object = matches!(text[0], b'{' | b'[');
     let otlp = [
         "\"resourceSpans\"",
@@ -145,13 +148,26 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
     {
         return Ok(DetectedFormat::OtlpJson);
     }
-    if is_object && has("\"traceId\"") && has("\"localEndpoint\"") {
-        return Err("holds Zipkin spans, which are not taken: export OTLP".to_owned());
+    // A log line may quote a span. The keys of a span stand in the first object of a file.
+    let has = |key: &str| {
+        memchr::memmem::find_iter(text, key)
+            .any(|at| text[..at].ends_with(b"\"") && text[at + key.len()..].starts_with(b"\""))
+    };
+    let is_log = || {
+        let first =
+            serde_json::Deserializer::from_slice(text).into_iter::<serde_json::Value>().next();
+        first
+            .and_then(Result::ok)
+            .is_some_and(|it| ["message", "msg", "level"].iter().any(|key| it.get(key).is_some()))
+    };
+    if is_object && ["traceId", "id", "localEndpoint"].into_iter().all(has) && !is_log() {
+        return Ok(DetectedFormat::Traces(Target::Zipkin));
     }
-    if is_object && has("\"traceID\"") && has("\"spans\"") && has("\"processes\"") {
-        return Err(
-            "holds a trace as Jaeger's page saves it, which is not taken: export OTLP".to_owned()
-        );
+    if is_object
+        && ["traceID", "spans", "spanID", "operationName"].into_iter().all(has)
+        && !is_log()
+    {
+        return Ok(DetectedFormat::Traces(Target::Jaeger));
     }
     Ok(DetectedFormat::Lines)
 }
@@ -209,6 +225,11 @@ mod tests {
             ("{\n  \"resourceLogs\": [", DetectedFormat::OtlpJson),
             ("\0\0\0\0one\n\0\0\0\0two\n", DetectedFormat::Lines),
             ("\n\ntext after blank lines", DetectedFormat::Lines),
+            (
+                r#"[{"traceId":"1","id":"2","localEndpoint":{}}]"#,
+                DetectedFormat::Traces(Target::Zipkin),
+            ),
+            (r#"{"msg":"sent","traceId":"1","id":"2","localEndpoint":{}}"#, DetectedFormat::Lines),
         ] {
             assert_eq!(of_head(head.as_bytes(), true), Ok(found), "{head}");
         }
@@ -217,7 +238,6 @@ mod tests {
             (b"\xfd7zXZ\0\0", "xz -dc"),
             (b"\x01\x02\x03\x04", "binary"),
             (b"\0\0\0\0abcd\0\0pts/0\0\0\0\0web1.example\0\0\0", "binary"),
-            (b"[{\"traceId\":\"1\",\"localEndpoint\":{}}]", "Zipkin"),
         ] {
             let error = of_head(head, true).unwrap_err();
             assert!(error.contains(named), "{error}");

@@ -16,6 +16,7 @@ mod pod;
 mod preview;
 mod protobuf;
 mod splitter;
+mod traces;
 mod upload;
 
 use std::path::PathBuf;
@@ -43,7 +44,7 @@ use upload::Uploader;
 /// A batch is sent when it has grown to this.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Import JSON lines, plain text lines or OTLP files
+/// Import JSON lines, plain text lines, OTLP files, or traces of Zipkin and Jaeger
 #[derive(Debug, Args)]
 #[command(
     after_long_help = "Log lines are read line by line: JSON, key=value pairs, columns under a \
@@ -116,6 +117,10 @@ enum Format {
     OtlpJson,
     /// OTLP requests as protobuf.
     OtlpProto,
+    /// Spans of Zipkin v2 as JSON.
+    Zipkin,
+    /// Traces as Jaeger's page or API returns them.
+    Jaeger,
 }
 
 /// What is sent at once.
@@ -136,7 +141,7 @@ struct Batch {
     pieces: Vec<ResourceChunk>,
 }
 
-/// A resource of an OTLP request.
+/// A resource of an OTLP request, a span of Zipkin or a trace of Jaeger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ResourceChunk {
     bytes: Vec<u8>,
@@ -195,6 +200,8 @@ impl Batch {
         let (before, between, after) = match target {
             Target::OtlpJson(Signal::Logs) => ("{\"resourceLogs\":[", ",", "]}"),
             Target::OtlpJson(Signal::Traces) => ("{\"resourceSpans\":[", ",", "]}"),
+            Target::Zipkin => ("[", ",", "]"),
+            Target::Jaeger => ("{\"data\":[", ",", "]}"),
             // Repeated fields concatenate.
             _ => ("", "", ""),
         };
@@ -226,6 +233,10 @@ enum Target {
     OtlpJson(Signal),
     /// The same as application/x-protobuf.
     OtlpProtobuf(Signal),
+    /// `POST /api/v2/spans`.
+    Zipkin,
+    /// `POST /jaeger/import`.
+    Jaeger,
 }
 
 /// What OTLP records are.
@@ -397,6 +408,15 @@ fn read(
         }
         DetectedFormat::OtlpJson => otlp::read(&name, &mut reader, 1, sink),
         DetectedFormat::OtlpProtobuf => protobuf::read(&name, &mut reader, sink),
+        DetectedFormat::Traces(target) if head.is_wide || command.encoding.is_some() => {
+            traces::read(
+                &name,
+                &mut traces::as_utf8(&name, reader, command.encoding)?,
+                target,
+                sink,
+            )
+        }
+        DetectedFormat::Traces(target) => traces::read(&name, &mut reader, target, sink),
     }
 }
 

@@ -179,6 +179,8 @@ impl Target {
             tenant: Tenant::default(),
             format: match self {
                 Target::Lines => BodyFormat::TextLogs,
+                Target::Zipkin => BodyFormat::Zipkin,
+                Target::Jaeger => BodyFormat::Jaeger,
                 Target::OtlpJson(Signal::Logs) => BodyFormat::OtlpLogsJson,
                 Target::OtlpJson(Signal::Traces) => BodyFormat::OtlpTracesJson,
                 Target::OtlpProtobuf(Signal::Logs) => BodyFormat::OtlpLogsProtobuf,
@@ -202,7 +204,12 @@ impl Sink for Preview<'_> {
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
         (0..view.len()).for_each(|row| file.note(view.record(row)));
         if batch.target != Target::Lines {
-            *file.forms.entry("OTLP".to_owned()).or_default() += view.len();
+            let form = match batch.target {
+                Target::Zipkin => "Zipkin",
+                Target::Jaeger => "Jaeger",
+                _ => "OTLP",
+            };
+            *file.forms.entry(form.to_owned()).or_default() += view.len();
         }
         for ((envelope, form), count) in preview.forms {
             let form =

@@ -254,7 +254,7 @@ impl<'a> Uploader<'a> {
                 }
                 self.rejected += answer.rejected_more;
             }
-            Target::OtlpJson(_) => {
+            Target::OtlpJson(_) | Target::Zipkin | Target::Jaeger => {
                 let answer: OtlpAnswer = self.delivery.client.parse("/v1", response)?;
                 let partial = answer.partial_success.unwrap_or_default();
                 let number = |value: &Option<serde_json::Value>| match value {

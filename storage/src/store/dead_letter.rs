@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::disk::Disk;
-use crate::wal::{BodyFormat, RawRequest};
+use crate::wal::RawRequest;
 
 /// The name of the folder, below the system folder.
 pub(crate) const DEAD_LETTER_FOLDER: &str = "dead-letter";
@@ -28,7 +28,8 @@ pub(crate) fn keep(
     }
     disk.create_folder(&folder)?;
     let digest = blake3::hash(&request.body).to_hex();
-    let name = format!("{:020}-{}.{}", request.arrival.0, &digest[..16], extension(request.format));
+    let name =
+        format!("{:020}-{}.{}", request.arrival.0, &digest[..16], request.format.extension());
     let path = folder.join(name);
     let file = disk.create(&path)?;
     file.write_at(&request.body, 0)?;
@@ -37,23 +38,12 @@ pub(crate) fn keep(
     Ok(Some(path))
 }
 
-/// The file extension for the format of the body.
-fn extension(format: BodyFormat) -> &'static str {
-    match format {
-        BodyFormat::OtlpLogsProtobuf => "logs.pb",
-        BodyFormat::OtlpLogsJson => "logs.json",
-        BodyFormat::OtlpTracesProtobuf => "traces.pb",
-        BodyFormat::OtlpTracesJson => "traces.json",
-        BodyFormat::JsonLogs => "lines.json",
-        BodyFormat::TextLogs => "lines.txt",
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::disk::LocalDisk;
     use crate::model::{Tenant, UnixNanos};
+    use crate::wal::BodyFormat;
 
     #[test]
     fn the_first_requests_are_kept_unchanged() {

@@ -10,7 +10,7 @@ use crate::model::{Signal, Tenant, UnixNanos};
 
 /// Defines the formats, so that [`BodyFormat::ALL`] has each of them.
 macro_rules! body_formats {
-    ($($(#[$doc:meta])* $name:ident = $number:literal,)*) => {
+    ($($(#[$doc:meta])* $name:ident = ($number:literal, $signal:ident, $extension:literal),)*) => {
         /// The encoding of a request body. The log stores its number so that replay can decode the
         /// body.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,23 +22,61 @@ macro_rules! body_formats {
         impl BodyFormat {
             /// Every format.
             pub const ALL: &'static [BodyFormat] = &[$(BodyFormat::$name),*];
+
+            /// What the records of such a body are.
+            pub fn signal(self) -> Signal {
+                match self { $(BodyFormat::$name => Signal::$signal,)* }
+            }
+
+            /// The extension of a file with such a body.
+            pub(crate) fn extension(self) -> &'static str {
+                match self { $(BodyFormat::$name => $extension,)* }
+            }
         }
     };
 }
 
 body_formats! {
     /// `ExportLogsServiceRequest`, protobuf.
-    OtlpLogsProtobuf = 1,
+    OtlpLogsProtobuf = (1, Logs, "logs.pb"),
     /// `ExportLogsServiceRequest`, OTLP/JSON.
-    OtlpLogsJson = 2,
+    OtlpLogsJson = (2, Logs, "logs.json"),
     /// `ExportTraceServiceRequest`, protobuf.
-    OtlpTracesProtobuf = 3,
+    OtlpTracesProtobuf = (3, Spans, "traces.pb"),
     /// `ExportTraceServiceRequest`, OTLP/JSON.
-    OtlpTracesJson = 4,
+    OtlpTracesJson = (4, Spans, "traces.json"),
     /// A JSON object, an array of objects, or objects line by line.
-    JsonLogs = 5,
+    JsonLogs = (5, Logs, "lines.json"),
     /// Plain text lines.
-    TextLogs = 6,
+    TextLogs = (6, Logs, "lines.txt"),
+    /// A batch of syslog messages.
+    Syslog = (7, Logs, "syslog.batch"),
+    /// A push request of Loki, JSON.
+    LokiJson = (8, Logs, "loki.json"),
+    /// A push request of Loki, protobuf.
+    LokiProtobuf = (9, Logs, "loki.pb"),
+    /// A bulk request of Elasticsearch.
+    ElasticsearchBulk = (10, Logs, "bulk.ndjson"),
+    /// One document for Elasticsearch.
+    ElasticsearchDocument = (11, Logs, "document.json"),
+    /// A batch of messages of the forward protocol.
+    Forward = (12, Logs, "forward.batch"),
+    /// A list of spans of Zipkin v2, JSON.
+    Zipkin = (13, Spans, "zipkin.json"),
+    /// Traces as the API of Jaeger returns them.
+    Jaeger = (14, Spans, "jaeger.json"),
+    /// A batch of Kafka messages that are log lines.
+    KafkaLines = (15, Logs, "kafka.batch"),
+    /// Events for Splunk's HTTP Event Collector.
+    Hec = (16, Logs, "hec.json"),
+    /// Logs for Datadog's intake.
+    Datadog = (17, Logs, "datadog.json"),
+    /// A batch of GELF messages.
+    Gelf = (18, Logs, "gelf.batch"),
+    /// GELF messages of one request.
+    GelfHttp = (19, Logs, "gelf.json"),
+    /// A batch of entries in the export format of journald.
+    Journal = (20, Logs, "journal.batch"),
 }
 
 impl BodyFormat {
@@ -70,6 +108,12 @@ pub struct RawRequest {
 }
 
 impl RawRequest {
+    /// A request that says nothing beside its body.
+    pub fn of(tenant: Tenant, format: BodyFormat, arrival: UnixNanos, body: Vec<u8>) -> RawRequest {
+        let (service, timezone, options) = Default::default();
+        RawRequest { tenant, format, arrival, service, timezone, options, body: body.into() }
+    }
+
     /// The value of the first option with this name.
     pub fn option(&self, name: &str) -> Option<&str> {
         self.options.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())

@@ -32,16 +32,12 @@ async fn text(response: Response) -> String {
 #[tokio::test]
 async fn every_route_of_the_ui_returns_the_page() {
     let browser = [(header::ACCEPT, "text/html,application/xhtml+xml,*/*;q=0.8")];
-    for path in [
-        "/",
-        "/index.html",
-        "/journey/req-1.2",
-        "/search",
-        "/services/next.js",
-        "/journey/a%2Fb",
-        "/apiary",
-        "/tail/",
-    ] {
+    let routes = include_str!("../../ui/src/router.tsx").split("path: \"").skip(1);
+    let routes = Vec::from_iter(routes.filter_map(|rest| rest.split('"').next()));
+    assert!(routes.contains(&"/explore"));
+    let others =
+        ["/index.html", "/journey/req-1.2", "/services/next.js", "/journey/a%2Fb", "/live/"];
+    for path in routes.into_iter().chain(others) {
         for headers in [&browser[..], &[]] {
             let response = get(path, headers);
             assert_eq!(response.status(), StatusCode::OK, "{path}");
@@ -60,6 +56,7 @@ async fn an_unknown_file_is_a_json_404() {
         "/api/v2/search",
         "/v1/metrics",
         "/assets/gone-1.js",
+        "/tempo/ready",
         "/robots.txt",
         "/a/app.js.map",
     ] {
@@ -69,13 +66,20 @@ async fn an_unknown_file_is_a_json_404() {
         assert!(body["error"]["message"].as_str().unwrap().contains(path), "{body}");
     }
     assert_eq!(
-        get("/search", &[(header::ACCEPT, "application/json")]).status(),
+        get("/explore", &[(header::ACCEPT, "application/json")]).status(),
         StatusCode::NOT_FOUND
     );
     assert_eq!(
         respond(files, &Method::POST, "/", &HeaderMap::new()).status(),
         StatusCode::NOT_FOUND
     );
+}
+
+#[tokio::test]
+async fn a_mistyped_address_gets_the_page_with_404() {
+    let response = get("/search", &[(header::ACCEPT, "text/html,*/*;q=0.8")]);
+    assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    assert_eq!(text(response).await, "<p>page");
 }
 
 #[test]
@@ -93,7 +97,7 @@ async fn an_unchanged_page_is_not_sent_again() {
         header::IF_NONE_MATCH,
         HeaderValue::from_str(&format!("\"x\", {tag}")).unwrap(),
     )]);
-    let response = respond(files, &Method::GET, "/search", &known);
+    let response = respond(files, &Method::GET, "/explore", &known);
     assert_eq!(response.status(), StatusCode::NOT_MODIFIED);
     assert_eq!(response.headers()[header::ETAG], tag);
     assert_eq!(text(response).await, "");

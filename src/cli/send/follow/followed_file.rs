@@ -177,12 +177,16 @@ impl FollowedFile {
             Frames::Lines(Box::new(cutter), kind)
         };
         let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
-        let frames = match head.format(command.format, false) {
+        let format = head.format(command.format, false).and_then(|format| match format {
+            DetectedFormat::Traces(_) => Err("holds traces: send it without --follow".to_owned()),
+            other => Ok(other),
+        });
+        let frames = match format {
             _ if input::has_compressed_messages(&first) => Frames::Messages(Vec::new()),
             Ok(DetectedFormat::OtlpProtobuf) => Frames::Messages(Vec::new()),
             Ok(DetectedFormat::OtlpJson) => lines(BatchKind::OtlpJson),
             _ if may_change && position.offset == 0 => return Ok(false),
-            Ok(DetectedFormat::Lines | DetectedFormat::Empty) => lines(BatchKind::Lines),
+            Ok(_) => lines(BatchKind::Lines),
             Err(reason) => {
                 outbox.say(format!("{}: {reason}", position.log.path.display()));
                 position.is_skipped = true;

@@ -29,6 +29,8 @@ pub(crate) struct StatusAnswer {
     partial: Vec<String>,
     /// Where the server listens.
     listeners: Vec<Listener>,
+    /// What it can receive.
+    protocols: Vec<Protocol>,
     /// Senders of this tenant that were refused lately, the latest first. The scope `admin` also
     /// sees those without a valid token.
     refused: Vec<RefusedSender>,
@@ -42,13 +44,26 @@ pub(crate) struct StatusAnswer {
 /// A port.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct Listener {
-    /// `otlp-grpc`, `otlp-http` or `http`.
+    /// `otlp-grpc`, `otlp-http`, `http`, `peer`, or the name of a protocol.
     name: &'static str,
     /// Address and port that the server listens on.
     #[schema(example = "127.0.0.1:4317")]
     address: String,
     /// Whether clients have to use TLS.
     tls: bool,
+}
+
+/// A protocol by which this node can receive records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(crate) struct Protocol {
+    /// Its name. With a port of its own, also that of its listener and its flag.
+    name: &'static str,
+    /// Its name for people.
+    title: &'static str,
+    /// The path on the listener `http` that its clients are configured with.
+    path: Option<&'static str>,
+    /// Whether it can have a port of its own.
+    has_port: bool,
 }
 
 /// A sender whose requests were refused.
@@ -108,11 +123,14 @@ fn answer(web: &Web, tenant: &Tenant, is_admin: bool) -> StatusAnswer {
         version,
         started,
         listeners,
+        protocols,
         refused,
         disk,
         retention_ms: [logs_ms, spans_ms],
     } = web.status();
     let listener = |status::Listener { name, address, tls }| Listener { name, address, tls };
+    let protocol =
+        |status::Protocol { name, title, path, has_port }| Protocol { name, title, path, has_port };
     let sender = |status::RefusedSender { peer, listener, reason, requests, last, .. }| {
         RefusedSender { peer, listener, reason, requests, last }
     };
@@ -122,6 +140,7 @@ fn answer(web: &Web, tenant: &Tenant, is_admin: bool) -> StatusAnswer {
     StatusAnswer {
         version,
         started,
+        protocols: protocols.into_iter().map(protocol).collect(),
         not_ready: web.engine().not_ready(),
         partial: web.engine().not_readable(),
         listeners: listeners.into_iter().map(listener).collect(),

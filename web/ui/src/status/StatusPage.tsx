@@ -70,6 +70,13 @@ const PROTOCOLS: Record<string, string> = {
 };
 
 function Listeners({ answer }: { answer: ServerStatus }) {
+  const titleOf = (name: string) =>
+    PROTOCOLS[name] ?? answer.protocols.find((one) => one.name === name)?.title ?? name;
+  const isOff = (name: string) => answer.listeners.every((one) => one.name !== name);
+  const others = answer.protocols.flatMap(({ name, title, path, has_port }) => {
+    const ways = [path && BASE + path, has_port && isOff(name) && `off: --${name}`].filter(Boolean);
+    return ways.length > 0 ? [{ title, way: ways.join(", ") }] : [];
+  });
   return (
     <section className="panel p-3" aria-label="Listeners">
       <h2 className="panel-title mb-1">Listening on</h2>
@@ -84,13 +91,24 @@ function Listeners({ answer }: { answer: ServerStatus }) {
         <tbody>
           {answer.listeners.map((one) => (
             <tr key={one.name}>
-              <td>{PROTOCOLS[one.name] ?? one.name}</td>
+              <td>{titleOf(one.name)}</td>
               <td className="font-mono">{one.address}</td>
               <td>{one.tls ? "yes" : "no"}</td>
             </tr>
           ))}
         </tbody>
       </table>
+      <details className="mt-1 text-sm">
+        <summary className="cursor-pointer py-1 text-muted">Other protocols</summary>
+        <dl className="grid grid-cols-[auto_1fr] gap-x-4 gap-y-1">
+          {others.map(({ title, way }) => (
+            <div key={title} className="contents">
+              <dt>{title}</dt>
+              <dd className="font-mono wrap-anywhere">{way}</dd>
+            </div>
+          ))}
+        </dl>
+      </details>
       <Link to="/setup" search={{}} className="link panel-more">
         How to send data
       </Link>

@@ -1,0 +1,189 @@
+//! Receives traces as the page and the HTTP API of Jaeger return them (jaegertracing/jaeger,
+//! internal/uimodel/model.go). Jaeger has no route that takes this JSON; ours is for `needle send`.
+
+use std::collections::BTreeMap;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::routing::post;
+use needle_storage::model::{Attributes, Value};
+use needle_storage::{BodyFormat, RawRequest};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use super::drivers::http::{plain_refusal, wrong_method};
+use super::foreign_spans::{self, ForeignSpan, SpanWriter, id};
+use super::json::{self, Text};
+use super::source::{HttpSource, Source};
+use crate::decode::{DecodeBudget, DecodeError, DecodeResult, Decoder};
+use crate::service::Ingest;
+
+const PATH: &str = "/jaeger/import";
+
+pub(super) static SOURCE: Source = Source {
+    name: "jaeger",
+    title: "Jaeger JSON",
+    paths: &[PATH],
+    formats: &[(BodyFormat::Jaeger, decode)],
+    http: Some(HttpSource {
+        routes: || Router::new().route(PATH, post(push).fallback(wrong_method)),
+        open_routes: Router::new,
+        refusal: plain_refusal,
+    }),
+    ..Source::NONE
+};
+
+async fn push(State(ingest): State<Ingest>, request: Request) -> axum::response::Response {
+    foreign_spans::push(&ingest, &SOURCE, BodyFormat::Jaeger, request).await
+}
+
+#[derive(Deserialize)]
+struct Traces<'t> {
+    #[serde(borrow)]
+    data: &'t RawValue,
+}
+
+#[derive(Deserialize)]
+struct Trace<'t> {
+    #[serde(borrow)]
+    spans: &'t RawValue,
+    processes: Option<BTreeMap<&'t str, &'t RawValue>>,
+}
+
+#[derive(Deserialize)]
+struct Process<'t> {
+    #[serde(borrow, rename = "serviceName")]
+    service: Text<'t>,
+    tags: Option<&'t RawValue>,
+}
+
+/// Where a span names its process.
+#[derive(Deserialize)]
+struct Owner<'t> {
+    #[serde(rename = "processID")]
+    id: Option<&'t str>,
+    process: Option<&'t RawValue>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Span<'t> {
+    #[serde(rename = "traceID")]
+    trace_id: &'t str,
+    #[serde(rename = "spanID")]
+    span_id: &'t str,
+    #[serde(rename = "parentSpanID")]
+    parent_id: Option<&'t str>,
+    operation_name: Option<&'t RawValue>,
+    start_time: u64,
+    #[serde(default)]
+    duration: u64,
+    references: Option<&'t RawValue>,
+    tags: Option<&'t RawValue>,
+    logs: Option<&'t RawValue>,
+}
+
+#[derive(Deserialize)]
+struct Reference<'t> {
+    #[serde(rename = "refType")]
+    kind: &'t str,
+    #[serde(rename = "traceID")]
+    trace_id: &'t str,
+    #[serde(rename = "spanID")]
+    span_id: &'t str,
+}
+
+#[derive(Deserialize)]
+struct Tag<'t> {
+    #[serde(borrow)]
+    key: Text<'t>,
+    value: Option<&'t RawValue>,
+}
+
+#[derive(Deserialize)]
+struct Log<'t> {
+    timestamp: u64,
+    #[serde(borrow)]
+    fields: Option<&'t RawValue>,
+}
+
+fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
+    let (mut writer, text) = (SpanWriter::new(decoder, request), json::text_of(&request.body));
+    json::each(json::parse::<Traces<'_>>(&text)?.data.get(), |Trace { spans, processes }| {
+        // By process, so that each is read once.
+        let mut spans_of: BTreeMap<Option<&str>, (Option<&RawValue>, Vec<&RawValue>)> =
+            BTreeMap::new();
+        json::each(spans.get(), |span: &RawValue| {
+            let Ok(Owner { id, process }) = serde_json::from_str(span.get()) else {
+                return writer.reject("it is no span of Jaeger");
+            };
+            let key = process.map(RawValue::get).or(id);
+            let process = process.or_else(|| processes.as_ref()?.get(id?).copied());
+            spans_of.entry(key).or_insert((process, Vec::new())).1.push(span);
+            writer.budget.element()
+        })?;
+        for (process, spans) in spans_of.into_values() {
+            let process = process.map(|it| json::parse::<Process<'_>>(it.get())).transpose()?;
+            let tags = tags_of(process.as_ref().and_then(|it| it.tags), &mut writer.budget)?;
+            writer.set_process(process.as_ref().map(|it| &*it.service.0), tags);
+            for span in spans {
+                match append(&mut writer, span.get()) {
+                    Err(DecodeError::Json(why)) => {
+                        writer.reject(format!("it is no span of Jaeger: {why}"))?;
+                    }
+                    outcome => outcome?,
+                }
+            }
+        }
+        Ok(())
+    })?;
+    Ok(writer.finish())
+}
+
+fn tags_of(list: Option<&RawValue>, budget: &mut DecodeBudget) -> Result<Attributes, DecodeError> {
+    let mut tags = Attributes::new();
+    json::each_of(list, |Tag { key, value }| {
+        let value = value.map_or(Value::Empty, |value| match json::string(value) {
+            Some(text) => Value::String(text.into_owned()),
+            None if value.get().starts_with(['{', '[']) => Value::String(value.get().to_owned()),
+            None => Value::from_json(value.get()).unwrap_or(Value::Empty),
+        });
+        tags.push((key.0.into_owned(), value));
+        budget.element()
+    })?;
+    Ok(tags)
+}
+
+fn append(writer: &mut SpanWriter<'_>, sent: &str) -> Result<(), DecodeError> {
+    let (span, budget) = (json::parse::<Span<'_>>(sent)?, &mut writer.budget);
+    let (mut references, mut events) = (Vec::new(), Vec::new());
+    json::each_of(span.references, |reference: Reference<'_>| {
+        references.push(reference);
+        budget.element()
+    })?;
+    // As Jaeger's `ParentSpanID`: the first CHILD_OF of the same trace, else the first other one.
+    let own =
+        (0..references.len()).filter(|at| id::<16>(references[*at].trace_id) == id(span.trace_id));
+    let parent = own.min_by_key(|at| references[*at].kind != "CHILD_OF");
+    let parent_id = parent.map(|at| references.remove(at).span_id).or(span.parent_id);
+    json::each_of(span.logs, |Log { timestamp, fields }| {
+        let mut fields = tags_of(fields, budget)?;
+        let name = fields.iter().position(|(key, _)| key == "event").map(|at| fields.remove(at).1);
+        events.push((timestamp, name.map(|name| name.text()).unwrap_or_default(), fields));
+        budget.element()
+    })?;
+    let tags = tags_of(span.tags, budget)?;
+    writer.append(ForeignSpan {
+        trace_id: span.trace_id,
+        span_id: span.span_id,
+        parent_id,
+        name: &span.operation_name.and_then(json::string).unwrap_or_default(),
+        kind: None,
+        start_us: Some(span.start_time),
+        duration_us: span.duration,
+        tags,
+        events,
+        links: references.iter().map(|it| (it.trace_id, it.span_id)).collect(),
+        bytes: sent.len(),
+    })
+}

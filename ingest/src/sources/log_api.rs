@@ -1,0 +1,124 @@
+//! Receives log lines at `POST /api/v1/logs`. Its errors are those of OTLP in JSON.
+
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, Request, State};
+use axum::response::Response;
+use axum::routing::post;
+use http::{HeaderMap, StatusCode};
+use needle_storage::{BodyFormat, RawRequest};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::source::{HttpSource, Source};
+use crate::decode::{DecodeError, DecodeResult, Decoder};
+use crate::error::IngestError;
+use crate::lines::{self, options_of};
+use crate::otlp::http::{deny, wrong_method};
+use crate::request::{Reading, json_response, media_type};
+use crate::service::{ExportResult, Ingest};
+
+pub(super) static SOURCE: Source = Source {
+    name: "api",
+    title: "log lines",
+    paths: &["/api/v1/logs"],
+    formats: &[(BodyFormat::JsonLogs, decode), (BodyFormat::TextLogs, decode)],
+    http: Some(HttpSource {
+        routes: || {
+            let methods = post(push).fallback(wrong_method);
+            Router::new().route("/api/v1/logs", methods.clone()).route("/api/v1/logs/", methods)
+        },
+        open_routes: Router::new,
+        refusal: |error| deny(&HeaderMap::new(), error),
+    }),
+    ..Source::NONE
+};
+
+/// The number of rejected lines that a response lists. The others are counted in `rejected_more`.
+const REJECTED_LISTED_MAX: usize = 1000;
+
+fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
+    lines::decode(decoder, request, usize::MAX)
+}
+
+/// Query parameters of `POST /api/v1/logs`.
+#[derive(Debug, Default, Deserialize)]
+struct Parameters {
+    service: Option<String>,
+    timezone: Option<String>,
+    /// The others that the reader of lines knows.
+    #[serde(skip)]
+    options: Vec<(String, String)>,
+}
+
+impl Parameters {
+    fn of(request: &Request) -> Result<Parameters, IngestError> {
+        let invalid = |error: QueryRejection| IngestError::Parameter(error.to_string());
+        let Query(parameters) =
+            Query::<Parameters>::try_from_uri(request.uri()).map_err(invalid)?;
+        let Query(pairs) = Query::try_from_uri(request.uri()).map_err(invalid)?;
+        Ok(Parameters { options: options_of(pairs).map_err(IngestError::Parameter)?, ..parameters })
+    }
+}
+
+async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
+    // All JSON types share one parser, which recognizes the format of each line. `curl -d` sends
+    // the type of a form for any data, and many clients send no type.
+    let format = match media_type(request.headers()).as_str() {
+        "application/json"
+        | "application/x-ndjson"
+        | "application/ndjson"
+        | "application/jsonl"
+        | "application/x-jsonlines"
+        | "application/json-lines"
+        | "application/json-seq"
+        | "application/stream+json"
+        | "text/json" => Ok(BodyFormat::JsonLogs),
+        "text/plain"
+        | "text/csv"
+        | "application/octet-stream"
+        | "application/x-www-form-urlencoded"
+        | "" => Ok(BodyFormat::TextLogs),
+        other => Err(IngestError::ContentType {
+            given: other.to_owned(),
+            wanted: "application/json, application/x-ndjson or text/plain",
+        }),
+    };
+    let received = async {
+        let (format, Parameters { service, timezone, options }) =
+            (format?, Parameters::of(&request)?);
+        let [service, timezone] = [service, timezone].map(|it| it.filter(|it| !it.is_empty()));
+        let reading = Reading { service, timezone, options, ..Reading::of(format) };
+        let result = ingest.receive_http(SOURCE.transport(), request, reading).await?.result;
+        Some(result.usable("line")?).filter(|it| it.accepted > 0).ok_or(IngestError::Nothing)
+    };
+    match received.await {
+        Ok(result) => json_response(StatusCode::OK, answer(result).to_string()),
+        Err(error) => ingest.refuse_http(&SOURCE, &error),
+    }
+}
+
+fn answer(
+    ExportResult { accepted, repeats, rejections, warning, forms, .. }: ExportResult,
+) -> Value {
+    let listed = rejections.first.iter().take(REJECTED_LISTED_MAX);
+    let rejected: Vec<_> = listed
+        .map(|rejection| json!({"line": rejection.place, "reason": rejection.reason}))
+        .collect();
+    let more = rejections.count - rejected.len();
+    let mut body = json!({"accepted": accepted, "rejected": rejected});
+    if repeats > 0 {
+        body["repeats"] = json!(repeats);
+    }
+    if more > 0 {
+        body["rejected_more"] = json!(more);
+    }
+    if !warning.is_empty() {
+        body["warning"] = json!(warning);
+    }
+    if !forms.is_empty() {
+        body["notices"] =
+            forms.into_iter().map(|(form, count)| (form.to_owned(), json!(count))).collect();
+    }
+    body
+}

@@ -1,0 +1,192 @@
+//! Tests the table, the cutting of streams, and messages that cannot be read. `tests/e2e/protocols`
+//! sends the requests of real shippers.
+
+use std::io::Write as _;
+
+use bytes::Bytes;
+use needle_storage::model::{Log, Record, RecordsView, Signal, Tenant, UnixNanos};
+use needle_storage::{BodyFormat, RawRequest};
+
+use super::kafka::KafkaMessage;
+use super::{SOURCES, Source};
+use crate::decode::Decoder;
+use crate::fuzzing::{batch, cut, joined, kafka_bodies};
+use crate::settings::IngestSettings;
+
+/// 2026-12-19T00:00:00Z
+const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
+
+fn source(name: &str) -> &'static Source {
+    Source::named(name).unwrap()
+}
+
+fn small() -> IngestSettings {
+    IngestSettings { record_bytes_max: 20, request_bytes_max: 40, ..IngestSettings::default() }
+}
+
+/// The logs of a body, and the number of rejected records.
+fn decoded((format, body): (BodyFormat, Vec<u8>)) -> (Vec<Log>, usize) {
+    let request = RawRequest::of(Tenant::default(), format, ARRIVAL, body);
+    let result = Decoder::new(IngestSettings::default()).decode(&request).unwrap();
+    let view = RecordsView::new(Signal::Logs, &result.decoded.records);
+    let log = |row| if let Record::Log(log) = view.record(row) { Some(log) } else { None };
+    ((0..view.len()).filter_map(log).collect(), result.rejections.count)
+}
+
+fn of_messages(name: &str, messages: &[&[u8]]) -> (Vec<Log>, usize) {
+    let messages = messages.iter().map(|it| Bytes::copy_from_slice(it));
+    decoded(batch(source(name), &IngestSettings::default(), messages).unwrap())
+}
+
+fn texts((logs, rejected): (Vec<Log>, usize)) -> (String, usize) {
+    let texts = logs.iter().map(|log| log.body.as_ref().map(|it| it.text()).unwrap_or_default());
+    (Vec::from_iter(texts).join("|"), rejected)
+}
+
+fn gzipped(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn each_format_has_one_decoder() {
+    for format in BodyFormat::ALL {
+        let rows = SOURCES.iter().flat_map(|it| it.formats).filter(|(own, _)| own == format);
+        assert_eq!(rows.count(), 1, "{format:?}");
+    }
+}
+
+#[test]
+fn a_stream_gives_the_same_messages_in_pieces_of_any_length() {
+    let long = "x".repeat(30);
+    for (name, stream, expected) in [
+        ("syslog", "<3>d\0<1>a\n\n6 <2>b\nc404 gone".to_owned(), "<3>d|<1>a|<2>b\nc|404 gone"),
+        ("syslog", format!("<1>{long}\n<2>a\n33 <3>{long}4 <4>b"), "?|<2>a|?|<4>b"),
+        ("syslog", "<1>a\n9 <2>b".to_owned(), "<1>a|?"),
+        ("gelf", format!("{{}}\0{long}\0[]\n"), "{}|?|[]"),
+        ("journald", "A=1\n\n\nB\n\u{2}\0\0\0\0\0\0\0\n\n\n\nno field\n".to_owned(), {
+            "A=1\n|B\n\u{2}\0\0\0\0\0\0\0\n\n\n|?"
+        }),
+    ] {
+        for piece_bytes in 1..=stream.len() {
+            let messages = cut(source(name), &small(), stream.as_bytes(), piece_bytes);
+            let text = |it: &Option<Bytes>| {
+                String::from_utf8_lossy(it.as_deref().unwrap_or(b"?")).into_owned()
+            };
+            let found = Vec::from_iter(messages.iter().map(text)).join("|");
+            assert_eq!(found, expected, "{name} in pieces of {piece_bytes}");
+        }
+    }
+}
+
+#[test]
+fn a_syslog_message_that_nul_ends_keeps_its_lines() {
+    let messages = cut(source("syslog"), &small(), b"<1>a\n b\0<2>c\n<3>d\0", 100);
+    assert_eq!(messages, ["<1>a\n b", "<2>c", "<3>d"].map(|it| Some(Bytes::from(it))));
+}
+
+#[test]
+fn a_forward_message_that_promises_too_much_ends_the_stream() {
+    let whole = b"\x93\xa1t\x01\x80";
+    for promise in [&b"\xdd\xff\xff\xff\xff"[..], b"\xc6\xff\xff\xff\xff"] {
+        let stream = [&whole[..], b"\xc0\x92\xa1t", promise, &[1; 50]].concat();
+        for piece_bytes in [1, 7, 100] {
+            let messages = cut(source("forward"), &small(), &stream, piece_bytes);
+            assert_eq!(messages, [Some(Bytes::from_static(whole)), None]);
+        }
+    }
+}
+
+#[test]
+fn all_modes_of_forward_give_the_same_record() {
+    let entry = b"\x92\xce\x6b\x24\x88\x63\x81\xa3log\xa4paid";
+    let bytes = |content: &[u8]| [&[0xc4, content.len() as u8], content].concat();
+    let modes = [
+        [b"\x93\xa1t", &entry[1..]].concat(),
+        [b"\x92\xa1t\x91", &entry[..]].concat(),
+        [b"\x92\xa1t", &bytes(entry)[..]].concat(),
+        [b"\x93\xa1t", &bytes(&gzipped(entry))[..], b"\x81\xaacompressed\xa4gzip"].concat(),
+    ];
+    let read = modes.map(|message| of_messages("forward", &[&message]));
+    assert_eq!(read[0].0[0].common.time, UnixNanos(1_797_556_323_000_000_000));
+    assert_eq!(texts(read[0].clone()), ("paid".to_owned(), 0));
+    assert!(read.iter().all(|it| *it == read[0]), "{read:#?}");
+}
+
+#[test]
+fn chunks_of_gelf_are_joined_in_any_order_and_given_up_after_five_seconds() {
+    let packed = gzipped(br#"{"short_message":"paid","_user":"ann"}"#);
+    let chunk = |index: u8, data| [b"\x1e\x0fmessage1", &[index, 2][..], data].concat();
+    let (first, second) = (chunk(0, &packed[..9]), chunk(1, &packed[9..]));
+    let whole = joined(source("gelf"), [&second[..], &second, &first].into_iter());
+    assert_eq!(texts(of_messages("gelf", &[&whole[0], b"no JSON"])), ("paid".to_owned(), 1));
+
+    let (mut chunks, sender) = (source("gelf").datagrams.unwrap()(), [127, 0, 0, 1].into());
+    assert_eq!(chunks.add(sender, &first), None);
+    assert_eq!([(); 6].map(|()| chunks.tick()), [0, 0, 0, 0, 0, 1]);
+    assert_eq!(chunks.add(sender, &second), None);
+}
+
+#[test]
+fn a_local_time_of_syslog_gets_the_zone_of_its_arrival() {
+    let (logs, _) = of_messages("syslog", &[b"<11>Dec 19 08:59:58 web1 shop[9]: K\xe4se\n\tat a"]);
+    assert_eq!(logs[0].common.time, UnixNanos(ARRIVAL.0 - 2_000_000_000));
+    assert_eq!(logs[0].common.service, "shop");
+    assert_eq!(texts((logs, 0)).0, "Käse\n\tat a");
+}
+
+#[test]
+fn a_program_may_follow_the_priority_at_once() {
+    let sent: [&[u8]; 4] = [b"<14>shop: a", b"<14>Cart[7]: b", b"<14>Paid: c", b"<14>http://d"];
+    let (logs, _) = of_messages("syslog", &sent);
+    assert_eq!(
+        Vec::from_iter(logs.iter().map(|it| &it.common.service)),
+        ["shop", "Cart", "unknown_service", "unknown_service"]
+    );
+    assert_eq!(texts((logs, 0)).0, "a|b|Paid: c|http://d");
+}
+
+#[test]
+fn the_events_of_firewalls_keep_their_whole_text() {
+    let sent: [&[u8]; 2] =
+        [b"<166>Dec 18 2026 12:19:44 asa1 : %ASA-6-302013 up", b"<14>Dec 18 12:19:44 fw CEF:0|A|B"];
+    assert_eq!(texts(of_messages("syslog", &sent)).0, "%ASA-6-302013 up|CEF:0|A|B");
+}
+
+#[test]
+fn a_tag_is_no_time_and_a_container_is_the_service() {
+    let docker = r#"{"event":{"line":"a","source":"stdout","tag":"web"},"fields":{"ts":"5"}}"#;
+    let datadog = r#"[{"message":"a","service":"web","ddtags":"time:12"}]"#;
+    for (logs, _) in [
+        decoded((BodyFormat::Hec, docker.into())),
+        decoded((BodyFormat::Datadog, datadog.into())),
+        of_messages("journald", &[b"MESSAGE=a\nSYSLOG_IDENTIFIER=1f3a9c\nCONTAINER_NAME=web\n"]),
+    ] {
+        assert_eq!((logs[0].common.time, &*logs[0].common.service), (ARRIVAL, "web"));
+    }
+}
+
+#[test]
+fn a_record_that_cannot_be_read_leaves_the_others() {
+    let loki = r#"{"streams":[{"stream":{},"values":[["soon","a"],["0",7],["0","paid"]]}]}"#;
+    let bulk = "{\"delete\":{\"_index\":\"a\"}}\n{\"index\":{\"_index\":\"a\"}}\n{no\n\
+                {\"index\":{\"_index\":\"a\"}}\n{\"message\":\"paid\"}";
+    for (format, body) in [
+        (BodyFormat::LokiJson, loki),
+        (BodyFormat::ElasticsearchBulk, bulk),
+        (BodyFormat::Hec, r#"{"time":1}{"event":"a","fields":7}{"event":"paid"}"#),
+        (BodyFormat::Datadog, r#"[7,null,{"message":"paid"}]"#),
+    ] {
+        assert_eq!(texts(decoded((format, body.into()))), ("paid".to_owned(), 2), "{format:?}");
+    }
+}
+
+#[test]
+fn a_topic_may_mix_lines_and_otlp() {
+    let values: [&[u8]; 5] = [b"paid", b"\x00\x01avro", b"", br#"{"resourceSpans":[]}"#, b"paid"];
+    let message = |value: &[u8]| KafkaMessage { value: value.into(), ..KafkaMessage::default() };
+    let [otlp, lines] = kafka_bodies(values.map(message).into()).try_into().unwrap();
+    assert_eq!(otlp.0, BodyFormat::OtlpTracesJson);
+    assert_eq!(texts(decoded(lines)), ("paid|paid".to_owned(), 2));
+}

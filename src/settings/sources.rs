@@ -1,0 +1,127 @@
+//! Reads the settings of the protocols that have a port of their own, and those of Kafka.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::Args;
+use needle_ingest::Source;
+
+use super::{INSECURE_PHRASE, Settings};
+use crate::exit::ConfigError;
+
+/// The flags of these protocols. `None` means not set.
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct SourceFlags {
+    /// Address for syslog over TCP and UDP, e.g. 127.0.0.1:5514 [default: off]
+    #[arg(long, env = "NEEDLE_SYSLOG", value_name = "ADDRESS")]
+    syslog: Option<String>,
+    /// Address for GELF over TCP and UDP, e.g. 127.0.0.1:12201 [default: off]
+    #[arg(long, env = "NEEDLE_GELF", value_name = "ADDRESS")]
+    gelf: Option<String>,
+    /// Address for the forward protocol of Fluentd and Fluent Bit, e.g. 127.0.0.1:24224 [default:
+    /// off]
+    #[arg(long, env = "NEEDLE_FORWARD", value_name = "ADDRESS")]
+    forward: Option<String>,
+    /// Kafka brokers to read from, e.g. kafka:9092; separated by commas
+    #[arg(long, env = "NEEDLE_KAFKA", value_name = "HOST:PORT", value_delimiter = ',')]
+    kafka: Vec<String>,
+    /// Topics with log lines or OTLP; separated by commas
+    #[arg(long, env = "NEEDLE_KAFKA_TOPICS", value_name = "TOPIC", value_delimiter = ',')]
+    kafka_topics: Vec<String>,
+    /// Name under which needle keeps its offsets; a new one reads the topics from their start
+    /// [default: needle]
+    #[arg(long, env = "NEEDLE_KAFKA_GROUP", value_name = "NAME")]
+    kafka_group: Option<String>,
+    /// Tenant of the records from Kafka [default: default]
+    #[arg(long, env = "NEEDLE_KAFKA_TENANT", value_name = "NAME")]
+    kafka_tenant: Option<String>,
+    /// Connect to the brokers with TLS
+    #[arg(long, env = "NEEDLE_KAFKA_TLS")]
+    kafka_tls: bool,
+    /// CA of the brokers (PEM); enables TLS [default: those of the system]
+    #[arg(long, env = "NEEDLE_KAFKA_CA", value_name = "FILE")]
+    kafka_ca: Option<PathBuf>,
+    /// Client certificate for the brokers (PEM); enables TLS
+    #[arg(long, env = "NEEDLE_KAFKA_CERT", value_name = "FILE")]
+    kafka_cert: Option<PathBuf>,
+    /// Private key of that certificate (PEM)
+    #[arg(long, env = "NEEDLE_KAFKA_KEY", value_name = "FILE")]
+    kafka_key: Option<PathBuf>,
+    /// SASL mechanism: plain, scram-sha-256 or scram-sha-512
+    #[arg(long, env = "NEEDLE_KAFKA_SASL", value_name = "MECHANISM")]
+    kafka_sasl: Option<String>,
+    /// User for SASL
+    #[arg(long, env = "NEEDLE_KAFKA_USER", value_name = "NAME")]
+    kafka_user: Option<String>,
+    /// File with the password of that user
+    #[arg(long, env = "NEEDLE_KAFKA_PASSWORD_FILE", value_name = "FILE")]
+    kafka_password_file: Option<PathBuf>,
+}
+
+/// The port of a protocol. Its clients show no token.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SourcePort {
+    pub(crate) source: &'static Source,
+    pub(crate) address: SocketAddr,
+    /// Whether it also takes UDP.
+    pub(crate) has_udp: bool,
+    /// Whether other machines can send to it without a certificate.
+    pub(crate) is_insecure: bool,
+}
+
+impl Settings {
+    pub(super) fn overlay_sources(&mut self, flags: SourceFlags) {
+        for (own, flag) in [
+            (&mut self.syslog, flags.syslog),
+            (&mut self.gelf, flags.gelf),
+            (&mut self.forward, flags.forward),
+            (&mut self.kafka_sasl, flags.kafka_sasl),
+            (&mut self.kafka_user, flags.kafka_user),
+        ] {
+            *own = flag.or(own.take());
+        }
+        for (own, flag) in [
+            (&mut self.kafka_ca, flags.kafka_ca),
+            (&mut self.kafka_cert, flags.kafka_cert),
+            (&mut self.kafka_key, flags.kafka_key),
+            (&mut self.kafka_password_file, flags.kafka_password_file),
+        ] {
+            *own = flag.or(own.take());
+        }
+        for (own, flag) in
+            [(&mut self.kafka, flags.kafka), (&mut self.kafka_topics, flags.kafka_topics)]
+        {
+            if !flag.is_empty() {
+                *own = flag;
+            }
+        }
+        self.kafka_group = flags.kafka_group.unwrap_or(std::mem::take(&mut self.kafka_group));
+        self.kafka_tenant = flags.kafka_tenant.unwrap_or(std::mem::take(&mut self.kafka_tenant));
+        self.kafka_tls |= flags.kafka_tls;
+    }
+
+    /// The ports that are switched on. Remote connections need client certificates, or the phrase.
+    pub(crate) fn source_ports(&self) -> Result<Vec<SourcePort>, ConfigError> {
+        let all = [("syslog", &self.syslog), ("gelf", &self.gelf), ("forward", &self.forward)];
+        let port = |(name, text): (&str, &String)| {
+            let source = Source::named(name).expect("each flag has a row");
+            let address = self.listen_address(name, text)?;
+            let is_remote = !address.ip().to_canonical().is_loopback();
+            let is_allowed = self.insecure_listen.as_deref() == Some(INSECURE_PHRASE);
+            let has_certificates = self.tls_client_ca.is_some();
+            if is_remote && !is_allowed && !has_certificates {
+                return Err(ConfigError(format!(
+                    "--{name} {address} accepts remote connections, and {} has no tokens: require \
+                     client certificates with --tls-client-ca, or allow access without them with \
+                     --insecure-listen={INSECURE_PHRASE}",
+                    source.title
+                )));
+            }
+            let has_udp = source.has_datagrams() && (!is_remote || is_allowed);
+            let is_insecure = is_remote && (has_udp || !has_certificates);
+            Ok(SourcePort { source, address, has_udp, is_insecure })
+        };
+        let given = all.into_iter().filter_map(|(name, text)| Some((name, text.as_ref()?)));
+        given.filter(|(_, text)| self.roles().ingest && !text.is_empty()).map(port).collect()
+    }
+}
