@@ -371,7 +371,13 @@ impl FoundIds {
     fn take(&mut self, place: IdSource, kind: KeyKind, value: &str) {
         let value = value.trim();
         match kind {
-            KeyKind::Request(order) => self.request(place, order, value),
+            KeyKind::Request(order) => {
+                self.request(place, order, value);
+                // Behind a load balancer of AWS, services log its header as their request id.
+                if value.starts_with("Root=") {
+                    self.take(place, KeyKind::AmznTrace, value);
+                }
+            }
             KeyKind::Trace if value.starts_with("Root=") => {
                 self.take(place, KeyKind::AmznTrace, value);
             }

@@ -108,6 +108,8 @@ pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
         || LAMBDA.iter().any(|begin| line.starts_with(begin))
         || line.starts_with("panic: ")
         || line.starts_with("fatal error: ")
+        || line.starts_with("Exception in thread \"")
+        || line.starts_with("Unhandled exception. ")
         || is_rust_panic(line)
         || begins_with_id(line)
         || has_other_tag(first, line)
@@ -201,12 +203,31 @@ fn is_frame(text: &str) -> bool {
         || text.starts_with("File \"") && text.contains("\", line ")
 }
 
+/// The type of the exception whose stack trace a record has. Python names it behind the frames.
+/// Java, .NET and Node.js name it before them.
+pub(super) fn exception_type(text: &str) -> Option<&str> {
+    memchr::memchr(b'\n', text.as_bytes())?;
+    let lines = || text.lines().map(|line| line.trim_start_matches([' ', '\t', '|']));
+    let first_frame = 1 + lines().skip(1).position(is_frame)?;
+    if text.contains(TRACEBACK) {
+        let is_named = |line: &&str| is_error(line) && line.contains(char::is_uppercase);
+        let errors = text.lines().skip(first_frame).map(|it| it.strip_prefix("  | ").unwrap_or(it));
+        return errors.filter(is_named).last()?.split(':').next();
+    }
+    let words = lines().take(first_frame).flat_map(|line| line.split(' '));
+    let mut names = words.map(|word| word.strip_suffix(':').unwrap_or(word));
+    // `Exception in thread "main" java.lang.Error`
+    names.find(|name| is_thrown(name) && is_path(name) && *name != "Exception")
+}
+
+fn is_thrown(name: &str) -> bool {
+    ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
+}
+
 /// `java.lang.IllegalStateException: no`
 fn is_exception(line: &str) -> bool {
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
-        && name.contains('.')
-        && is_path(name)
+    is_thrown(name) && name.contains('.') && is_path(name)
 }
 
 fn is_path(name: &str) -> bool {

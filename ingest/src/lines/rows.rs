@@ -12,6 +12,7 @@ use super::body::{SentRecord, is_file_key};
 use super::entry::Entry;
 use super::envelope::workload_of;
 use super::fields::Field;
+use super::join::exception_type;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
 use crate::line_formats::LineFormats;
@@ -271,6 +272,9 @@ impl<'d> LogAppender<'d> {
         let time = self.time_of(raw);
         let ids = self.find_ids(raw, message);
         let severity = severity(raw.severity_number, raw.severity_text);
+        if raw.is_read && severity < Severity::ERROR {
+            self.mark_exception(raw.body.map_or("", |(_, text)| text));
+        }
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
         self.builder.append(&LogRow {
             timestamp: time,
@@ -285,6 +289,17 @@ impl<'d> LogAppender<'d> {
             dropped_attributes_count: raw.dropped_attributes_count,
         });
         true
+    }
+
+    /// A program that crashes writes its stack trace without a level. The attribute lets
+    /// `has:exception` find it.
+    fn mark_exception(&mut self, text: &str) {
+        let attributes = self.builder.attributes();
+        if let Some(name) = exception_type(text)
+            && !attributes.staged().any(|(key, ..)| key.starts_with("exception."))
+        {
+            attributes.push_str("exception.type", name);
+        }
     }
 
     fn find_ids(&mut self, raw: &RawLog<'_>, message: Option<&str>) -> RecordIds {

@@ -596,3 +596,23 @@ at all",,,,,,"select 1",15,,"psql","client backend",,0"#;
     assert_eq!(shown(&log), "2026-12-18T01:12:03.123Z error - no table \"cart\"\nat all");
     assert_eq!(attribute(&log, "sql_state_code").as_deref(), Some("42P01"));
 }
+
+#[test]
+fn a_stack_trace_without_the_level_error_names_its_exception() {
+    let python = "Traceback (most recent call last):\n  File \"a.py\", line 3, in pay\n    go()\n";
+    let group =
+        "  + Exception Group Traceback (most recent call last):\n  |   File \"a.py\", line 3\n";
+    let java = "Exception in thread \"main\" a.GoneException: no\n\tat a.Pay.run(Pay.java:3)";
+    for (lines, expected) in [
+        (format!("{python}shop.Declined: 51"), &[Some("shop.Declined")][..]),
+        (format!("INFO paying\n{python}KeyError: 'a'"), &[Some("KeyError")]),
+        (format!("INFO paying\n{group}  | ExceptionGroup: two"), &[Some("ExceptionGroup")]),
+        ("TypeError: no\n    at pay (/app/a.js:3:9)".to_owned(), &[Some("TypeError")]),
+        (format!("2026-12-18 01:12:03 INFO paying\n{java}"), &[None, Some("a.GoneException")]),
+        (format!("ERROR no card\n{python}KeyError: 'a'"), &[None]),
+        ("INFO Error rates:\n  at most: 3".to_owned(), &[None]),
+    ] {
+        let found = Vec::from_iter(logs(&lines).iter().map(|log| attribute(log, "exception.type")));
+        assert_eq!(Vec::from_iter(found.iter().map(Option::as_deref)), expected, "{lines}");
+    }
+}
