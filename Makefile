@@ -86,7 +86,7 @@ bench-flood: ## response times of one tenant while another sends as fast as it c
 bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of a very large one
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --journey $(or $(JOURNEY),100000)
 
-bench-lines: ## cost and size of text lines beside deflate
+bench-lines: ## cost and size of text lines beside deflate, and their cost through other protocols
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines
 
 bench-pages: ## queries that read all of RECORDS logs and SPANS spans, and of TIMES=10 as many, on one core and on all

@@ -14,6 +14,9 @@ command -v less >/dev/null || need less
 if [ "$goal" = interop ]; then
     command -v javac >/dev/null || need default-jdk-headless
     [ -e /usr/share/java/logback-classic.jar ] || need liblogback-java
+    [ -x /usr/sbin/rsyslogd ] || need rsyslog
+    ls /usr/lib/*/rsyslog/lmnsd_gtls.so >/dev/null 2>&1 || need rsyslog-gnutls
+    [ -x /lib/systemd/systemd-journal-upload ] || need systemd-journal-remote
     command -v prometheus-alertmanager >/dev/null || need prometheus-alertmanager
 fi
 command -v npm >/dev/null || need npm

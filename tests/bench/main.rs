@@ -13,6 +13,7 @@ mod lines;
 mod load;
 mod measurements;
 mod pages;
+mod protocols;
 mod queries;
 mod relations;
 mod released;
@@ -138,7 +139,9 @@ fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let lines = arguments.records.min(TEXT_LINES_MAX);
     let table = lines::measure(arguments.seed, lines, core);
     println!("{lines} lines of each form.\n\n{table}");
-    table.wrong().to_vec()
+    let protocols = protocols::measure(arguments.seed, lines, core);
+    println!("The lines of Java through other protocols.\n\n{protocols}");
+    [table.wrong(), protocols.wrong()].concat()
 }
 
 fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {

@@ -78,6 +78,11 @@ impl Program {
         format!("http://{}", self.addresses["otlp-http"])
     }
 
+    /// A connection to the port of a protocol.
+    pub(crate) fn connect(&self, listener: &str) -> std::net::TcpStream {
+        std::net::TcpStream::connect(&self.addresses[listener]).unwrap()
+    }
+
     /// Creates a token for a tenant, and waits until the program accepts it.
     pub(crate) fn token(&self, scope: &str, tenant: &str) -> String {
         let mut create =

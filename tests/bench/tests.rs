@@ -11,6 +11,7 @@ mod lines;
 mod load;
 mod measurements;
 mod pages;
+mod protocols;
 mod queries;
 mod relations;
 mod released;
@@ -71,6 +72,7 @@ fn measures_correctly(signal: Signal, row: &str) {
 fn text_lines_and_pages_can_be_measured_with_correct_results() {
     for (table, row) in [
         (lines::measure(3, 600, None), "Java: bytes a line"),
+        (protocols::measure(3, 600, None), "Loki push: CPU a line"),
         (pages::measure(3, (600, 600), None), "times as fast"),
     ] {
         assert!(table.wrong().is_empty(), "{:#?}", table.wrong());

@@ -28,6 +28,7 @@ mod nodes;
 mod object_store;
 mod outages;
 mod postgresql;
+mod protocols;
 mod proxy;
 mod real_stores;
 mod records;

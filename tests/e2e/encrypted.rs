@@ -2,6 +2,7 @@
 //! while the server is running.
 
 use std::fs;
+use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,13 +18,13 @@ use crate::harness::{Server, poll, run};
 use crate::otlp;
 
 /// A certificate authority and its certificates, as files.
-struct Authority {
+pub(crate) struct Authority {
     folder: tempfile::TempDir,
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
 impl Authority {
-    fn new() -> Authority {
+    pub(crate) fn new() -> Authority {
         let mut parameters = CertificateParams::new(Vec::new()).unwrap();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let issuer =
@@ -35,7 +36,7 @@ impl Authority {
         authority
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
@@ -53,7 +54,7 @@ impl Authority {
         }
     }
 
-    fn flags(&self, with_clients: bool) -> Vec<String> {
+    pub(crate) fn flags(&self, with_clients: bool) -> Vec<String> {
         let mut flags = vec![
             "--tls-cert".to_owned(),
             text(&self.path("server.pem")),
@@ -64,6 +65,15 @@ impl Authority {
             flags.extend(["--tls-client-ca".to_owned(), text(&self.path("ca.pem"))]);
         }
         flags
+    }
+
+    /// Waits until a server with TLS has a record.
+    pub(crate) fn wait_for_record(&self, server: &Server) {
+        let url = https(server.url()) + "/api/v1/search?q=*";
+        poll("a record", || {
+            let text = self.agent(false).get(&url).call().ok()?.body_mut().read_to_string().ok()?;
+            text.contains("record_id").then_some(())
+        });
     }
 
     fn agent(&self, with_certificate: bool) -> ureq::Agent {
@@ -362,4 +372,28 @@ fn a_key_that_all_users_can_read_is_rejected() {
     let refused = run(serve.arg(data.path()).args(flags));
     assert_eq!(refused.status.code(), Some(78));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("chmod 600"), "{refused:?}");
+}
+
+#[test]
+fn the_port_of_a_protocol_needs_the_certificate_of_a_client() {
+    let authority = Authority::new();
+    let flags = [authority.flags(true), vec!["--syslog=127.0.0.1:0".to_owned()]].concat();
+    let mut server = Server::start_with(&Vec::from_iter(flags.iter().map(String::as_str)));
+    for with_certificate in [false, true] {
+        let config = authority.client(with_certificate);
+        let connection =
+            rustls::ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap());
+        let socket = std::net::TcpStream::connect(server.process().address("syslog")).unwrap();
+        let mut stream = rustls::StreamOwned::new(connection.unwrap(), socket);
+        // The server closes the connection when it has stored or refused the message.
+        let sent = writeln!(stream, "<14>shop: {with_certificate}").and_then(|()| {
+            stream.conn.send_close_notify();
+            stream.read_to_end(&mut Vec::new())
+        });
+        drop(sent);
+    }
+    server.stop();
+    server.start_again_with(&[]);
+    let bodies = server.search("*").into_iter().map(|record| record["body"].clone());
+    assert_eq!(Vec::from_iter(bodies), ["true"]);
 }

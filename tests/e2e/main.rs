@@ -49,6 +49,7 @@ mod ordinary_clients;
 mod original_lines;
 mod patterns;
 mod profile;
+mod protocols;
 mod proxy;
 mod reading;
 mod recipes;

@@ -167,7 +167,7 @@ fn journeys_match_traces_of_zipkin() {
     assert_all_match_source(&server, &spans);
 }
 
-fn assert_all_match_source(server: &Server, spans: &[SourceSpan]) {
+pub(crate) fn assert_all_match_source(server: &Server, spans: &[SourceSpan]) {
     for flush in ["", "/api/v1/admin/flush", "/api/v1/admin/flush?merge=true"] {
         if !flush.is_empty() {
             server.post(flush, "application/json", "").expect(200);
@@ -334,7 +334,7 @@ fn read_otlp(export: &Value) -> Vec<SourceSpan> {
 }
 
 /// The spans of a trace in version 2 of Zipkin's format.
-fn read_zipkin(spans: &Value) -> Vec<SourceSpan> {
+pub(crate) fn read_zipkin(spans: &Value) -> Vec<SourceSpan> {
     let read = |span: &Value| {
         let start_ns = span["timestamp"].as_u64().unwrap() * 1000;
         SourceSpan {

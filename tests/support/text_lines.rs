@@ -23,10 +23,15 @@ pub enum Form {
 impl Form {
     pub const ALL: [Form; 3] = [Form::Access, Form::Java, Form::Logfmt];
 
+    /// The time of the line with this number.
+    pub fn time(number: u64) -> jiff::Timestamp {
+        jiff::Timestamp::from_millisecond(START_MS + number as i64 * STEP_MS).unwrap()
+    }
+
     /// The line with this number.
     pub fn line(self, seed: u64, number: u64) -> String {
         let mut random = Random::of(seed, number);
-        let time = jiff::Timestamp::from_millisecond(START_MS + number as i64 * STEP_MS).unwrap();
+        let time = Form::time(number);
         let thing = *random.pick(&THINGS);
         let level = if random.happens(0.9) { "INFO" } else { *random.pick(&["WARN", "ERROR"]) };
         let request = Random::of(!seed, number / REQUEST_LINES + random.below(REQUEST_LINES));

@@ -7,6 +7,7 @@ mod http;
 mod id_index;
 mod log;
 mod otlp;
+mod protocols;
 mod query;
 mod shard;
 mod terminal;
@@ -19,7 +20,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use crate::Target;
 
 /// All targets.
-pub const TARGETS: [Target; 15] = [
+pub const TARGETS: [Target; 26] = [
     otlp::LOGS,
     otlp::TRACES,
     otlp::LOGS_JSON,
@@ -27,6 +28,17 @@ pub const TARGETS: [Target; 15] = [
     decoded::JSON_LOGS,
     decoded::TEXT_LOGS,
     decoded::FLUSHED,
+    protocols::SYSLOG,
+    protocols::FORWARD,
+    protocols::JOURNALD,
+    protocols::GELF,
+    protocols::LOKI,
+    protocols::BULK,
+    protocols::HEC,
+    protocols::DATADOG,
+    protocols::ZIPKIN,
+    protocols::JAEGER,
+    protocols::KAFKA,
     query::QUERY,
     log::LOG,
     shard::SHARD,
