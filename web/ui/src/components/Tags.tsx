@@ -39,19 +39,23 @@ export function ServiceName(props: ServiceNameProps) {
 
 /** Long names often differ only at their end, so the middle gives way. */
 export function LongName({ text }: { text: string }) {
-  const [, start = text, end] = /^([ -~]{16,})([!-~]{10})$/.exec(text) ?? [];
+  const [, start, end] = /^([ -~]{16,}[!-~])([!-~]{7})$/.exec(text) ?? [];
+  if (!end)
+    return (
+      <bdi className="truncate" title={text}>
+        {text}
+      </bdi>
+    );
+  // The two parts are only drawn, so that a screen reader and a copy get one word.
   return (
-    <bdi className="inline-block max-w-full min-w-0 truncate align-bottom" title={text}>
-      {end ? (
-        <>
-          <span className="inline-block max-w-[calc(100%-11ch)] truncate align-bottom whitespace-pre">
-            {start}
-          </span>
-          {end}
-        </>
-      ) : (
-        text
-      )}
+    <bdi className="relative flex min-w-0 overflow-hidden whitespace-nowrap" title={text}>
+      <span className="sr-only">{text}</span>
+      <span
+        aria-hidden="true"
+        data-text={start}
+        className="truncate before:content-[attr(data-text)]"
+      />
+      <span aria-hidden="true" data-text={end} className="before:content-[attr(data-text)]" />
     </bdi>
   );
 }

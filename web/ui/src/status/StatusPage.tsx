@@ -99,7 +99,7 @@ function Listeners({ answer }: { answer: ServerStatus }) {
         </tbody>
       </table>
       <details className="mt-1 text-sm">
-        <summary className="cursor-pointer py-1 text-muted">Other protocols</summary>
+        <summary className="cursor-pointer py-1 text-muted">Paths and protocols</summary>
         <dl className="grid grid-cols-[auto_1fr] gap-x-4 gap-y-1">
           {others.map(({ title, way }) => (
             <div key={title} className="contents">
