@@ -381,8 +381,6 @@ impl Server {
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
         let url = settings.external_url(address(&addresses, "http")?)?;
         let alerts = AlertJob::new(settings, rule_file, &store, &engine, &url, &mut registry)?;
-        let kafka =
-            kafka.map(|it| KafkaJob::new(it, ingest.clone(), store.metadata(), &mut registry));
         let roles = settings.roles();
         let mut further = auth.layer.session_routes();
         if roles.ingest {
@@ -391,6 +389,9 @@ impl Server {
         }
         let otlp = roles.ingest.then(|| [addresses[0].1, addresses[1].1]);
         let refused = RefusedSenders::new(otlp);
+        let kafka = kafka.map(|it| {
+            KafkaJob::new(it, ingest.clone(), store.metadata(), refused.of_kafka(), &mut registry)
+        });
         let web = Web::new(engine, settings.web.clone(), Arc::new(registry), further)
             .with_queries(roles.query)
             .with_refusal(auth.refusal.clone())
@@ -528,9 +529,7 @@ fn start_sources(
         tasks.spawn(listener.serve(serving, ingest.clone(), refused.clone()).map(move |()| name));
     }
     if let Some(kafka) = kafka {
-        let refused = refused.clone();
-        let report = Box::new(move |tenant: &_, problem: &str| refused.of_kafka(tenant, problem));
-        tasks.spawn(kafka.run(report, shutdown.clone()).map(|()| "kafka"));
+        tasks.spawn(kafka.run(shutdown.clone()).map(|()| "kafka"));
     }
     (tasks, shutdown)
 }

@@ -57,10 +57,13 @@ impl RefusedSenders {
         self.add((Some(Tenant::default()), peer), listener, reason, now);
     }
 
-    /// Adds a problem of the job that reads from Kafka.
-    pub(crate) fn of_kafka(&self, tenant: &Tenant, problem: &str) {
-        let sender = (Some(tenant.clone()), "Kafka".to_owned());
-        self.add(sender, "kafka", problem.to_owned(), Timestamp::now());
+    /// What adds the problems of the job that reads from Kafka.
+    pub(crate) fn of_kafka(&self) -> impl Fn(&Tenant, &str) + use<> {
+        let senders = self.clone();
+        move |tenant, problem| {
+            let sender = (Some(tenant.clone()), "Kafka".to_owned());
+            senders.add(sender, "kafka", problem.to_owned(), Timestamp::now());
+        }
     }
 
     /// The latest first.

@@ -9,7 +9,7 @@ mod members;
 mod partition;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use needle_ingest::Ingest;
@@ -76,7 +76,7 @@ pub(crate) struct KafkaJob {
     skipped: Counter,
     errors: Counter,
     /// Gets each problem, for the status.
-    report: OnceLock<Box<Report>>,
+    report: Box<Report>,
     /// When each problem was logged.
     logged: parking_lot::Mutex<BTreeMap<&'static str, Instant>>,
 }
@@ -86,9 +86,11 @@ impl KafkaJob {
         settings: KafkaSettings,
         ingest: Ingest,
         metadata: Arc<dyn MetadataStore>,
+        report: impl Fn(&Tenant, &str) + Send + Sync + 'static,
         registry: &mut Registry,
     ) -> Arc<KafkaJob> {
-        let (lag, skipped, errors, report, logged) = Default::default();
+        let (lag, skipped, errors, logged) = Default::default();
+        let report = Box::new(report);
         let job = KafkaJob { settings, ingest, metadata, lag, skipped, errors, report, logged };
         let registry = registry.sub_registry_with_prefix("needle_kafka");
         registry.register(
@@ -110,8 +112,7 @@ impl KafkaJob {
     }
 
     /// Runs until `stop` is cancelled, and then finishes the batches that it has begun.
-    pub(crate) async fn run(self: Arc<KafkaJob>, report: Box<Report>, stop: CancellationToken) {
-        self.report.get_or_init(|| report);
+    pub(crate) async fn run(self: Arc<KafkaJob>, stop: CancellationToken) {
         let KafkaSettings { group, lease, .. } = &self.settings;
         let members = lease.map(|lease| Members::new(self.metadata.clone(), group, lease));
         let interval = lease.map_or(RETRY_PAUSE, |lease| RETRY_PAUSE.min(lease / 3));
@@ -208,7 +209,7 @@ impl KafkaJob {
     }
 
     fn warn(&self, kind: &'static str, problem: &str) {
-        self.report.get().inspect(|report| report(&self.settings.tenant, problem));
+        (self.report)(&self.settings.tenant, problem);
         let mut logged = self.logged.lock();
         if logged.get(kind).is_none_or(|last| last.elapsed() >= LOG_INTERVAL) {
             logged.insert(kind, Instant::now());
