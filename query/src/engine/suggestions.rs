@@ -30,6 +30,9 @@ impl Selection {
     fn note_on_name(&self) -> Option<String> {
         let text = self.query.translated_text();
         let terms = describe(text, None).clauses.into_iter().next()?.terms;
+        if terms.len() > ACROSS_TERMS_MAX {
+            return None;
+        }
         let words = terms.iter().filter(|term| term.field.is_none() && !term.negated);
         let with_field = |(range, field): (Range<usize>, &str)| {
             let name = text[range.clone()].trim_matches('"');
