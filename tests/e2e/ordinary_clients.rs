@@ -110,7 +110,7 @@ fn misdirected_requests_are_counted_by_reason_and_logged_once() {
     let shipper = ("user-agent", "shipper/1 \"x\"");
     for _ in 0..3 {
         for (url, listener, reason) in [
-            (format!("{otlp}/loki/api/v1/push"), "otlp-http", "unknown_path"),
+            (format!("{otlp}/api/prom/push"), "otlp-http", "unknown_path"),
             (format!("{http}/_bulk"), "http", "unknown_path"),
             (format!("{http}/"), "http", "unknown_path"),
             (format!("{grpc}/v1/traces"), "otlp-grpc", "http_to_grpc_port"),
@@ -132,7 +132,7 @@ fn misdirected_requests_are_counted_by_reason_and_logged_once() {
     let logged = poll("the log", || {
         Some(server.process().stderr()).filter(|log| log.contains("sends gRPC to an HTTP port"))
     });
-    for path in ["/loki/api/v1/push", "/_bulk", "sends HTTP to the gRPC port"] {
+    for path in ["/api/prom/push", "/_bulk", "sends HTTP to the gRPC port"] {
         assert_eq!(logged.matches(path).count(), 1, "{path}: {logged}");
     }
     assert!(logged.contains(r#"user_agent="shipper/1 \"x\"""#), "{logged}");

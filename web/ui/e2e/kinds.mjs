@@ -105,7 +105,10 @@ async function checkAll(page, complaints, entries, scope) {
   const attempt = async (check, entry) => {
     try {
       await check(page, visit, entry, scope);
-      assert.deepEqual(complaints, [], "the browser complained");
+      const missing =
+        "Failed to load resource: the server responded with a status of 404 (Not Found)";
+      const expected = entry.title === "unknown" ? [missing] : [];
+      assert.deepEqual(complaints, expected, "the browser complained");
     } catch (error) {
       failures.push(entry.title);
       console.log(`FAILED  ${entry.title}, at ${page.url()}: ${error.message}`);
