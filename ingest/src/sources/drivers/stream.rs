@@ -26,6 +26,8 @@ use crate::tenant_limits::ByteReservation;
 
 /// The buffer of a quiet connection. A larger one counts as bytes in flight.
 const BUFFER_BYTES_MIN: usize = 8 << 10;
+/// The time between two tries to grow a buffer.
+const MEMORY_PAUSE: Duration = Duration::from_millis(200);
 /// A client has this time for the next bytes of a message, and for reading an acknowledgement.
 const STALL_MAX: Duration = Duration::from_secs(60);
 /// After our side is closed, what the client has sent is still read: until a pause of the first
@@ -148,7 +150,7 @@ impl Input {
             (self.buffer.len() + BATCH_BYTES, pin!(batcher.ingest.overdraft()));
         while let Err(busy) = self.make_room() {
             batcher.ingest.count_rejected(batcher.source.transport(), &busy);
-            self.overdraft = timeout(CLOSING_PAUSE, &mut overdraft).await.ok().flatten();
+            self.overdraft = timeout(MEMORY_PAUSE, &mut overdraft).await.ok().flatten();
         }
         let mut read = self.wait(stream, closing).await;
         while matches!(read, Ok(1..)) && self.buffer.len() < limit && self.make_room().is_ok() {
