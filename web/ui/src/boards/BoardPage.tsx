@@ -136,7 +136,7 @@ function EditDialog(props: Editing & { board: Board; onClose: () => void }) {
       save={(edited) => store(withPanel(board.panels, edited, panelKey))}
       conflict={
         board.version === NEW_BOARD
-          ? "This board was deleted or renamed. Save again to create it anew."
+          ? "This board was deleted or renamed. Save once more to create it again."
           : undefined
       }
       onSaved={onClose}
