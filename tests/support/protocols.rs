@@ -1,5 +1,5 @@
-//! Requests in the forms of real shippers, as their source code writes them. Each holds one record
-//! with the same service, level and time.
+//! Requests in the forms of real shippers. They are written by us, and not captured. Each holds one
+//! record with the same service, level and time.
 
 use std::io::Write as _;
 use std::net::{TcpStream, UdpSocket};
