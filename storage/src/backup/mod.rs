@@ -113,6 +113,8 @@ struct Contents {
     seen: Vec<AcceptedRequest>,
     retention: Option<Retention>,
     next_record: RecordId,
+    /// They are read before the records, because they may say what is stored, as the offsets of
+    /// Kafka do.
     documents: Vec<Document>,
 }
 
@@ -136,13 +138,14 @@ pub fn copy_data(
             if let Some(reason) = cluster.catalog_loss()? {
                 return Err(OpenError::Catalog(format!("the catalog cannot be used: {reason}")));
             }
+            let documents = source::documents_of(&cluster)?;
             for object in unlisted::in_doubt(&cluster.objects, &cluster.catalog)? {
                 object.adopt(&cluster.objects, &cluster.catalog).map_err(OpenError::Log)?;
             }
             // Before the state, so that each of these requests is in it.
             let seen = cluster.recent_requests()?;
             cluster.with_state(|state| {
-                let contents = source::of_cluster(&cluster, state, seen, decoder)?;
+                let contents = source::of_cluster(&cluster, state, (documents, seen), decoder)?;
                 open(&contents)?.fill(&cluster.objects, contents)?.map_err(missing)
             })
         }

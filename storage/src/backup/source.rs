@@ -17,7 +17,9 @@ use crate::disk::LocalDisk;
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::DurableLocalStore;
 use crate::memtable::LogObject;
-use crate::metadata::{DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy};
+use crate::metadata::{
+    Document, DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy,
+};
 use crate::side_by_side;
 use crate::store::cluster::log_object::{self, Decoders};
 use crate::store::cluster::{Changes, ClusterAdmin, access};
@@ -31,10 +33,22 @@ pub(super) fn objects_in(folder: &Path) -> Arc<dyn ObjectStore> {
     Arc::new(DurableLocalStore::new(Arc::new(LocalDisk), folder.to_owned()))
 }
 
+pub(super) fn documents_of(cluster: &ClusterAdmin) -> Result<Vec<Document>, OpenError> {
+    let mut documents = cluster.catalog.documents()?;
+    documents.retain(|document| copy::is_copied(&document.key));
+    // The copy of a cluster that has lost its tokens requires tokens too.
+    if documents.iter().all(|document| document.key != DocumentKey::TOKENS)
+        && block_on(access::read(&cluster.objects))?.requires_tokens
+    {
+        documents.push(copy::no_tokens());
+    }
+    Ok(documents)
+}
+
 pub(super) fn of_cluster(
     cluster: &ClusterAdmin,
     state: Changes,
-    seen: Vec<AcceptedRequest>,
+    (documents, seen): (Vec<Document>, Vec<AcceptedRequest>),
     decoder: &SharedDecoder,
 ) -> Result<Contents, OpenError> {
     let (decoders, mut unflushed) = (Decoders::new(decoder.clone()), Vec::new());
@@ -45,14 +59,6 @@ pub(super) fn of_cluster(
         let (description, frames) = read?.map_err(unreadable)?;
         let decoder = decoders.described(description).map_err(unreadable)?;
         unflushed.extend(frames.into_iter().map(|frame| (frame, decoder.clone())));
-    }
-    let mut documents = cluster.catalog.documents()?;
-    documents.retain(|document| copy::is_copied(&document.key));
-    // The copy of a cluster that has lost its tokens requires tokens too.
-    if documents.iter().all(|document| document.key != DocumentKey::TOKENS)
-        && block_on(access::read(&cluster.objects))?.requires_tokens
-    {
-        documents.push(copy::no_tokens());
     }
     Ok(Contents {
         shards: state.shards,
@@ -80,7 +86,8 @@ pub(super) fn catalog_of_backup(objects: &dyn ObjectStore) -> Result<Option<Cont
     let Some(catalog) = system_file(objects, CATALOG_FILE)? else { return Ok(None) };
     let folder = tempfile::tempdir().map_err(unusable("write to", std::env::temp_dir()))?;
     block_on(objects_in(folder.path()).put(&CATALOG_FILE.into(), catalog.into()))?;
-    of_catalog(&SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?, objects).map(Some)
+    let catalog = SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?;
+    of_catalog(&catalog, copy::documents_in(objects)?).map(Some)
 }
 
 pub(super) fn of_folder(
@@ -95,14 +102,15 @@ pub(super) fn of_folder(
     {
         return Err(OpenError::Unusable { action, path, error });
     }
-    // The log first: a frame that leaves it meanwhile is in a shard of the catalog.
+    let documents = copy::documents_in(&objects_in(folder))?;
+    // The log before the catalog: a frame that leaves it meanwhile is in a shard of the catalog.
     let mut frames = frames_in(&own.join(WAL_DIR))?;
     let copy = CatalogCopy::of(&LocalDisk, &own.join(CATALOG_FILE))?
         .ok_or_else(|| no_backup(&folder.to_string_lossy()))?;
     let catalog =
         if is_live { SqliteCatalog::open(&own.join(CATALOG_FILE))? } else { copy.open()? };
     catalog.begin_reading()?;
-    let mut contents = of_catalog(&catalog, &objects_in(folder))?;
+    let mut contents = of_catalog(&catalog, documents)?;
     let first = catalog.checkpoint()?.flushed.next();
     frames = frames.split_off(&first);
     let path = own.join(POSTPONED_DIR);
@@ -138,7 +146,7 @@ fn frames_in(folder: &Path) -> Result<BTreeMap<SeqNo, Frame>, OpenError> {
     Ok(frames)
 }
 
-fn of_catalog(catalog: &SqliteCatalog, objects: &dyn ObjectStore) -> Result<Contents, OpenError> {
+fn of_catalog(catalog: &SqliteCatalog, documents: Vec<Document>) -> Result<Contents, OpenError> {
     Ok(Contents {
         shards: catalog.shards()?,
         unflushed: Vec::new(),
@@ -146,7 +154,7 @@ fn of_catalog(catalog: &SqliteCatalog, objects: &dyn ObjectStore) -> Result<Cont
         seen: catalog.recent_requests()?,
         retention: catalog.retention()?,
         next_record: catalog.checkpoint()?.next_record,
-        documents: copy::documents_in(objects)?,
+        documents,
     })
 }
 

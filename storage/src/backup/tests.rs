@@ -9,6 +9,7 @@ use prometheus_client::registry::Registry;
 use super::*;
 use crate::catalog::{Catalog as _, SqliteCatalog};
 use crate::check::tests::{files, fill};
+use crate::metadata::{DocumentKey, DocumentKind, FolderMetadata, MetadataStore as _};
 use crate::store::tests::{decode, everything, incoming, open, settings};
 use crate::{Store, check, repair};
 
@@ -89,6 +90,33 @@ async fn an_unfinished_copy_is_refused_by_name_until_it_is_continued() {
     assert_eq!(check(&to, None).unwrap().findings, [], "the shard that was merged since is gone");
     assert!(!files(&to).keys().any(|path| path.contains("copying")));
     assert_whole(&to, 201);
+}
+
+#[test]
+fn the_documents_of_a_live_copy_are_not_newer_than_its_records() {
+    let (root, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
+    let (store, metadata) =
+        (runtime.block_on(async { open(root.path()) }), FolderMetadata::of(root.path()));
+    let key = DocumentKey::new(None, DocumentKind::new("offsets").unwrap(), "0").unwrap();
+    let decoder: SharedDecoder = Arc::new(decode);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            let mut version = None;
+            for count in 1..=200_usize {
+                runtime.block_on(store.append(incoming(&format!("{count} id paid")))).unwrap();
+                let stored = Document { key: key.clone(), content: vec![0; count] };
+                assert!(metadata.compare_and_swap(&key, version, Some(&stored.content)).unwrap());
+                version = Some(stored.version());
+            }
+        });
+        while !writer.is_finished() {
+            let contents = source::of_folder(root.path(), true, &decoder).unwrap();
+            let said = contents.documents.first().map_or(0, |document| document.content.len());
+            assert!(
+                said <= contents.unflushed.len() + CopyReport::of(&contents.shards).rows as usize
+            );
+        }
+    });
 }
 
 #[tokio::test]
