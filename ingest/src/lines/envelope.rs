@@ -10,7 +10,8 @@ use std::borrow::Cow;
 use super::entry::Level;
 use super::evidence::Evidence;
 use super::fields::Field;
-use crate::severity::{Scale, severity_of_word};
+use super::syslog::{self, tag_of};
+use crate::severity::severity_of_word;
 use crate::timestamps::TimestampParser;
 
 /// What stands before a line.
@@ -78,10 +79,14 @@ pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
     (CRI, cri, "2026-12-18T01:12:03.123456789Z stdout F hello"),
     (
         "syslog (RFC 5424)",
-        syslog_5424,
+        syslog::rfc_5424,
         "<165>1 2026-12-18T01:12:03.003Z web1 shop 901 ID47 [a@32473 b=\"c\"] hello",
     ),
-    ("syslog (RFC 3164), journalctl", syslog_3164, "<11>Dec 18 01:12:04 web1 shop[901]: hello"),
+    (
+        "syslog (RFC 3164), journalctl",
+        syslog::rfc_3164,
+        "<11>Dec 18 01:12:04 web1 shop[901]: hello",
+    ),
     (COMPOSE, compose, "orders-1  | hello"),
     ("PM2", pm2, "0|shop     | hello"),
     ("Procfile (foreman)", foreman, "01:12:03 web.1  | hello"),
@@ -110,13 +115,13 @@ pub(super) fn open_if<'t>(
 }
 
 /// The next word of `text`, and where what follows it begins.
-fn word(text: &str) -> Option<(&str, usize)> {
+pub(super) fn word(text: &str) -> Option<(&str, usize)> {
     let length = text.find(' ').filter(|length| *length > 0)?;
     Some((&text[..length], length + 1))
 }
 
 /// The same for a first word that is a time by RFC 3339.
-fn stamp(line: &str) -> Option<(&str, usize)> {
+pub(super) fn stamp(line: &str) -> Option<(&str, usize)> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"TZ:.+-".contains(&byte);
     (line.as_bytes().get(10) == Some(&b'T'))
         .then(|| word(line))?
@@ -145,252 +150,10 @@ fn cri<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     })
 }
 
-/// `<13>` and what follows it.
-fn priority(line: &str) -> Option<(i64, usize)> {
-    // Over TCP the length of the line may stand before it (RFC 6587).
-    let counted = line.bytes().take_while(u8::is_ascii_digit).count();
-    let start = if counted > 0 { counted + 1 } else { 0 };
-    let rest =
-        if counted > 0 { line[counted..].strip_prefix(" <") } else { line.strip_prefix('<') };
-    let rest = rest?;
-    let digits = rest.bytes().take(3).take_while(u8::is_ascii_digit).count();
-    rest[digits..].strip_prefix('>').filter(|text| !text.trim().is_empty())?;
-    Some((rest[..digits].parse().ok().filter(|number| *number < 192)?, start + digits + 2))
-}
-
-/// Only the priority of a syslog message, before a text that may begin with a time of its own.
-pub(super) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
-    let (number, inner) = priority(line)?;
-    let level = Scale::Syslog.severity(number).map(Level::of);
-    Some(Envelope { level, inner, ..Envelope::default() })
-}
-
-/// Takes the program from a message that has no time: `<14>shop[901]: text`.
-pub(super) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
-    let Some((tag, process, end)) = tag_of(&message[header.inner..]) else { return };
-    // `Payment: declined` and `error: no card` are sentences.
-    let is_name = tag.starts_with(|c: char| c.is_ascii_lowercase()) || process.is_some();
-    if is_name && severity_of_word(tag).is_none() && message[..header.inner + end].ends_with(": ") {
-        header.fields.extend(process.map(|it| Field::typed("process.pid", Cow::Borrowed(it))));
-        (header.service, header.inner) = (Some(Cow::Borrowed(tag)), header.inner + end);
-    }
-}
-
-fn syslog_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    let priority = priority(line);
-    let mut at = priority.map_or(0, |(_, end)| end);
-    let has_version = line[at..].starts_with("1 ");
-    at += if has_version { 2 } else { 0 };
-    if !has_version && !line.as_bytes().first()?.is_ascii_digit()
-        || line.as_bytes().get(at + 10) != Some(&b'T') && !line[at..].starts_with("- ")
-    {
-        return None;
-    }
-    let (stamp, length) = if has_version { word(&line[at..])? } else { stamp(&line[at..])? };
-    let header = at;
-    at += length;
-    let mut words = [""; 4];
-    for slot in &mut words {
-        let (text, length) = word(&line[at..])?;
-        *slot = text;
-        at += length;
-    }
-    let [host, name, process, message_id] = words;
-    // Without version and priority only the brackets of structured data tell this form.
-    let data = &line[at..];
-    let is_structured = data.starts_with('[') && data[..data.find(' ')?].contains('@')
-        || data.starts_with("- ")
-            && message_id == "-"
-            && process.bytes().all(|byte| byte.is_ascii_digit());
-    if !(has_version && (data.starts_with('-') || data.starts_with('[')) || is_structured) {
-        return None;
-    }
-    let data_end = end_of_data(data);
-    let time = (stamp != "-").then(|| &line[header..]);
-    let mut fields = Vec::new();
-    let pairs = [("host.name", host), ("process.pid", process), ("syslog.msg_id", message_id)];
-    fields.extend(
-        pairs
-            .into_iter()
-            .filter(|(_, value)| *value != "-")
-            .map(|(key, value)| Field::typed(key, Cow::Borrowed(value))),
-    );
-    structured_data(&data[..data_end], &mut fields);
-    let level = priority.and_then(|(number, _)| Scale::Syslog.severity(number)).map(Level::of);
-    let level = level.or_else(|| {
-        let written = fields
-            .iter()
-            .find(|field| field.key.ends_with("level") || field.key.ends_with("severity"))?;
-        Some(Level::of(severity_of_word(written.value.as_str()?)?))
-    });
-    let inner = line.len() - data[data_end..].trim_start_matches([' ', '\u{feff}']).len();
-    let service = Some(name).filter(|name| *name != "-").map(Cow::Borrowed);
-    Some(Envelope {
-        source: &line[header + length..header + length + host.len() + name.len() + 1],
-        stream: process,
-        time,
-        level,
-        service,
-        fields,
-        of_records: true,
-        inner,
-        ..Envelope::default()
-    })
-}
-
-/// Where structured data ends: a `]` within quotes does not end it.
-fn end_of_data(data: &str) -> usize {
-    if !data.starts_with('[') {
-        return 1;
-    }
-    let (mut in_text, mut escaped) = (false, false);
-    for (at, byte) in data.bytes().enumerate() {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' => escaped = true,
-            b'"' => in_text = !in_text,
-            b']' if !in_text && data.as_bytes().get(at + 1) != Some(&b'[') => return at + 1,
-            _ => {}
-        }
-    }
-    data.len()
-}
-
-/// `[id key="value" ...]`
-fn structured_data<'t>(data: &'t str, fields: &mut Vec<Field<'t>>) {
-    for element in data.trim_matches(['[', ']', '-']).split("][") {
-        let pairs = element.split_once(' ').map_or("", |(_, pairs)| pairs);
-        if let Some((0, pairs)) = super::pairs::trailing(pairs) {
-            fields.extend(pairs);
-        }
-    }
-}
-
-fn syslog_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
-    let priority = priority(line);
-    let start = priority.map_or(0, |(_, end)| end);
-    let after = &line[start..];
-    let level = priority.and_then(|(number, _)| Scale::Syslog.severity(number)).map(Level::of);
-    let Some(end) = times.end_of_time(after) else {
-        // systemd takes a priority before any text.
-        let inner = start + after.len() - after.trim_start().len();
-        return level.map(|level| Envelope { level: Some(level), inner, ..Envelope::default() });
-    };
-    let rest = after[end..].strip_prefix(' ')?;
-    let clock = if after.as_bytes().get(10) == Some(&b'T') { Clock::Exact } else { Clock::Local };
-    // journalctl writes the month in the language of its user: `Dec`, `déc.`, `12月`.
-    let month = after.trim_start().trim_start_matches(|c: char| c.is_ascii_digit());
-    let is_old_form = matches!(after.as_bytes(), [b'A'..=b'Z' | b'a'..=b'z', b'a'..=b'z', ..])
-        || month.bytes().take(2).any(|byte| !byte.is_ascii());
-    let at = line.len() - rest.len();
-    let (host, tag_at) = word(rest)?;
-    let (host, tag_at) = if host.ends_with(':') { ("", 0) } else { (host, tag_at) };
-    let Some((tag, process, tag_end)) = tag_of(&rest[tag_at..]) else {
-        // Without the name of a program, the priority alone shows that this is syslog.
-        return level.map(|level| Envelope {
-            source: host,
-            time: Some(after),
-            clock,
-            level: Some(level),
-            fields: vec![Field::text("host.name", host)],
-            of_records: true,
-            // Cisco's ASA writes `host : text`.
-            inner: at + tag_at + if rest[tag_at..].starts_with(": ") { 2 } else { 0 },
-            ..Envelope::default()
-        });
-    };
-    if severity_of_word(host).is_some()
-        || severity_of_word(tag).is_some()
-        || host.contains(['[', '(', '|', '"', '{'])
-    {
-        return None;
-    }
-    let is_old_form = is_old_form && !after[..end].contains(',');
-    let sign = match priority {
-        Some(_) => Sign::Certain,
-        None => syslog_sign(is_old_form, clock == Clock::Exact, host, tag, process.is_some())?,
-    };
-    let mut fields = Vec::new();
-    fields.extend(
-        Some(host).filter(|host| !host.is_empty()).map(|host| Field::text("host.name", host)),
-    );
-    fields.extend(process.map(|process| Field::typed("process.pid", Cow::Borrowed(process))));
-    let inner = at + tag_at + tag_end;
-    let service = Some(Cow::Borrowed(tag.rsplit('/').next().unwrap_or(tag)));
-    Some(Envelope {
-        source: &line[at..at + tag_at + tag.len()],
-        stream: process.unwrap_or_default(),
-        sign,
-        host,
-        time: Some(after),
-        clock,
-        level,
-        service,
-        fields,
-        of_records: true,
-        inner,
-        ..Envelope::default()
-    })
-}
-
-/// "Connection failed: ..." is a sentence, `web1 shop[12]: ...` is not.
-fn syslog_sign(
-    is_old_form: bool,
-    is_exact: bool,
-    host: &str,
-    tag: &str,
-    has_process: bool,
-) -> Option<Sign> {
-    let is_system =
-        matches!(tag, "kernel" | "systemd" | "sudo" | "CRON" | "cron" | "dhclient" | "su");
-    let is_program = has_process || is_system;
-    let is_plain = host.chars().all(char::is_alphabetic);
-    let is_word = is_plain && host.starts_with(char::is_uppercase);
-    let is_verb = |word: &str| is_plain && (word.ends_with("ed") || word.ends_with("ing"));
-    Some(match (is_old_form, host.is_empty()) {
-        (true, false) if is_program => Sign::Certain,
-        (true, false) if !is_word && !is_verb(tag) && !is_verb(host) => Sign::Likely,
-        (true, true) if is_program => Sign::Likely,
-        (false, false) if is_program && (is_system || is_exact || !is_plain) && !is_verb(host) => {
-            Sign::Likely
-        }
-        (false, true) => return None,
-        _ => Sign::Possible,
-    })
-}
-
 /// Whether a text begins as the line of a logger does.
 fn is_log_line(text: &str, times: &TimestampParser<'_>) -> bool {
     let head = || super::head::guess(text, times);
     text.starts_with("{\"") || head().is_complete()
-}
-
-/// `shop[901]: `: the program, its process, and where the text begins.
-fn tag_of(text: &str) -> Option<(&str, Option<&str>, usize)> {
-    let end = text.find(|c: char| c.is_whitespace() || matches!(c, '[' | ':' | '('))?;
-    let tag = &text[..end];
-    // `CEF:0|` and `LEEF:2.0|` begin the events of security products.
-    let is_event = matches!(tag, "CEF" | "LEEF");
-    if is_event || !tag.contains(|c: char| c.is_alphabetic()) || tag.contains(['"', '{', '=']) {
-        return None;
-    }
-    let (process, rest) = match text[end..].strip_prefix('[').and_then(|rest| rest.split_once(']'))
-    {
-        Some((process, rest)) if process.len() <= 16 => (Some(process), rest),
-        _ => (None, &text[end..]),
-    };
-    // macOS puts more in brackets before the colon.
-    let rest = rest
-        .strip_prefix(" (")
-        .and_then(|rest| rest.split_once(')'))
-        .map_or(rest, |(_, rest)| rest);
-    // ... or the level, which belongs to the text.
-    if let Some(level) = rest.strip_prefix(' ').filter(|level| level.starts_with('<')) {
-        return level.split_once(">: ").map(|_| (tag, process, text.len() - level.len()));
-    }
-    let message = rest.strip_prefix(':')?;
-    // More blanks are those of the message: stack traces are indented.
-    Some((tag, process, text.len() - message.strip_prefix(' ').unwrap_or(message).len()))
 }
 
 fn compose<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {

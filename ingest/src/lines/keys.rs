@@ -240,7 +240,9 @@ const BESIDE: &[(Role, &str, &str)] = &[
 ];
 
 /// Keys that name a client or a callee, and not the writer, if another key stands beside them.
-pub(super) const OF_PEERS: [(&str, &str); 2] = [
+pub(super) const OF_PEERS: [(&str, &str); 3] = [
+    // FortiGate names the protocol of a connection so.
+    ("service", "devid"),
     // PostgreSQL
     ("application_name", "backend_type"),
     // Traefik

@@ -45,6 +45,7 @@ pub(crate) mod rows;
 mod settled;
 mod splitter;
 mod starts;
+mod syslog;
 mod text;
 mod votes;
 

@@ -3,7 +3,7 @@
 use super::entry::Entry;
 use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign};
 use super::evidence::Evidence;
-use super::head;
+use super::{head, syslog};
 use crate::timestamps::TimestampParser;
 
 /// As many envelopes are taken off one by one.
@@ -79,10 +79,10 @@ pub(super) fn open_syslog<'t>(
 ) -> usize {
     let is_syslog = |it: &Envelope<'_>| it.name.starts_with("syslog") && it.sign >= Sign::Likely;
     let header =
-        envelope::open_if(message, times, is_syslog).or_else(|| envelope::bare_priority(message));
+        envelope::open_if(message, times, is_syslog).or_else(|| syslog::bare_priority(message));
     let Some(mut header) = header else { return 0 };
     if header.time.is_none() && !header.of_records {
-        envelope::add_program(&mut header, message);
+        syslog::add_program(&mut header, message);
     }
     let inner = header.inner;
     offer(header, entry, times);

@@ -155,6 +155,32 @@ fn the_events_of_firewalls_keep_their_whole_text() {
 }
 
 #[test]
+fn the_fields_of_a_syslog_header_keep_their_values() {
+    for (message, expected) in [
+        (
+            r#"<14>1 - - shop - - [a@1 list="[x\][y\]" path="C:\new\\" say="\"a=b\""][b@1 n=7] up"#,
+            r#"shop list=[x][y] n=7 path=C:\new\ say="a=b""#,
+        ),
+        (r#"<14>1 - - shop - - [origin ip="a" ip="b" ip="c"] up"#, r#"shop ip=["a","b","c"]"#),
+        (
+            "<189>12: r1: 000045: *Dec 18 23:59:58.123: %SYS-5-CONFIG_I: up",
+            "unknown_service host.name=r1 syslog.sequence=12",
+        ),
+        ("<189>12: %SYS-5-CONFIG_I: up", "unknown_service syslog.sequence=12"),
+        (
+            r#"<189>devid="FG1" level="notice" service="HTTPS""#,
+            "unknown_service devid=FG1 service=HTTPS",
+        ),
+    ] {
+        let log = of_messages("syslog", &[message.as_bytes()]).0.remove(0).common;
+        let own = log.attributes.iter().filter(|(key, _)| *key != "log.record.original");
+        let mut fields = Vec::from_iter(own.map(|(key, value)| format!("{key}={}", value.text())));
+        fields.sort();
+        assert_eq!(format!("{} {}", log.service, fields.join(" ")), expected);
+    }
+}
+
+#[test]
 fn a_tag_is_no_time_and_a_container_is_the_service() {
     let docker = r#"{"event":{"line":"a","source":"stdout","tag":"web"},"fields":{"ts":"5"}}"#;
     let datadog = r#"[{"message":"a","service":"web","ddtags":"time:12"}]"#;
