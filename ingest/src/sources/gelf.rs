@@ -45,6 +45,7 @@ pub(super) static SOURCE: Source = Source {
             let message = Compression::of_start(&message).decompress(message, limit, in_flight)?;
             Ok(Unpacked { message, acknowledgement: None })
         },
+        is_awaited: |_| false,
         is_equal_a_retry: false,
     }),
     datagrams: Some(|| Box::<Chunks>::default()),

@@ -45,6 +45,7 @@ pub(super) static SOURCE: Source = Source {
             Box::new(Entries { bytes_max: settings.request_bytes_max, read: 0, searched: 0 })
         },
         unpack: AS_SENT,
+        is_awaited: |_| false,
         // Each entry has a time in microseconds.
         is_equal_a_retry: true,
     }),

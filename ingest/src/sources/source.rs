@@ -82,6 +82,8 @@ pub(crate) struct StreamSource {
     pub(crate) format: BodyFormat,
     pub(crate) framing: fn(&IngestSettings) -> Box<dyn Framing>,
     pub(crate) unpack: Unpack,
+    /// Whether the client waits for the acknowledgement of this message.
+    pub(crate) is_awaited: fn(&[u8]) -> bool,
     /// Whether an equal batch is a retry. Otherwise only an acknowledged message can be one.
     pub(crate) is_equal_a_retry: bool,
 }

@@ -20,6 +20,7 @@ pub(super) static SOURCE: Source = Source {
         format: BodyFormat::Syslog,
         framing: |settings| Box::new(Frames::new(settings.record_bytes_max)),
         unpack: AS_SENT,
+        is_awaited: |_| false,
         is_equal_a_retry: false,
     }),
     datagrams: Some(|| Box::new(Whole)),

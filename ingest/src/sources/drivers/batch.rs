@@ -93,6 +93,14 @@ pub(super) struct Batcher<'b> {
     pub(super) is_patient: bool,
 }
 
+/// What the client learns about some messages.
+pub(super) enum Answer {
+    Nothing,
+    Acknowledgement(Vec<u8>),
+    /// It waits for an acknowledgement and gets none, so the connection has to end.
+    Refusal,
+}
+
 /// The first messages of a queue.
 #[derive(Default)]
 struct Batch {
@@ -102,6 +110,8 @@ struct Batch {
     acknowledgement: Option<Vec<u8>>,
     /// Messages that were taken and cannot be read.
     unreadable: Vec<(Option<IpAddr>, IngestError)>,
+    /// Whether a client waits for the acknowledgement of one of those.
+    is_refused: bool,
     /// Why the next message has to wait.
     busy: Option<IngestError>,
 }
@@ -111,13 +121,14 @@ impl Batcher<'_> {
         self.source.stream.as_ref().expect("only sources with a stream have a batcher")
     }
 
-    /// Stores the first messages of a queue, and returns their acknowledgement.
-    pub(super) async fn store(&self, queue: &mut Queue) -> Result<Option<Vec<u8>>, IngestError> {
+    /// Stores the first messages of a queue.
+    pub(super) async fn store(&self, queue: &mut Queue) -> Result<Answer, IngestError> {
         let (batch, _in_flight) = self.take(queue).await?;
-        let Batch { body, sender, acknowledgement, unreadable, .. } = batch;
+        let Batch { body, sender, acknowledgement, unreadable, is_refused, .. } = batch;
         unreadable.iter().for_each(|(sender, error)| self.reject(*sender, 1, error));
+        let otherwise = if is_refused { Answer::Refusal } else { Answer::Nothing };
         if body.messages == 0 {
-            return Ok(None);
+            return Ok(otherwise);
         }
         // With a key, the store does not take the same messages for a retry. It still knows our own
         // second try, which follows a failure with an unknown outcome.
@@ -134,7 +145,7 @@ impl Batcher<'_> {
             // A client that waits for the acknowledgement would send them again and again.
             Err(error) => self.reject(sender, body.messages, &error),
         }
-        Ok(acknowledgement)
+        Ok(acknowledgement.map_or(otherwise, Answer::Acknowledgement))
     }
 
     /// Counts messages that cannot be stored.
@@ -179,9 +190,10 @@ impl Batch {
         let (mut batch, mut named) = (Batch::default(), None);
         while !batch.body.is_full()
             && batch.acknowledgement.is_none()
+            && !batch.is_refused
             && let Some((sender, sent)) = queue.front().cloned()
         {
-            match (stream.unpack)(sent, limit, in_flight) {
+            match (stream.unpack)(sent.clone(), limit, in_flight) {
                 Ok(it) if it.acknowledgement.is_some() && batch.body.messages > 0 => break,
                 Ok(unpacked) => {
                     if sender != named && unpacked.acknowledgement.is_none() {
@@ -195,7 +207,10 @@ impl Batch {
                     batch.acknowledgement = unpacked.acknowledgement;
                 }
                 Err(error) if error.is_temporary() => return Batch { busy: Some(error), ..batch },
-                Err(error) => batch.unreadable.push((sender, error)),
+                Err(error) => {
+                    batch.unreadable.push((sender, error));
+                    batch.is_refused = (stream.is_awaited)(&sent);
+                }
             }
             queue.pop_front();
         }

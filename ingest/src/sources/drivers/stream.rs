@@ -17,7 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::batch::{BATCH_BYTES, Batcher, Queue, Report};
+use super::batch::{Answer, BATCH_BYTES, Batcher, Queue, Report};
 use crate::decode::DecodeError;
 use crate::error::IngestError;
 use crate::service::Ingest;
@@ -87,10 +87,10 @@ async fn receive(
         let end = input.read(&batcher, &mut stream, client.closing).await;
         (client.on_data)();
         let buffered = input.buffer.len();
-        let (mut queue, invalid) = input.cut(&batcher, client.address, end.is_some());
+        let (mut queue, mut invalid) = input.cut(&batcher, client.address, end.is_some());
         while !queue.is_empty() {
             let stored = batcher.store(&mut queue).await;
-            let acknowledgement = stored.inspect_err(|error| {
+            let answer = stored.inspect_err(|error| {
                 // Only the client of a request learns that it has to send them again.
                 if batcher.is_patient {
                     batcher.reject(client.address, queue.len().max(1), error);
@@ -98,7 +98,9 @@ async fn receive(
             })?;
             // After an error, the client would send again what is stored already.
             batcher.is_patient = true;
-            if let Some(acknowledgement) = acknowledgement {
+            if let Answer::Refusal = answer {
+                invalid = Some(DecodeError::Protocol("a chunk is refused".to_owned()).into());
+            } else if let Answer::Acknowledgement(acknowledgement) = answer {
                 let sent = async {
                     stream.write_all(&acknowledgement).await?;
                     stream.flush().await

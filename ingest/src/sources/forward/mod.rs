@@ -29,6 +29,7 @@ pub(super) static SOURCE: Source = Source {
             Box::new(Frames { bytes_max: settings.request_bytes_max, read: (0, 1) })
         },
         unpack,
+        is_awaited: |message| Sent::of(message).is_some_and(|it| it.option("chunk").is_some()),
         is_equal_a_retry: false,
     }),
     ..Source::NONE
