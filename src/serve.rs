@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::FutureExt as _;
-use needle_ingest::{Ingest, decoder};
+use needle_ingest::{Ingest, Source, decoder};
 use needle_query::{QueryEngine, summarize};
 use needle_storage::{LocalDisk, OpenError, PeerSettings, Store, SystemClock};
 use needle_web::{Boards, SavedSearches, Web, WebMetrics};
@@ -394,6 +394,7 @@ impl Server {
         });
         let web = Web::new(engine, settings.web.clone(), Arc::new(registry), further)
             .with_queries(roles.query)
+            .with_path_hint(|path| Source::meant_by(path).map(Source::hint))
             .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
             .with_saved_searches(SavedSearches::new(store.metadata()))

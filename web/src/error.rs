@@ -56,6 +56,9 @@ pub(crate) enum ApiError {
     /// The route does not exist.
     #[error("{path} does not exist: see GET /api/openapi.json for all routes")]
     UnknownPath { path: String },
+    /// The route does not exist, and the client seems to mean another.
+    #[error("{path} does not exist: {hint}")]
+    MistakenPath { path: String, hint: String },
     /// This node of a cluster answers no queries.
     #[error("this node answers no queries: ask one with the role query")]
     NoQueries,
@@ -156,6 +159,7 @@ impl ApiError {
             | ApiError::IdInText { .. }
             | ApiError::UnknownRecord
             | ApiError::UnknownPath { .. }
+            | ApiError::MistakenPath { .. }
             | ApiError::NoQueries => (StatusCode::NOT_FOUND, "not_found"),
             ApiError::Method { .. } => (StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed"),
             ApiError::CrossSite => (StatusCode::FORBIDDEN, "cross_site"),

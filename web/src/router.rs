@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::http::{HeaderValue, header};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use bytes::Bytes;
@@ -32,8 +32,12 @@ impl Web {
         }
         own = if self.has_queries {
             let base: Arc<str> = self.base_path().into();
-            let page = move |method, uri, headers| {
-                std::future::ready(assets::serve(&base, &method, &uri, &headers))
+            let path_hint = self.path_hint;
+            let page = move |method, uri: Uri, headers| {
+                let (page, path) = (assets::serve(&base, &method, &uri, &headers), uri.path());
+                let hint = path_hint(path).filter(|_| page.status() == StatusCode::NOT_FOUND);
+                let mistaken = |hint| ApiError::MistakenPath { path: path.to_owned(), hint };
+                std::future::ready(hint.map_or(page, |hint| mistaken(hint).into_response()))
             };
             // Splunk's clients post to the page of a service with this name.
             own.route("/services/collector", get(page.clone())).fallback(page)

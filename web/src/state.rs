@@ -32,6 +32,8 @@ pub struct Web {
     external_url: Arc<str>,
     status: StatusSource,
     pub(super) has_queries: bool,
+    /// What to tell the client of a path without a route, if it seems to mean another.
+    pub(super) path_hint: fn(&str) -> Option<String>,
     /// Why the program refuses all requests, if it does.
     pub(super) refusal: Arc<dyn Fn() -> Option<String> + Send + Sync>,
 }
@@ -70,6 +72,7 @@ impl Web {
             external_url: Arc::default(),
             status,
             has_queries: true,
+            path_hint: |_| None,
             refusal: Arc::new(|| None),
         }
     }
@@ -79,6 +82,12 @@ impl Web {
     #[must_use]
     pub fn with_queries(self, has_queries: bool) -> Web {
         Web { has_queries, ..self }
+    }
+
+    /// A 404 has the hint that this returns for its path.
+    #[must_use]
+    pub fn with_path_hint(self, path_hint: fn(&str) -> Option<String>) -> Web {
+        Web { path_hint, ..self }
     }
 
     /// The server is not ready while `refusal` returns a reason.

@@ -107,6 +107,16 @@ fn a_message_that_cannot_be_read_is_counted_and_its_sender_is_named() {
 }
 
 #[test]
+fn a_client_that_waits_for_a_damaged_chunk_is_disconnected() {
+    let server = Server::start_with(&PORTS);
+    let damaged = b"\x93\xa1t\xc4\x02no\x82\xaacompressed\xa4gzip\xa5chunk\xa2c1";
+    let mut connection = TcpStream::connect(server.process().address("forward")).unwrap();
+    connection.write_all(damaged).unwrap();
+    assert_eq!(connection.read_to_end(&mut Vec::new()).unwrap(), 0);
+    assert_eq!(counted(&server, "rejected", "forward"), 1);
+}
+
+#[test]
 fn connections_with_half_of_a_large_message_do_not_block_each_other() {
     let (_folder, server) = configured(
         "syslog = \"127.0.0.1:0\"\n[ingest]\nrecord_bytes_max = 500_000\n\
@@ -208,7 +218,8 @@ fn shippers_get_the_answers_that_they_ask_for_first() {
     for path in ["/tempo/api/echo", "/api/v2/nothing", "/_cluster/health"] {
         assert_eq!(request("GET", &(server.url() + path)).status, 404, "{path}");
     }
-    server.post("/_bulk", "application/json", "{}").expect(404);
+    let answer = server.post("/_bulk", "application/json", "{}").expect(404).to_string();
+    assert!(answer.contains("needle takes Elasticsearch bulk at /elasticsearch"), "{answer}");
     let status = server.get("/api/v1/status", &[]).text();
     assert!(
         status.contains("/_bulk: needle takes Elasticsearch bulk at /elasticsearch"),
