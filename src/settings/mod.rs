@@ -30,7 +30,7 @@ pub(crate) use cluster::PeerListener;
 pub(crate) use effective::{EffectiveSetting, effective};
 pub(crate) use memory::MemoryPlan;
 pub(crate) use retention::RetentionTable;
-use sources::SourceFlags;
+use sources::KafkaFlags;
 
 /// The value of `--insecure-listen` that confirms the risk.
 const INSECURE_PHRASE: &str = "i-understand";
@@ -50,6 +50,16 @@ pub(crate) struct ServeFlags {
     /// Address for the UI and the API [default: 127.0.0.1:7117]
     #[arg(long, env = "NEEDLE_HTTP", value_name = "ADDRESS")]
     pub(crate) http: Option<String>,
+    /// Address for syslog over TCP and UDP, e.g. 127.0.0.1:5514 [default: off]
+    #[arg(long, env = "NEEDLE_SYSLOG", value_name = "ADDRESS")]
+    pub(crate) syslog: Option<String>,
+    /// Address for GELF over TCP and UDP, e.g. 127.0.0.1:12201 [default: off]
+    #[arg(long, env = "NEEDLE_GELF", value_name = "ADDRESS")]
+    pub(crate) gelf: Option<String>,
+    /// Address for the forward protocol of Fluentd and Fluent Bit, e.g. 127.0.0.1:24224 [default:
+    /// off]
+    #[arg(long, env = "NEEDLE_FORWARD", value_name = "ADDRESS")]
+    pub(crate) forward: Option<String>,
     /// What this node of a cluster does: ingest, index, query, several of them (ingest,index), or
     /// all [default: all]
     #[arg(long, env = "NEEDLE_ROLE", value_name = "ROLE")]
@@ -122,7 +132,7 @@ pub(crate) struct ServeFlags {
     #[arg(long, env = "NEEDLE_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
-    pub(crate) sources: SourceFlags,
+    pub(crate) kafka: KafkaFlags,
 }
 
 /// The settings file with defaults for missing keys. `make docs` generates `docs/settings.md` from
@@ -399,6 +409,11 @@ impl Settings {
         Ok(settings)
     }
 
+    /// The address of each protocol with a port of its own, by its name in the table of sources.
+    fn port_settings(&self) -> [(&'static str, &Option<String>); 3] {
+        [("syslog", &self.syslog), ("gelf", &self.gelf), ("forward", &self.forward)]
+    }
+
     fn overlay(&mut self, flags: &ServeFlags) {
         let ServeFlags {
             data,
@@ -413,7 +428,10 @@ impl Settings {
         } = flags.clone();
         let ServeFlags { tls_cert, tls_key, tls_client_ca, cors_origins, allowed_hosts, .. } =
             flags.clone();
-        self.overlay_sources(flags.sources.clone());
+        self.overlay_kafka(flags.kafka.clone());
+        self.syslog = flags.syslog.clone().or(self.syslog.take());
+        self.gelf = flags.gelf.clone().or(self.gelf.take());
+        self.forward = flags.forward.clone().or(self.forward.take());
         self.data = data.or(self.data.take());
         self.role = flags.role.clone().or(self.role.take());
         self.store = flags.store.clone().or(self.store.take());

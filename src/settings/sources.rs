@@ -9,19 +9,9 @@ use needle_ingest::Source;
 use super::{INSECURE_PHRASE, Settings};
 use crate::exit::ConfigError;
 
-/// The flags of these protocols. `None` means not set.
+/// The flags for Kafka. `None` means not set.
 #[derive(Clone, Debug, Default, Args)]
-pub(crate) struct SourceFlags {
-    /// Address for syslog over TCP and UDP, e.g. 127.0.0.1:5514 [default: off]
-    #[arg(long, env = "NEEDLE_SYSLOG", value_name = "ADDRESS")]
-    syslog: Option<String>,
-    /// Address for GELF over TCP and UDP, e.g. 127.0.0.1:12201 [default: off]
-    #[arg(long, env = "NEEDLE_GELF", value_name = "ADDRESS")]
-    gelf: Option<String>,
-    /// Address for the forward protocol of Fluentd and Fluent Bit, e.g. 127.0.0.1:24224 [default:
-    /// off]
-    #[arg(long, env = "NEEDLE_FORWARD", value_name = "ADDRESS")]
-    forward: Option<String>,
+pub(crate) struct KafkaFlags {
     /// Kafka brokers to read from, e.g. kafka:9092; separated by commas
     #[arg(long, env = "NEEDLE_KAFKA", value_name = "HOST:PORT", value_delimiter = ',')]
     kafka: Vec<String>,
@@ -70,14 +60,10 @@ pub(crate) struct SourcePort {
 }
 
 impl Settings {
-    pub(super) fn overlay_sources(&mut self, flags: SourceFlags) {
-        for (own, flag) in [
-            (&mut self.syslog, flags.syslog),
-            (&mut self.gelf, flags.gelf),
-            (&mut self.forward, flags.forward),
-            (&mut self.kafka_sasl, flags.kafka_sasl),
-            (&mut self.kafka_user, flags.kafka_user),
-        ] {
+    pub(super) fn overlay_kafka(&mut self, flags: KafkaFlags) {
+        for (own, flag) in
+            [(&mut self.kafka_sasl, flags.kafka_sasl), (&mut self.kafka_user, flags.kafka_user)]
+        {
             *own = flag.or(own.take());
         }
         for (own, flag) in [
@@ -102,7 +88,6 @@ impl Settings {
 
     /// The ports that are switched on. Remote connections need client certificates, or the phrase.
     pub(crate) fn source_ports(&self) -> Result<Vec<SourcePort>, ConfigError> {
-        let all = [("syslog", &self.syslog), ("gelf", &self.gelf), ("forward", &self.forward)];
         let port = |(name, text): (&str, &String)| {
             let source = Source::named(name).expect("each flag has a row");
             let address = self.listen_address(name, text)?;
@@ -121,7 +106,10 @@ impl Settings {
             let is_insecure = is_remote && (has_udp || !has_certificates);
             Ok(SourcePort { source, address, has_udp, is_insecure })
         };
-        let given = all.into_iter().filter_map(|(name, text)| Some((name, text.as_ref()?)));
+        let given = self
+            .port_settings()
+            .into_iter()
+            .filter_map(|(name, text)| Some((name, text.as_ref()?)));
         given.filter(|(_, text)| self.roles().ingest && !text.is_empty()).map(port).collect()
     }
 }
