@@ -157,6 +157,19 @@ impl<'d> MessageReader<'d> {
         })
     }
 
+    /// The same for a client that reads its line again: it is kept byte for byte.
+    pub(crate) fn whole_line(
+        &mut self,
+        message: Message<'_>,
+        line: &str,
+    ) -> Result<(), DecodeError> {
+        let plain = without_colours(line.trim_end());
+        self.append(message, |texts, entry| {
+            texts.read_line(&plain, Sign::Likely, entry)?;
+            Ok(Some(Cow::Borrowed(line)))
+        })
+    }
+
     /// Appends the record of a syslog message, whose header is the envelope. `address` is that of
     /// its sender.
     pub(crate) fn syslog(&mut self, text: &str, address: &str) -> Result<(), DecodeError> {

@@ -45,7 +45,6 @@ pub(crate) mod rows;
 mod settled;
 mod splitter;
 mod starts;
-mod syslog;
 mod text;
 mod votes;
 

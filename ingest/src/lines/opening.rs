@@ -1,9 +1,9 @@
 //! Settles which envelopes the lines of a body have, and takes them off.
 
 use super::entry::Entry;
-use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign};
+use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign, syslog};
 use super::evidence::Evidence;
-use super::{head, syslog};
+use super::head;
 use crate::timestamps::TimestampParser;
 
 /// As many envelopes are taken off one by one.

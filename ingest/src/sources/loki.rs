@@ -112,7 +112,7 @@ fn entry(
     let levels = metadata.iter().filter(|field| LEVEL_LABELS.contains(&&*field.key));
     levels.filter_map(|field| field.value.as_str()).any(|level| message.state_level(level));
     message.add_fields(metadata.to_vec());
-    reader.line(message, line)
+    reader.whole_line(message, line)
 }
 
 #[derive(Deserialize)]

@@ -161,12 +161,15 @@ fn the_fields_of_a_syslog_header_keep_their_values() {
             r#"<14>1 - - shop - - [a@1 list="[x\][y\]" path="C:\new\\" say="\"a=b\""][b@1 n=7] up"#,
             r#"shop list=[x][y] n=7 path=C:\new\ say="a=b""#,
         ),
-        (r#"<14>1 - - shop - - [origin ip="a" ip="b" ip="c"] up"#, r#"shop ip=["a","b","c"]"#),
+        (
+            r#"<14>1 - - shop - - [origin ip="a" n="1" ip="b"][x@1 ip="c"] up"#,
+            r#"shop ip=["a","b","c"] n=1"#,
+        ),
         (
             "<189>12: r1: 000045: *Dec 18 23:59:58.123: %SYS-5-CONFIG_I: up",
             "unknown_service host.name=r1 syslog.sequence=12",
         ),
-        ("<189>12: %SYS-5-CONFIG_I: up", "unknown_service syslog.sequence=12"),
+        ("<189>12: 1w2d: %SYS-5-CONFIG_I: up", "unknown_service syslog.sequence=12"),
         (
             r#"<189>devid="FG1" level="notice" service="HTTPS""#,
             "unknown_service devid=FG1 service=HTTPS",

@@ -27,7 +27,7 @@ pub(super) fn findings(client: &Client) -> Vec<CheckResult> {
     let senders = status.into_iter().flat_map(|status| status.refused);
     let warning = |Sender { peer, listener, reason, .. }| {
         let found = format!("{peer}: {reason}").replace(char::is_control, " ");
-        let fix = "correct the sender; this warning ends 15 minutes after its last fault";
+        let fix = "correct this at its source; the warning ends 15 minutes after the last fault";
         CheckResult::new(&format!("sender to {listener}"), CheckStatus::Warning, found, fix)
     };
     senders.filter(|it| Timestamp::now().duration_since(it.last) < LATELY).map(warning).collect()

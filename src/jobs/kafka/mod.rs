@@ -5,6 +5,7 @@
 
 mod broker;
 mod fetch;
+mod history;
 mod members;
 mod partition;
 

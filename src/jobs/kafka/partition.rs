@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::broker::Partition;
+use super::history::History;
 
 /// A reader that has caught up begins one small batch in this time. Each writes its offsets twice.
 const BATCH_INTERVAL: Duration = Duration::from_millis(500);
@@ -38,6 +39,8 @@ struct Offsets {
     next: i64,
     /// The end of the claimed batch; `next` if there is none.
     claimed: i64,
+    #[serde(default)]
+    history: History,
 }
 
 /// Reads one partition.
@@ -64,6 +67,14 @@ impl Reader<'_> {
     pub(super) async fn run(&self, stop: &CancellationToken) -> Result<(), String> {
         let Some(position) = stop.run_until_cancelled(self.load()).await else { return Ok(()) };
         let mut position = position?;
+        let Some(changed) =
+            stop.run_until_cancelled(self.rewound(&position.offsets, i64::MAX)).await
+        else {
+            return Ok(());
+        };
+        if let Some(offsets) = changed? {
+            self.write(&mut position, offsets).await?;
+        }
         let (next, end) = (AtomicI64::new(position.offsets.next), AtomicI64::new(0));
         let show_lag = || {
             self.metrics.0.set((end.load(Ordering::Relaxed) - next.load(Ordering::Relaxed)).max(0))
@@ -119,23 +130,40 @@ impl Reader<'_> {
         }
     }
 
-    /// The offsets at the oldest message, for a partition that does not have the next one.
+    /// The offsets for a partition that does not have the next message.
     async fn restarted(&self, offsets: &Offsets) -> Result<Offsets, String> {
         let start = self.partition.start().await?;
-        let mut id = offsets.id.clone();
         if start > offsets.next {
             let missed = start - offsets.next;
             self.metrics.1.inc_by(missed as u64);
             (self.warn)(&format!("Kafka has deleted {missed} messages before they were read"));
-        } else if self.partition.end().await? < offsets.claimed {
-            id = uuid::Uuid::new_v4().to_string();
-            (self.warn)(
-                "the partition has fewer messages than were read: reading it from its start",
-            );
-        } else {
-            return Err(format!("the broker does not have the offset {}", offsets.next));
+            return Ok(Offsets { next: start, claimed: start, ..offsets.clone() });
         }
-        Ok(Offsets { id, next: start, claimed: start, ..offsets.clone() })
+        let rewound = self.rewound(offsets, self.partition.end().await?).await?;
+        rewound.ok_or_else(|| format!("the broker does not have the offset {}", offsets.next))
+    }
+
+    /// The offsets behind the stored messages that the partition still has, if it has lost some.
+    async fn rewound(&self, offsets: &Offsets, end: i64) -> Result<Option<Offsets>, String> {
+        let message_at = async |offset| match self.partition.fetch(offset).await? {
+            Some(fetched) => {
+                let (messages, _) = self.ingest.read_kafka(self.tenant, fetched).await?;
+                Ok(messages.into_iter().next().filter(|message| message.unreadable.is_none()))
+            }
+            None => Ok(None),
+        };
+        let mut history = offsets.history.clone();
+        if !history.forget_lost(end, message_at).await? && end >= offsets.claimed {
+            return Ok(None);
+        }
+        let next = history.next().unwrap_or(0).max(self.partition.start().await?);
+        (self.warn)(&format!(
+            "the partition has lost messages that were read, up to the offset {}: reading on \
+             at {next}",
+            offsets.claimed
+        ));
+        let id = uuid::Uuid::new_v4().to_string();
+        Ok(Some(Offsets { id, next, claimed: next, history, ..offsets.clone() }))
     }
 
     async fn store(
@@ -144,15 +172,17 @@ impl Reader<'_> {
         claim: Offsets,
         messages: Vec<KafkaMessage>,
     ) -> Result<(), String> {
+        let mut history = claim.history.clone();
         if !messages.is_empty() {
             self.write(position, claim.clone()).await?;
+            history.add(&messages, claim.claimed);
             let (tenant, (_, topic, partition)) = (self.tenant, self.place);
             let origin = KafkaOrigin { tenant, topic, partition, id: &claim.id };
             if let Some(reason) = self.ingest.store_kafka(origin, messages).await? {
                 (self.warn)(&format!("a record was rejected: {reason}"));
             }
         }
-        self.write(position, Offsets { next: claim.claimed, ..claim }).await
+        self.write(position, Offsets { next: claim.claimed, history, ..claim }).await
     }
 
     fn key(&self) -> DocumentKey {
@@ -186,6 +216,7 @@ impl Reader<'_> {
                     id,
                     next,
                     claimed: next,
+                    history: History::default(),
                 }
             }
         };

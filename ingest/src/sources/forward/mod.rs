@@ -110,6 +110,11 @@ fn unpack(
     let compression = match sent.option("compressed").and_then(|mut name| name.item()) {
         Some(Item::Bytes(b"gzip")) => Compression::Gzip,
         Some(Item::Bytes(b"zstd")) => Compression::Zstd,
+        Some(Item::Bytes(other)) if other != b"text" && !other.is_empty() => {
+            return Err(
+                DecodeError::Protocol("a chunk needs gzip, zstd or no compression".into()).into()
+            );
+        }
         _ => Compression::Identity,
     };
     let entries = { sent.second }.item().filter(|_| compression != Compression::Identity);

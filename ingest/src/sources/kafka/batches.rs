@@ -59,14 +59,19 @@ pub(crate) fn read(
             bytes += records.len();
             head.messages(&records).ok_or_else(|| damaged("its records are not valid"))
         });
-        // The length of a damaged batch is not known, so each of its offsets is fetched.
-        let last = head.as_ref().map_or(base.max(next), |head| head.last);
+        // A damaged batch ends before the next one. Without that, each of its offsets is fetched.
+        let (first, behind) =
+            (base.max(next), batches.first_chunk().copied().map(i64::from_be_bytes));
+        let guessed = behind.map_or(first, |behind| behind.saturating_sub(1).max(first));
+        let last = head.as_ref().map_or(guessed, |head| head.last);
+        let offsets =
+            usize::try_from(last.saturating_sub(first)).map_or(1, |it| it.min(ELEMENTS_MAX) + 1);
         match read {
             Ok(read) => messages.extend(read.into_iter().filter(|it| it.offset >= from)),
             Err(error) if error.is_temporary() => return Err(error),
             Err(error) => messages.push(KafkaMessage {
                 offset: last,
-                unreadable: Some((head.map_or(1, |head| head.count), error.to_string())),
+                unreadable: Some((head.map_or(offsets, |head| head.count), error.to_string())),
                 ..KafkaMessage::default()
             }),
         }
@@ -226,6 +231,6 @@ mod tests {
             [&b"\x82SNAPPY\0"[..], &[0; 11], &[block.len() as u8], &block].concat()
         });
         let read = shown(0, &[flipped, large, java], Vec::new());
-        assert_eq!(read, "1 lost 2 lost 4:a@1000 5:b@1001 next 6");
+        assert_eq!(read, "2 lost 2 lost 4:a@1000 5:b@1001 next 6");
     }
 }

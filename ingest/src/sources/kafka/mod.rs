@@ -129,7 +129,7 @@ pub(crate) fn requests(messages: Vec<KafkaMessage>) -> Vec<(i64, BodyFormat, Bod
         let nanos = u64::try_from(time_ms).unwrap_or(0).saturating_mul(1_000_000);
         body.push(TIME, &nanos.to_le_bytes());
         for (name, value) in headers.into_iter().chain([(KEY.to_owned(), key)]) {
-            if !value.is_empty() && !is_binary(&value) {
+            if !value.is_empty() && !is_binary(&value) && str::from_utf8(&value).is_ok() {
                 body.push(FIELD, &[name.as_bytes(), b"\0", &value].concat());
             }
         }

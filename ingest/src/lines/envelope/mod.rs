@@ -5,12 +5,14 @@
 //! example beside it is a test. Some kinds look like the start of a sentence or the row of a table,
 //! so each envelope says how sure it is ([`Sign`]), and the other lines of the body decide.
 
+pub(super) mod syslog;
+
 use std::borrow::Cow;
 
+use self::syslog::tag_of;
 use super::entry::Level;
 use super::evidence::Evidence;
 use super::fields::Field;
-use super::syslog::{self, tag_of};
 use crate::severity::severity_of_word;
 use crate::timestamps::TimestampParser;
 

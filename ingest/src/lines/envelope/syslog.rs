@@ -1,12 +1,12 @@
-//! Reads the header of a syslog message, which is an [envelope](super::envelope).
+//! Reads the header of a syslog message, which is an [envelope](super).
 
 use std::borrow::Cow;
 
 use needle_storage::model::Value;
 
-use super::entry::Level;
-use super::envelope::{Clock, Envelope, Sign, stamp, word};
-use super::fields::{Field, FieldValue};
+use super::{Clock, Envelope, Sign, stamp, word};
+use crate::lines::entry::Level;
+use crate::lines::fields::{Field, FieldValue};
 use crate::severity::{Scale, severity_of_word};
 use crate::timestamps::TimestampParser;
 
@@ -24,14 +24,14 @@ fn priority(line: &str) -> Option<(i64, usize)> {
 }
 
 /// Only the priority of a syslog message, before a text that may begin with a time of its own.
-pub(super) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
+pub(in crate::lines) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
     let (number, inner) = priority(line)?;
     let level = Scale::Syslog.severity(number).map(Level::of);
     Some(Envelope { level, inner, ..Envelope::default() })
 }
 
 /// Takes the program from a message that has no time: `<14>shop[901]: text`.
-pub(super) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
+pub(in crate::lines) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
     let Some((tag, process, end)) = tag_of(&message[header.inner..]) else {
         return add_cisco(header, message);
     };
@@ -53,10 +53,15 @@ fn add_cisco<'t>(header: &mut Envelope<'t>, message: &'t str) {
         return;
     }
     header.fields.push(Field::typed("syslog.sequence", Cow::Borrowed(counter)));
-    let is_name = |text: &str| !text.is_empty() && !text.contains([' ', '%', ':']);
-    while let Some((name, behind)) = rest.split_once(": ").filter(|(name, _)| is_name(name)) {
-        // `service sequence-numbers` adds a second counter.
-        header.fields.extend((!is_counter(name)).then(|| Field::text("host.name", name)));
+    let is_word = |text: &str| !text.is_empty() && !text.contains([' ', '%']);
+    while let Some((word, behind)) = rest.split_once(": ").filter(|(word, _)| is_word(word)) {
+        // A second counter, or the uptime of a device without a clock: `00:00:46`, `1w2d`.
+        let is_number = word.starts_with(|c: char| c.is_ascii_digit())
+            && word.chars().all(|c| c.is_ascii_digit() || ":ywdh".contains(c));
+        if !is_number && word.contains(':') {
+            break;
+        }
+        header.fields.extend((!is_number).then(|| Field::text("host.name", word)));
         rest = behind;
     }
     header.inner = message.len() - rest.trim_start_matches(['*', '.']).len();
@@ -142,24 +147,22 @@ fn end_of_data(data: &str) -> usize {
     data.len()
 }
 
-/// `[id key="value" ...]`. A key that is repeated at once gives a list.
+/// `[id key="value" ...]`. A repeated key gives a list.
 fn structured_data<'t>(mut data: &'t str, fields: &mut Vec<Field<'t>>) {
-    let first = fields.len();
+    let mut pairs = Vec::new();
     while let Some((before, behind)) = data.split_once('=') {
-        let key = before.rsplit(' ').next().unwrap_or(before);
         let value;
         (value, data) = parameter(behind);
-        let Some(last) = fields[first..].last_mut().filter(|last| last.key == key) else {
-            fields.push(Field::typed(key, value));
-            continue;
-        };
-        let mut list = match std::mem::replace(&mut last.value, FieldValue::Empty) {
-            FieldValue::Other(Value::Array(list)) => list,
-            only => vec![Value::String(only.to_text().into_owned())],
-        };
-        list.push(Value::String(value.into_owned()));
-        last.value = FieldValue::Other(Value::Array(list));
+        pairs.push((before.rsplit(' ').next().unwrap_or(before), value));
     }
+    pairs.sort_by_key(|(key, _)| *key);
+    fields.extend(pairs.chunk_by_mut(|one, other| one.0 == other.0).map(|same| match same {
+        [(key, only)] => Field::typed(*key, std::mem::take(only)),
+        _ => {
+            let list = same.iter().map(|(_, value)| Value::String(value.to_string()));
+            Field { key: same[0].0.into(), value: FieldValue::Other(Value::Array(list.collect())) }
+        }
+    }));
 }
 
 /// The value that a text begins with, and the rest. A backslash escapes only `"`, `\` and `]` (RFC
