@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test interop test-loggers test-packages docs readme
-.PHONY: cluster bench bench-cluster bench-flood bench-journeys bench-lines bench-pages bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
+.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -82,6 +82,9 @@ bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests an
 
 bench-flood: ## response times of one tenant while another sends as fast as it can
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --flood
+
+bench-grafana: ## cost of LogQL and TraceQL beside the same questions in needle's language
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --grafana
 
 bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of a very large one
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --journey $(or $(JOURNEY),100000)

@@ -69,11 +69,16 @@ mkdir -p "$tools/azurite"
 cp -pR tests/cluster/azurite/. "$tools/azurite"
 npm_install "$tools/azurite"
 
-if ! command -v minio >/dev/null && [ ! -x "$tools/minio/bin/minio" ]; then
+conda_install() {
+    folder=$tools/$1
+    shift
+    [ ! -d "$folder/bin" ] || return 0
     command -v micromamba >/dev/null || {
-        echo "the tests need MinIO: put minio on the PATH, or micromamba, which installs it" >&2
+        echo "the tests need micromamba, which installs $*" >&2
         exit 1
     }
-    micromamba create --quiet --yes --prefix "$tools/minio" --override-channels \
-        --channel conda-forge minio-server=2025.01.20.14.49.07
-fi
+    micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge "$@"
+}
+
+command -v minio >/dev/null || conda_install minio minio-server=2025.01.20.14.49.07
+conda_install grafana loki-logcli=3.5.8 jaeger-all-in-one=1.31.0 prometheus=2.34.0

@@ -8,6 +8,7 @@ mod deadline;
 mod deadline_tests;
 mod explore;
 mod forecast;
+mod foreign;
 mod journey_source;
 mod journeys;
 mod pages;

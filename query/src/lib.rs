@@ -43,6 +43,7 @@ mod search;
 mod services;
 mod sketch;
 mod slowest;
+mod span_metrics;
 mod sql;
 mod stitch;
 mod summarizer;
@@ -55,6 +56,7 @@ mod test_shop;
 #[cfg(test)]
 mod test_store;
 mod totals;
+mod trace_view;
 mod ui_link;
 mod warnings;
 
@@ -64,12 +66,17 @@ pub use error::QueryError;
 pub use human_duration::human_duration;
 pub use ids::{is_certain_id, without_punctuation};
 pub use language::{
+    AttributeScope, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries, SampleTimes, SpanAttribute,
+    TempoSeries, TraceQl, attribute_condition,
+};
+pub use language::{
     Clause, ColumnRole, Completion, Description, Mark, MarkKind, Outcome, ResultKind, Suggestion,
     Term, TimeSeries, describe,
 };
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
 };
+pub use needle_sql::steps::{SERVICE_LABEL, convert, fits, label_name};
 pub use needle_storage::{
     ClusterReport, DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError,
     MetadataStore, NodeReport, model,
@@ -77,6 +84,8 @@ pub use needle_storage::{
 pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
+pub use span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
 pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};
+pub use trace_view::TraceView;
 pub use ui_link::{encoded, journey_link, page_link};

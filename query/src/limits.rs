@@ -19,6 +19,9 @@ pub(crate) const FIRST_SEEN_HISTORY_NS: i64 = 30 * 24 * 3_600_000_000_000;
 pub(crate) const RELEASE_HISTORY_NS: i64 = 3_600_000_000_000;
 /// Depth of parentheses in a query. It bounds the stack of the parser and of the evaluation.
 pub(crate) const QUERY_DEPTH_MAX: usize = 64;
+/// Levels of parentheses and operators in LogQL and TraceQL, and stages, tests and labels in LogQL.
+pub(crate) const FOREIGN_DEPTH_MAX: usize = 64;
+pub(crate) const FOREIGN_PARTS_MAX: usize = 256;
 /// Words, phrases and field tests in one query.
 pub(crate) const QUERY_TERMS_MAX: usize = 2_048;
 /// Regular expressions, and wildcards within words, in one query. Each is compiled and may use
@@ -67,6 +70,8 @@ pub(crate) const IDS_FOUND_KEPT: usize = 4_096;
 /// Largest journey, in records, whose records are read completely while it is stitched. Of a larger
 /// one, only outlines are read, and the complete records of the requested page.
 pub(crate) const JOURNEY_WHOLE_MAX: usize = 10_000;
+/// A journey that is shown as a trace ends with the page that reaches so many spans and logs.
+pub(crate) const TRACE_VIEW_RECORDS_MAX: usize = 200_000;
 /// Default number of nodes on a page of a journey.
 pub(crate) const PAGE_NODES_DEFAULT: usize = 10_000;
 /// Logs on a page of a journey. The page ends earlier if its nodes have more logs. Tests use a

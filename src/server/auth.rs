@@ -172,7 +172,8 @@ impl AuthLayer {
 
     fn presented(&self, request: &Request) -> Presented {
         let headers = request.headers();
-        let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+        let is_read = matches!(*request.method(), Method::GET | Method::HEAD)
+            && !AllowedOrigins::is_websocket(request);
         Presented {
             authorization: (headers.get(AUTHORIZATION).map(|shown| token_in(shown.to_str().ok()?)))
                 .or_else(|| Some(headers.get("dd-api-key")?.to_str().ok().map(str::to_owned))),
@@ -317,6 +318,7 @@ async fn required(
     }
     let is_admin = caller.scope.allows(TokenScope::Admin);
     parts.extensions.insert(if is_admin { Access::Admin } else { Access::Read });
+    parts.extensions.insert(needle_web::AccessEnded(caller.ended.clone()));
     let (denied_as, ended) = (parts.clone(), caller.ended.clone());
     tokio::select! {
         response = next.run(Request::from_parts(parts, body)) => {

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,6 @@ use futures::future::{Either, FutureExt as _};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::graceful::GracefulConnection;
 use needle_ingest::Ingest;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -73,14 +72,31 @@ impl Connection {
         let Ok(Ok((stream, version))) = opened else { return };
         // An HTTP/2 server sends its settings before it reads the first request.
         end.set_reads_on(version == Version::Http2);
+        let upgrade = stream.upgrade();
         let service = hyper::service::service_fn({
-            let connection = self.clone();
-            move |request| connection.begin(request, version, &end)
+            let (connection, upgrade) = (self.clone(), upgrade.clone());
+            move |request| {
+                let upgrade = upgrade.clone();
+                connection.begin(request, version, &end).inspect(move |response| {
+                    response.iter().for_each(|it| upgrade.note(it.status()));
+                })
+            }
         });
         let io = TokioIo::new(stream);
         match version {
-            Version::Http1 => self.keep(http1(&self.limits).serve_connection(io, service)).await,
-            Version::Http2 => self.keep(http2().serve_connection(io, service)).await,
+            Version::Http1 => {
+                let connection = http1(&self.limits).serve_connection(io, service).with_upgrades();
+                self.keep(connection, |it| it.graceful_shutdown()).await;
+            }
+            Version::Http2 => {
+                self.keep(http2().serve_connection(io, service), |it| it.graceful_shutdown()).await;
+            }
+        }
+        // A WebSocket goes on in a task of its own. It keeps its place among the connections, and
+        // counts as an open request.
+        if upgrade.is_done() {
+            let _open = RequestGuard::begin(&self.activity, Instant::now());
+            self.cut.run_until_cancelled(upgrade.closed()).await;
         }
     }
 
@@ -157,10 +173,9 @@ impl Connection {
     }
 
     /// Drives a connection and ends it when a timeout is reached.
-    async fn keep<C>(&self, connection: C)
+    async fn keep<C>(&self, connection: C, shut_down: fn(Pin<&mut C>))
     where
-        C: GracefulConnection,
-        C::Error: std::fmt::Display,
+        C: Future<Output = hyper::Result<()>>,
     {
         let mut connection = pin!(connection);
         let (idle, stall) = (self.limits.idle_timeout(), self.limits.stall_timeout());
@@ -211,7 +226,7 @@ impl Connection {
                     continue;
                 }
             }
-            connection.as_mut().graceful_shutdown();
+            shut_down(connection.as_mut());
             check_at = Instant::now() + close_timeout;
         }
     }

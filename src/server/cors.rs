@@ -56,7 +56,9 @@ impl AllowedOrigins {
     /// Returns whether a request may change something: it comes from a page of this server, from an
     /// allowed origin, or not from a page.
     pub(super) fn may_change(&self, request: &Request) -> bool {
-        if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
+        if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS)
+            && !AllowedOrigins::is_websocket(request)
+        {
             return true;
         }
         let headers = request.headers();
@@ -70,6 +72,12 @@ impl AllowedOrigins {
         // Browsers send the origin with every such request, as Fetch Metadata or as `Origin`.
         !headers.contains_key("sec-fetch-site")
             && headers.get(ORIGIN).is_none_or(|origin| is_own(origin, request))
+    }
+
+    /// A page of any origin can read from a WebSocket (RFC 6455, section 10.2), so such a request
+    /// is treated like one that changes something.
+    pub(super) fn is_websocket(request: &Request) -> bool {
+        request.headers().contains_key("sec-websocket-key")
     }
 
     /// Returns whether a request certainly comes from a page of this server. Without a header that

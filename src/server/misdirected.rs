@@ -65,7 +65,7 @@ pub(super) async fn watch(State(watch): State<Watch>, request: Request, next: Ne
             .get(CONTENT_TYPE)
             .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")),
         is_from_the_ui: matches!(*request.method(), Method::GET | Method::HEAD)
-            && (request.uri().path().starts_with("/api/") || is_from_a_page(request.headers())),
+            && (request.uri().path().contains("/api/") || is_from_a_page(request.headers())),
         method: request.method().clone(),
         path: shortened(request.uri().path()),
     };

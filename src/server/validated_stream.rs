@@ -2,11 +2,15 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
+use axum::http::StatusCode;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::http1_validator::{Http1Validator, POISON};
 use super::http2_flood::{ControlFrameLimiter, PREFACE};
@@ -52,6 +56,31 @@ pub(super) struct ValidatedStream<S> {
     /// The end of the time in which bytes are read after a rejected request.
     linger: Option<Pin<Box<Sleep>>>,
     lingered_bytes: usize,
+    upgrade: Upgrade,
+    _closed: DropGuard,
+}
+
+/// Tells whether a connection has become a WebSocket, whose bytes are no HTTP.
+#[derive(Clone, Default)]
+pub(super) struct Upgrade {
+    is_done: Arc<AtomicBool>,
+    closed: CancellationToken,
+}
+
+impl Upgrade {
+    /// Is told the status of each response before it is sent.
+    pub(super) fn note(&self, status: StatusCode) {
+        self.is_done.fetch_or(status == StatusCode::SWITCHING_PROTOCOLS, Ordering::SeqCst);
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.is_done.load(Ordering::SeqCst)
+    }
+
+    /// Waits until the stream is dropped.
+    pub(super) async fn closed(&self) {
+        self.closed.cancelled().await;
+    }
 }
 
 enum Validator {
@@ -78,6 +107,7 @@ impl<S: AsyncRead + Unpin> ValidatedStream<S> {
             true => (Validator::Http2(ControlFrameLimiter::new(Instant::now())), Version::Http2),
             false => (Validator::Http1(Http1Validator::default()), Version::Http1),
         };
+        let upgrade = Upgrade::default();
         Ok((
             ValidatedStream {
                 stream,
@@ -87,6 +117,8 @@ impl<S: AsyncRead + Unpin> ValidatedStream<S> {
                 answer: Vec::new(),
                 linger: None,
                 lingered_bytes: 0,
+                _closed: upgrade.closed.clone().drop_guard(),
+                upgrade,
             },
             version,
         ))
@@ -94,6 +126,10 @@ impl<S: AsyncRead + Unpin> ValidatedStream<S> {
 }
 
 impl<S> ValidatedStream<S> {
+    pub(super) fn upgrade(&self) -> Upgrade {
+        self.upgrade.clone()
+    }
+
     fn hand_out(&mut self, buffer: &mut ReadBuf<'_>) {
         let part = self.first.len().min(buffer.remaining());
         buffer.put_slice(&self.first[..part]);
@@ -103,6 +139,7 @@ impl<S> ValidatedStream<S> {
     /// Validates the bytes in `buffer` from `begin` on, and removes those that must be withheld.
     fn check(&mut self, buffer: &mut ReadBuf<'_>, begin: usize) -> io::Result<()> {
         match &mut self.check {
+            Validator::Http1(_) if self.upgrade.is_done() => {}
             Validator::Http1(validator) => {
                 if let Err(violation) = validator.validate(&buffer.filled()[begin..]) {
                     buffer.set_filled(begin + violation.at);

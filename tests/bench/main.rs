@@ -8,6 +8,7 @@
 mod baseline;
 mod crash;
 mod flood;
+mod grafana;
 mod journeys;
 mod lines;
 mod load;
@@ -73,6 +74,9 @@ struct Arguments {
     /// Measure only text lines.
     #[arg(long)]
     lines: bool,
+    /// Measure only the queries of LogQL and TraceQL.
+    #[arg(long)]
+    grafana: bool,
     /// Measure only the queries that read all records.
     #[arg(long)]
     pages: bool,
@@ -102,6 +106,7 @@ fn main() -> ExitCode {
     let wrong = match arguments.journey {
         _ if arguments.tails => tails(&arguments, core),
         _ if arguments.lines => lines(&arguments, core),
+        _ if arguments.grafana => grafana(&arguments, core),
         _ if arguments.pages => pages(&arguments, core),
         _ if arguments.flood => flood(&arguments, core),
         Some(spans) => journeys(&arguments, spans, core),
@@ -142,6 +147,13 @@ fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let protocols = protocols::measure(arguments.seed, lines, core);
     println!("The lines of Java through other protocols.\n\n{protocols}");
     [table.wrong(), protocols.wrong()].concat()
+}
+
+fn grafana(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let spans = arguments.spans.unwrap_or(arguments.records);
+    let table = grafana::measure(arguments.seed, (arguments.records, spans), core);
+    println!("{} logs and {spans} spans.\n\n{table}", arguments.records);
+    table.wrong().to_vec()
 }
 
 fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
@@ -189,6 +201,8 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     wrong.extend_from_slice(table.wrong());
     print!("### Text lines\n\n");
     wrong.extend(lines(arguments, core));
+    print!("### LogQL and TraceQL\n\n");
+    wrong.extend(grafana(arguments, core));
     print!("### Pages\n\n");
     wrong.extend(pages(arguments, core));
     print!("### Tails\n\n");

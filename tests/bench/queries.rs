@@ -108,8 +108,13 @@ impl CheckedQuery {
     /// A query for which any complete answer will do, however long it takes.
     pub(crate) fn of_route(route: &str, query: &str) -> CheckedQuery {
         let parameters = vec![("q", query.to_owned()), ("timeout", "5m".to_owned())];
-        let path = format!("/api/v1/{route}");
-        CheckedQuery { path, parameters, body: None, expected: Expected::Complete }
+        let query = CheckedQuery::of_path(&format!("/api/v1/{route}"), parameters);
+        CheckedQuery { expected: Expected::Complete, ..query }
+    }
+
+    /// Any request that has to succeed.
+    pub(crate) fn of_path(path: &str, parameters: Vec<(&'static str, String)>) -> CheckedQuery {
+        CheckedQuery { path: path.to_owned(), parameters, body: None, expected: Expected::Answer }
     }
 
     /// The same query as the UI asks it.

@@ -19,6 +19,7 @@ mod cursors;
 mod delay;
 mod distributed;
 mod failures;
+mod grafana;
 mod history;
 mod holders;
 mod merges;

@@ -28,6 +28,7 @@ mod encrypted;
 mod errors;
 mod export;
 mod follow;
+mod grafana;
 mod guard;
 mod help_examples;
 mod hostile;

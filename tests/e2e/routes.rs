@@ -18,11 +18,17 @@ pub(crate) fn described() -> Vec<(String, String)> {
 
 #[test]
 fn the_manual_has_every_route() {
-    let page = std::fs::read_to_string(repository().join("docs/http-api.md")).unwrap();
-    let mut missing = described();
+    let page = |name: &str| std::fs::read_to_string(repository().join("docs").join(name)).unwrap();
+    let (own, of_grafana, mut missing) = (page("http-api.md"), page("grafana.md"), described());
     assert!(!missing.is_empty());
-    missing.retain(|(method, path)| !page.contains(&format!("`{method} {path}`")));
-    assert!(missing.is_empty(), "docs/http-api.md lacks {missing:?}");
+    missing.retain(|(method, path)| {
+        let rest = ["/loki/api/v1/", "/tempo/api/", "/jaeger/api/"].map(|it| path.strip_prefix(it));
+        match rest.into_iter().flatten().next().filter(|rest| *rest != "push") {
+            Some(rest) => !of_grafana.contains(&format!("`{rest}`")),
+            None => !own.contains(&format!("`{method} {path}`")),
+        }
+    });
+    assert!(missing.is_empty(), "the manual lacks {missing:?}");
 }
 
 #[test]

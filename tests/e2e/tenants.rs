@@ -212,7 +212,7 @@ fn calls_every_route(server: &Server, caller: &Caller) {
     for (method, path) in crate::routes::described() {
         let parameters = match (method.as_str(), path.as_str()) {
             // The other steps of the test call these.
-            ("GET", "/api/v1/tail")
+            ("GET", "/api/v1/tail" | "/loki/api/v1/tail")
             | ("POST", "/api/v1/logs" | "/api/v1/sql" | "/api/v1/admin/flush")
             | ("POST", "/api/v1/alerts/preview" | "/mcp")
             | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
@@ -225,6 +225,12 @@ fn calls_every_route(server: &Server, caller: &Caller) {
             (_, "/api/v1/errors") => "?limit=1000",
             (_, "/api/v1/journey/{id}/diff") => "?with=shared-4",
             (_, "/api/v1/ids") => "?prefix=belongs-to-",
+            (_, path)
+                if ["/loki/", "/tempo/", "/jaeger/"].iter().any(|it| path.starts_with(it)) =>
+            {
+                calls_a_route_for_grafana(server, caller, &method, path);
+                continue;
+            }
             _ => "",
         };
         let name = if path.contains("saved-searches") { "mine" } else { "service" };
@@ -236,6 +242,35 @@ fn calls_every_route(server: &Server, caller: &Caller) {
         assert!(!text.contains(caller.foreign), "{method} {path}: {text}");
         assert!(parameters.is_empty() || text.contains(caller.mark), "{method} {path}: {text}");
     }
+}
+
+/// These routes ignore unknown parameters, so each gets those of all.
+fn calls_a_route_for_grafana(server: &Server, caller: &Caller, method: &str, path: &str) {
+    const ALL: &str = "%7Bservice_name%3D~%22.%2B%22%7D";
+    let (service, seconds) = (format!("{}-web", caller.mark), START / 1_000_000_000);
+    let (parameters, name) = match path.split('/').nth(1) {
+        Some("jaeger") => {
+            let starts = "start=1&query.start_time_min=1&lookback=9999999999999";
+            (format!("service={service}&query.service_name={service}&{starts}"), &*service)
+        }
+        Some("tempo") if path.contains("metrics") => ("q=%7B%7D|rate()by(name)".to_owned(), ""),
+        Some("tempo") => (String::new(), "name"),
+        _ if path.ends_with("/query") => (format!("query=rate({ALL}[1h])"), ""),
+        _ => (
+            format!("query={ALL}"),
+            if path.contains("field") { "user_id" } else { "service_name" },
+        ),
+    };
+    let end = seconds + 60;
+    let range = format!("start={}&end={end}&time={end}&", seconds - 1);
+    let range = if path.starts_with("/jaeger") { "" } else { &range };
+    let target = path.replace("{id}", &format!("{:032x}", 0xabc)).replace("{name}", name);
+    let answer = caller.fetch(server, method, &format!("{target}?{range}{parameters}"), None);
+    let text = answer.text();
+    assert!(answer.status == 200 && !text.contains(caller.foreign), "{method} {path}: {text}");
+    let nameless = ["labels", "stats", "limits", "echo", "tags", "dependencies"];
+    let has_no_names = nameless.iter().any(|end| path.ends_with(end));
+    assert!(has_no_names || text.contains(caller.mark), "{method} {path}: {text}");
 }
 
 /// Checks the routes that take a query.

@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 targets="${TARGET:-otlp_logs otlp_traces otlp_logs_json otlp_traces_json json_logs text_logs flushed query log shard id_index catalog framing http terminal
-    syslog forward journald gelf loki elasticsearch hec datadog zipkin jaeger kafka}"
+    syslog forward journald gelf loki elasticsearch hec datadog zipkin jaeger kafka logql traceql}"
 cargo="${CARGO:-cargo}"
 
 # Only our crates are built again: with counters for the branches that are taken, and with checks for numbers that overflow.

@@ -7,6 +7,7 @@
 pub mod campaign;
 pub mod compat;
 pub mod generated;
+pub mod grafana;
 pub mod harness;
 pub mod kafka;
 pub mod oracle;

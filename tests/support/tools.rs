@@ -34,6 +34,11 @@ pub fn find_minio() -> Option<PathBuf> {
     folders.map(|folder| folder.join("minio")).find(|program| program.is_file())
 }
 
+/// `logcli`, `jaeger-all-in-one` or `prometheus`, of conda-forge.
+pub fn of_grafana(program: &str) -> PathBuf {
+    installed("grafana", "make interop").join("bin").join(program)
+}
+
 fn installed(name: &str, command: &str) -> PathBuf {
     let folder = folder_of(name);
     assert!(folder.is_dir(), "{} is missing: run `{command}`", folder.display());

@@ -1,6 +1,7 @@
 //! Defines the permissions that routes require. A route cannot be added without one.
 
 use axum::Router;
+use tokio_util::sync::CancellationToken;
 use utoipa::ToSchema as _;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::security::SecurityRequirement;
@@ -20,6 +21,11 @@ pub enum Access {
     /// Full access.
     Admin,
 }
+
+/// Is cancelled when the client of a request loses its access. The authentication layer of the
+/// program adds it, for a response that outlives its body.
+#[derive(Clone, Debug, Default)]
+pub struct AccessEnded(pub CancellationToken);
 
 /// The name of the security scheme in the OpenAPI description.
 pub(crate) const TOKEN: &str = "token";

@@ -169,6 +169,17 @@ impl ApiError {
         }
     }
 
+    /// The response in the form of another tool's API.
+    pub(crate) fn in_form(self, form: fn(StatusCode, String) -> Response) -> Response {
+        let (status, _) = self.status_and_code();
+        if status.is_server_error() {
+            tracing::warn!(status = status.as_u16(), "{self}");
+        }
+        // Their clients know only 400 for a query that asks too much.
+        let is_too_large = status == StatusCode::UNPROCESSABLE_ENTITY;
+        form(if is_too_large { StatusCode::BAD_REQUEST } else { status }, self.to_string())
+    }
+
     fn body(&self) -> ErrorBody {
         let (_, code) = self.status_and_code();
         let plain = ErrorDetail {

@@ -15,7 +15,7 @@ mod state;
 mod status;
 mod ui_settings;
 
-pub use access::Access;
+pub use access::{Access, AccessEnded};
 pub use api::{openapi_json, record_json};
 pub use boards::Boards;
 pub use error::deny;

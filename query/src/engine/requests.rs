@@ -59,6 +59,9 @@ fn has_relation(query: &Query) -> bool {
 
 /// How far before the time range a step reads, because of `ago` and `over`.
 fn reach_back_ns(step: &Step) -> i64 {
+    if let Step::Append(appended) = step {
+        return appended.steps.iter().map(reach_back_ns).fold(0, i64::saturating_add);
+    }
     let Step::Aggregate(aggregation) = step else { return 0 };
     let ago_ns = aggregation.calls.iter().map(|(_, call)| call.ago_ns).max();
     let over_ns = aggregation.buckets.as_ref().and_then(|buckets| buckets.over_ns);

@@ -40,7 +40,7 @@ impl QueryContext {
     ) -> Result<Selection, QueryError> {
         in_order(start, end)?;
         query.expect_records()?;
-        let query = self.with_requests(query, start, end)?;
+        let query = self.with_requests(&self.with_known_keys(query, false)?, start, end)?;
         let mut filter = query.filter.clone();
         self.resolve_ids(&query, &mut filter)?;
         self.report.add_notes(query.notes.clone());

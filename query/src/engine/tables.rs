@@ -39,6 +39,8 @@ impl QueryEngine {
 
 impl QueryContext {
     pub(super) fn table(&self, request: &AggregateRequest) -> Result<Table, QueryError> {
+        let query = self.with_known_keys(&request.query, false)?;
+        let request = &AggregateRequest { query, ..request.clone() };
         let AggregateRequest { query, start, end, zone, .. } = request;
         in_order(*start, *end)?;
         query.expect_table()?;

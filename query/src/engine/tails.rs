@@ -35,6 +35,10 @@ impl QueryEngine {
     ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
         query.expect_row_by_row()?;
         query.expect_no_requests()?;
+        let query = match query.is_pasted() {
+            true => Query::parse_with(query.text(), &self.known_keys(tenant, true).await?)?,
+            false => query,
+        };
         if backfill > TAIL_BACKFILL_MAX {
             return Err(QueryError::Parameter(format!(
                 "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \

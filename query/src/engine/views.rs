@@ -11,7 +11,7 @@ mod service_change;
 #[cfg(test)]
 mod tests;
 
-use needle_storage::model::{Tenant, UnixNanos};
+use needle_storage::model::Tenant;
 
 use super::QueryEngine;
 use crate::error::QueryError;
@@ -77,28 +77,5 @@ impl Completeness {
             }
         }
         self.shards_searched = self.shards_searched.max(other.shards_searched);
-    }
-}
-
-impl Cell<'_> {
-    fn number(&self) -> Option<f64> {
-        match *self {
-            Cell::Int(number) => Some(number as f64),
-            Cell::UInt(number) => Some(number as f64),
-            Cell::Double(number) => Some(number),
-            _ => None,
-        }
-    }
-
-    fn time(&self) -> Option<UnixNanos> {
-        if let Cell::Time(time) = *self { Some(UnixNanos::from_column(time)) } else { None }
-    }
-
-    fn text(&self) -> Option<String> {
-        match self {
-            Cell::Text(text) => Some(text.to_string()),
-            Cell::Json(json) => Some(serde_json::from_str(json).unwrap_or((*json).to_owned())),
-            other => other.number().map(|number| number.to_string()),
-        }
     }
 }

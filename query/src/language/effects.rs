@@ -31,7 +31,7 @@ impl Query {
                     && matches!(call.function, Count | Rate | Distinct)
             })
         };
-        let buckets = aggregation.buckets.as_ref()?;
+        let buckets = aggregation.buckets.as_ref().filter(|it| it.offset_ns == 0)?;
         let counts = aggregation.outputs.iter().map(is_count).collect();
         Some(TimeSeries { width_ns: buckets.width_ns, zone: buckets.zone.clone(), counts })
     }
@@ -93,8 +93,9 @@ impl Query {
 
     /// The names of the fields that the steps set; `None` if the text of a record decides them.
     pub fn set_names(&self) -> Option<Vec<&str>> {
-        let takes_any_name = |step: &Step| {
-            matches!(step, Step::Parse { format: TextFormat::Json | TextFormat::Logfmt, .. })
+        let takes_any_name = |step: &Step| match step {
+            Step::Parse { format, .. } => !matches!(format, TextFormat::Regex(..)),
+            _ => false,
         };
         (!self.steps.iter().any(takes_any_name)).then(|| self.written_names())
     }

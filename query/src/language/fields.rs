@@ -2,8 +2,13 @@
 
 use needle_sql::steps::StoredField;
 use needle_storage::TableColumn;
-use needle_storage::model::{Signal, Within};
+use needle_storage::model::{ORIGINAL_KEY, Signal, Within};
 use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
+
+/// The name for a log as it was sent: its original, or else its message.
+pub(super) const LINE: &str = "log.line";
+/// Before a key of [`SAME_ATTRIBUTE`], it leaves the other names out: `attr.exact.http.method`.
+const EXACT: &str = "exact.";
 
 /// What `name:` refers to.
 #[derive(Clone, Debug, PartialEq)]
@@ -203,8 +208,14 @@ pub(super) fn target(name: &str) -> Target {
             one(Field::Severity)
         }
         "body" | "message" | "msg" => one(Field::Body),
+        LINE => Target::Fields(vec![
+            Field::Attribute(vec![ORIGINAL_KEY.to_owned()]),
+            Field::Body,
+            Field::Name,
+        ]),
         "name" | "span.name" | "span_name" => one(Field::Name),
-        "duration" | "duration_ns" => one(Field::Duration),
+        "duration" | "duration_ns" | "span.duration" => one(Field::Duration),
+        "span.status" => one(Field::Status),
         "status_message" | "status.message" => one(Field::StatusMessage),
         "span.kind" | "span_kind" => one(Field::SpanKind),
         // In older versions of the conventions, the event name was an attribute.
@@ -257,7 +268,7 @@ pub(crate) fn places(name: &str) -> Result<Vec<Field>, String> {
 pub(super) fn stored(name: &str) -> Result<StoredField, String> {
     let places = places(name)?;
     let numbers = match places.as_slice() {
-        [Field::Id(..), ..] => Vec::new(),
+        [Field::Id(..), ..] | [_, Field::Body, Field::Name] => Vec::new(),
         [Field::Severity, ..] => vec![Field::Severity],
         // A span has a status and a status code.
         [Field::Status, codes @ ..] => codes.to_vec(),
@@ -320,7 +331,7 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
         Target::Id(_) | Target::Kind | Target::Status => true,
     };
     let lower = name.to_ascii_lowercase();
-    (is_attribute && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
+    (is_attribute && lower != LINE && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 
@@ -333,6 +344,9 @@ pub(super) fn json_log_field(name: &str) -> Option<Field> {
 
 /// The key as written, followed by the other names of the same attribute.
 fn all_names(key: &str) -> Vec<String> {
+    if let Some(only) = key.strip_prefix(EXACT).filter(|only| exact_key(only) == key) {
+        return vec![only.to_owned()];
+    }
     let others = SAME_ATTRIBUTE
         .iter()
         .find(|names| names.contains(&key))
@@ -341,6 +355,12 @@ fn all_names(key: &str) -> Vec<String> {
     let mut keys = vec![key.to_owned()];
     keys.extend(others.filter(|name| **name != key).map(|name| (*name).to_owned()));
     keys
+}
+
+/// How a query names the attribute with this key, and none with another name for the same.
+pub(super) fn exact_key(key: &str) -> String {
+    let has_others = SAME_ATTRIBUTE.iter().any(|names| names.contains(&key));
+    format!("{}{key}", if has_others { EXACT } else { "" })
 }
 
 /// The unit at the end of a key in nanoseconds, as in `elapsed_ms` or `durationSeconds`.

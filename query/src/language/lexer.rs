@@ -94,7 +94,9 @@ impl<'a> Lexer<'a> {
     pub(super) fn is_operator(&self, word: &str, position: usize) -> bool {
         let is_between = || {
             let before = self.query[..position].trim_end_matches(is_blank);
-            let is_first = before.ends_with('(') || before.to_ascii_lowercase().ends_with("where");
+            let is_first = before.ends_with(['(', '-'])
+                || before.ends_with(" OR")
+                || before.to_ascii_lowercase().ends_with("where");
             let after = self.rest().trim_start_matches(is_blank);
             !is_first && !after.is_empty() && !after.starts_with([')', '|', ','])
         };

@@ -1,18 +1,23 @@
 //! Turns `name:value` into a predicate that tests every place which the name refers to.
 
-use needle_storage::model::{CanonicalId, Signal, SpanId};
+use needle_storage::model::{CanonicalId, ORIGINAL_KEY, Signal, SpanId};
 use needle_storage::predicate::{
     Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
 };
 
 use super::error::{LanguageError, nearest, shown, suggestion};
-use super::fields::{self, KINDS, STATUSES, Target};
+use super::fields::{self, KINDS, LINE, STATUSES, Target};
 use super::token::{Operator, SearchText};
-use super::values::{Operand, attribute_as_written, field_predicate, lowercase_words};
+use super::values::{Operand, attribute_as_written, compile, field_predicate, lowercase_words};
 
 /// The predicate for `name:value`: a test of the field with that name, of the attribute with the
 /// same name, and of the field to which ingest moved the value of a JSON log.
 pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
+    if let (LINE, Operator::Equal, SearchText::Regex { pattern, ignore_case }) =
+        (name, operand.operator, &operand.text)
+    {
+        return compile(pattern, *ignore_case, operand.position).map(in_line);
+    }
     let target = fields::target(name);
     let as_written = attribute_as_written(name, operand);
     let field = match &target {
@@ -52,6 +57,16 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     // query is no error here.
     places.extend(json_log_field.and_then(|field| in_json_log(name, &field, operand).ok()));
     Ok(joined(places, Predicate::Or).expect("a name has at least one meaning"))
+}
+
+/// A regular expression on the line of a record. The first test uses the index, and also finds a
+/// match that only the message has.
+fn in_line(regex: regex::Regex) -> Predicate {
+    let original =
+        |test| Predicate::Field { field: Field::Attribute(vec![ORIGINAL_KEY.to_owned()]), test };
+    let is_message = Predicate::Not(Box::new(original(FieldTest::Exists)));
+    let in_line = Predicate::Or(vec![original(FieldTest::Regex(regex.clone())), is_message]);
+    Predicate::And(vec![Predicate::Text(TextTest::Regex(regex)), in_line])
 }
 
 /// A test of an attribute. For the message of a log, it searches for words.

@@ -5,8 +5,10 @@ mod describe;
 mod effects;
 mod error;
 mod fields;
+mod foreign;
 mod habits;
 mod lexer;
+mod logql;
 mod marks;
 mod meaning;
 mod mentions;
@@ -17,7 +19,9 @@ mod query;
 mod rows;
 mod steps;
 mod token;
+mod traceql;
 mod values;
+mod writing;
 mod zone;
 
 #[cfg(test)]
@@ -36,13 +40,16 @@ pub use fields::is_field_name;
 pub(crate) use fields::{
     NAMES, facet, has_other_meaning, is_attribute, is_on_status_of_logs, places,
 };
-pub(crate) use habits::listed;
-pub use habits::{condition_text, quoted_text, regex_text};
+pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
+pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
 pub use marks::{Mark, MarkKind};
 pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
+pub use traceql::{AttributeScope, SpanAttribute, TempoSeries, TraceQl};
 pub(crate) use values::{LEVELS, lowercase_words};
+pub(crate) use writing::listed;
+pub use writing::{condition_text, quoted_text, regex_text};
 pub use zone::zone_of;
 
 /// The filter of a query.

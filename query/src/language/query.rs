@@ -4,6 +4,7 @@ use needle_sql::steps::{Condition, Step};
 use needle_storage::predicate::Predicate;
 
 use super::error::LanguageError;
+use super::foreign::{self, KnownKeys};
 use super::habits::{self, Translation};
 use super::progress::Progress;
 use super::{parser, steps};
@@ -50,12 +51,38 @@ impl Default for Query {
 impl Query {
     /// Parses a query. An empty one matches everything.
     pub fn parse(text: &str) -> Result<Query, QueryError> {
-        Query::read(text).map_err(|error| in_query(error, text))
+        Query::parse_with(text, &KnownKeys::default())
+    }
+
+    /// The same, where the names of another language mean these keys.
+    pub(crate) fn parse_with(text: &str, keys: &KnownKeys) -> Result<Query, QueryError> {
+        Query::read_with(text, keys).map_err(|error| in_query(error, text))
     }
 
     pub(super) fn read(typed: &str) -> Result<Query, LanguageError> {
-        let translation = translated(typed)?;
-        Query::of(&translation).map_err(|error| translation.typed_error(error))
+        Query::read_with(typed, &KnownKeys::default())
+    }
+
+    /// Parses a text in which nothing is to be translated.
+    pub(super) fn native(text: &str) -> Result<Query, LanguageError> {
+        foreign::within_limit(text)?;
+        Query::of(&Translation::new(text, Vec::new(), Vec::new()))
+    }
+
+    /// Whether its whole text is LogQL or TraceQL.
+    pub fn is_pasted(&self) -> bool {
+        self.translation.is_whole
+    }
+
+    fn read_with(typed: &str, keys: &KnownKeys) -> Result<Query, LanguageError> {
+        let translation = translated(typed, keys)?;
+        let read = |it: &Translation| Query::of(it).map_err(|error| it.typed_error(error));
+        read(&translation).map_err(|error| {
+            // Only a translation of the parts knows the position of an error in a selector.
+            let parts = translation.is_whole.then(|| habits::translate(typed).ok()).flatten();
+            let placed = parts.and_then(|parts| read(&parts).err());
+            placed.filter(|it| it.message == error.message).unwrap_or(error)
+        })
     }
 
     fn of(translation: &Translation) -> Result<Query, LanguageError> {
@@ -97,7 +124,7 @@ impl Query {
     /// The position of the `|` that ends the filter of a text, whatever follows it. `None` if there
     /// is none, or if the filter is invalid.
     pub fn pipe_position(text: &str) -> Option<usize> {
-        let translation = translated(text).ok()?;
+        let translation = translated(text, &KnownKeys::default()).ok().filter(|it| !it.is_whole)?;
         let (_, end) =
             parser::Parser::new(&translation.translated, &Progress::default()).query().ok()?;
         (end < translation.translated.len()).then(|| translation.typed_position(end))
@@ -223,13 +250,16 @@ pub(crate) fn in_query(error: LanguageError, text: &str) -> QueryError {
 }
 
 /// The text in needle's syntax.
-fn translated(text: &str) -> Result<Translation, LanguageError> {
+fn translated(text: &str, keys: &KnownKeys) -> Result<Translation, LanguageError> {
     if text.len() > QUERY_BYTES_MAX {
         let message =
             format!("the query has {} bytes, more than {QUERY_BYTES_MAX}: shorten it", text.len());
         return Err(LanguageError { message, position: QUERY_BYTES_MAX });
     }
-    habits::translate(text)
+    match foreign::pasted(text, keys).transpose()? {
+        Some(translated) => Ok(Translation::whole(text, translated)),
+        None => habits::translate(text),
+    }
 }
 
 /// The position of a `| patterns` that is the last step. It cannot stand within quotes or a regular

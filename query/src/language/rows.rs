@@ -7,8 +7,8 @@ use needle_sql::steps::{
 use needle_storage::predicate::{Comparison, FieldTest, Predicate};
 
 use super::describe::{ColumnRole, roles};
-use super::habits::{listed, quoted_text};
 use super::query::Query;
+use super::writing::{listed, quoted_text};
 
 impl Query {
     /// What each column of the table is.
@@ -98,7 +98,7 @@ impl Query {
     /// The column of the first table whose values a column of the result has.
     fn origin(&self, column: &str) -> Option<&Output> {
         let steps = self.table_steps();
-        if steps.iter().any(|step| matches!(step, Step::Parse { .. })) {
+        if steps.iter().any(|step| matches!(step, Step::Parse { .. } | Step::Append(_))) {
             return None;
         }
         let all = Vec::from_iter(steps.iter().flat_map(outputs));

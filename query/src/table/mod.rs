@@ -10,6 +10,7 @@ use arrow::datatypes::{
 };
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use needle_sql::Rows;
+use needle_storage::model::UnixNanos;
 
 use crate::response::Completeness;
 
@@ -61,6 +62,33 @@ pub enum Cell<'a> {
     Time(i64),
     /// A list.
     List(Vec<Cell<'a>>),
+}
+
+impl Cell<'_> {
+    /// Its number, if it is one.
+    pub fn number(&self) -> Option<f64> {
+        match self {
+            Cell::Int(number) => Some(*number as f64),
+            Cell::UInt(number) => Some(*number as f64),
+            Cell::Double(number) => Some(*number),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn time(&self) -> Option<UnixNanos> {
+        if let Cell::Time(time) = *self { Some(UnixNanos::from_column(time)) } else { None }
+    }
+
+    /// Its exact text; none for null, a time and a list.
+    pub fn text(&self) -> Option<String> {
+        match self {
+            Cell::Text(text) => Some(text.to_string()),
+            Cell::Json(json) => Some(serde_json::from_str(json).unwrap_or((*json).to_owned())),
+            Cell::Bool(truth) => Some(truth.to_string()),
+            Cell::Int(number) => Some(number.to_string()),
+            other => other.number().map(|number| number.to_string()),
+        }
+    }
 }
 
 impl Table {

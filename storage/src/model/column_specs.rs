@@ -226,7 +226,7 @@ fn attributes_type() -> DataType {
 /// The prefix of attributes that describe an exception.
 pub(crate) const EXCEPTION_PREFIX: &str = "exception.";
 /// The attribute with the original line of a log record whose body is only a part of it.
-pub(crate) const ORIGINAL_KEY: &str = "log.record.original";
+pub const ORIGINAL_KEY: &str = "log.record.original";
 
 /// Whether the text of an attribute is searched like a body.
 pub(crate) fn is_text_attribute(key: &str) -> bool {

@@ -21,10 +21,10 @@ mod within;
 
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
 pub(crate) use column_specs::{
-    EXCEPTION_PREFIX, ORIGINAL_KEY, attribute_column, attribute_key, dictionary_type,
-    is_text_attribute, time_type,
+    EXCEPTION_PREFIX, attribute_column, attribute_key, dictionary_type, is_text_attribute,
+    time_type,
 };
-pub use column_specs::{RecordField, column};
+pub use column_specs::{ORIGINAL_KEY, RecordField, column};
 pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
 pub use record::{

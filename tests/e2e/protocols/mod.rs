@@ -215,7 +215,7 @@ fn shippers_get_the_answers_that_they_ask_for_first() {
         json!([true, 400, 201])
     );
 
-    for path in ["/tempo/api/echo", "/api/v2/nothing", "/_cluster/health"] {
+    for path in ["/tempo/api/nothing", "/api/v2/nothing", "/_cluster/health"] {
         assert_eq!(request("GET", &(server.url() + path)).status, 404, "{path}");
     }
     let answer = server.post("/_bulk", "application/json", "{}").expect(404).to_string();

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod decoded;
+mod foreign;
 mod framing;
 mod http;
 mod id_index;
@@ -20,7 +21,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use crate::Target;
 
 /// All targets.
-pub const TARGETS: [Target; 26] = [
+pub const TARGETS: [Target; 28] = [
     otlp::LOGS,
     otlp::TRACES,
     otlp::LOGS_JSON,
@@ -40,6 +41,8 @@ pub const TARGETS: [Target; 26] = [
     protocols::JAEGER,
     protocols::KAFKA,
     query::QUERY,
+    foreign::LOGQL,
+    foreign::TRACEQL,
     log::LOG,
     shard::SHARD,
     id_index::ID_INDEX,

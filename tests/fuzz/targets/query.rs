@@ -107,7 +107,8 @@ fn query(input: &[u8]) {
         Err(error) => return placed(&text, &error),
     };
     let found = matches(query.filter());
-    if Query::pipe_position(&text).is_some() {
+    // A whole query of another language is no condition that others can join.
+    if query.is_pasted() || Query::pipe_position(&text).is_some() {
         return;
     }
     assert!(!query.makes_table(), "a query without a pipe makes a table");
@@ -134,7 +135,7 @@ fn query(input: &[u8]) {
     same(&found, &meant, "in other words it means something else");
 }
 
-fn placed(text: &str, error: &QueryError) {
+pub(super) fn placed(text: &str, error: &QueryError) {
     let QueryError::Language { message, position, caret } = error else {
         panic!("not an error of the language: {error}")
     };

@@ -1,6 +1,11 @@
-//! Contains the versions of the API, the tools for assistants, and their description.
+//! Contains the versions of the API, the tools for assistants, the APIs of other tools, and
+//! their description.
 
+mod foreign;
+mod jaeger;
+mod loki;
 mod mcp;
+mod tempo;
 pub(crate) mod v1;
 
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
@@ -27,7 +32,10 @@ pub fn record_json(record: needle_query::model::Record) -> String {
 /// All documented routes.
 pub(crate) fn routes() -> Routes {
     let routes = v1::routes(Routes::new(Description::openapi()));
-    monitoring::routes(routes.route(Access::Read, utoipa_axum::routes!(mcp::mcp)))
+    let routes = routes.route(Access::Read, utoipa_axum::routes!(mcp::mcp));
+    let foreign = [loki::API, tempo::API, jaeger::API, jaeger::API_V3];
+    let routes = foreign.iter().fold(routes, |routes, api| api.add_to(routes));
+    monitoring::routes(monitoring::span_routes(routes))
 }
 
 /// The routes of a process that answers no queries.
@@ -70,6 +78,7 @@ impl Modify for Tokens {
         (name = "alerts", description = "Alerts and their rules"),
         (name = "boards", description = "Named pages of saved queries"),
         (name = "assistants", description = "Model Context Protocol"),
+        (name = "grafana", description = "The APIs of Loki, Tempo and Jaeger"),
         (name = "import", description = "Import of records"),
         (name = "session", description = "Sessions of browsers"),
         (name = "operation", description = "Operation of the server")

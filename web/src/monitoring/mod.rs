@@ -1,6 +1,7 @@
 //! Implements the routes for monitoring the server: `/healthz`, `/readyz`, `/metrics`.
 
 mod exposition;
+mod spans;
 
 use axum::Json;
 use axum::extract::State;
@@ -19,6 +20,11 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Access::Open, routes!(healthz))
         .route(Access::Open, routes!(readyz))
         .route(Access::Read, routes!(metrics))
+}
+
+/// Adds the route that only a process with queries has.
+pub(crate) fn span_routes(routes: Routes) -> Routes {
+    routes.route(Access::Read, routes!(spans::span_metrics))
 }
 
 /// Whether the process is running.

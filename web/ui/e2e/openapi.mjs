@@ -93,9 +93,12 @@ const CALLS = {
   "delete /api/v1/records": [{ query: { id: "no-such-id-1234" } }],
 };
 
-const operations = Object.entries(description.paths).flatMap(([path, item]) =>
-  Object.entries(item).map(([method, operation]) => ({ ...operation, method, path })),
-);
+// The description leaves the forms of Loki, Tempo and Jaeger to their own manuals.
+const operations = Object.entries(description.paths)
+  .flatMap(([path, item]) =>
+    Object.entries(item).map(([method, operation]) => ({ ...operation, method, path })),
+  )
+  .filter(({ tags }) => !tags?.includes("grafana"));
 const nameOf = ({ method, path }) => `${method} ${path}`;
 
 /** A request with a gap, a group, a missing parent, an exception, a link and a service that logs. */

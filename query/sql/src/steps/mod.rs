@@ -10,6 +10,9 @@ mod tree;
 
 use self::compile::Planner;
 pub(crate) use self::compute::{FoldFunction, OperationFunction};
+pub use self::compute::{
+    Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, stream_labels,
+};
 pub use self::covered::covered_time;
 pub use self::journeys::*;
 pub use self::pipeline::*;

@@ -21,6 +21,10 @@ impl Step {
                 outputs.iter_mut().for_each(|output| in_value(&mut output.value, change));
             }
             Step::Journeys(_) => {}
+            Step::Append(appended) => {
+                change(&mut appended.filter);
+                appended.steps.iter_mut().for_each(|step| step.change_predicates(change));
+            }
             Step::Aggregate(aggregation) => {
                 let Aggregation { calls, outputs, groups, weight, .. } = aggregation.as_mut();
                 calls.iter_mut().for_each(|(_, call)| in_call(call, change));

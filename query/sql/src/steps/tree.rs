@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use needle_storage::TableColumn;
 use needle_storage::model::Scalar;
 use needle_storage::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
+use needle_storage::{RecordColumn, TableColumn};
 use serde::{Deserialize, Serialize};
 
 /// One step. It takes the rows of the step before it.
@@ -24,6 +24,8 @@ pub enum Step {
         format: TextFormat,
         /// The text.
         from: Expression,
+        /// The other values that the format needs.
+        context: Vec<Expression>,
     },
     /// Makes a row for each member of a list.
     Expand(Output),
@@ -43,6 +45,19 @@ pub enum Step {
     Journeys([ColumnId; JOURNEY_COLUMNS.len()]),
     /// Makes a table of groups.
     Aggregate(Box<Aggregation>),
+    /// Adds the rows of another table to a table.
+    Append(Box<Appended>),
+}
+
+/// The query of [`Step::Append`].
+#[derive(Clone, Debug)]
+pub struct Appended {
+    /// Its condition on stored records.
+    pub filter: Predicate,
+    /// Its steps, which end in a table.
+    pub steps: Vec<Step>,
+    /// The columns of both tables by their names, each once.
+    pub columns: Vec<(String, ColumnId)>,
 }
 
 /// The columns of the step `journeys`.
@@ -80,6 +95,12 @@ impl StoredField {
     pub fn time() -> StoredField {
         let values = TableColumn::Text(Facet::First(vec![Field::Time]));
         StoredField { name: "timestamp".to_owned(), values, numbers: vec![Field::Time] }
+    }
+
+    /// The resource of a record, as JSON.
+    pub fn resource() -> StoredField {
+        let values = TableColumn::Record(RecordColumn::Resource);
+        StoredField { name: "resource".to_owned(), values, numbers: Vec::new() }
     }
 
     /// Whether its numbers are nanoseconds of a duration.
@@ -162,6 +183,8 @@ pub enum Function {
     Concat,
     /// A text in lower case.
     Lower,
+    /// A text in upper case.
+    Upper,
     /// The bytes of a text.
     Length,
     /// Replaces all matches of this regular expression by the second argument.
@@ -174,6 +197,8 @@ pub enum Function {
     Floor,
     /// The logarithm to base 2.
     Log2,
+    /// A number to the power of another.
+    Power,
     /// The duration that a text with a unit is.
     Duration,
     /// The number of bytes that a text with a unit is.
@@ -184,6 +209,20 @@ pub enum Function {
     ErrorGroup,
     /// The field with this name in a column of [`Step::Parse`].
     Member(String),
+    /// The member of an object with the name in the second argument.
+    MemberNamed,
+    /// The name of the type of a value.
+    Type,
+    /// The number that a text is, in the unit that the second argument names.
+    Convert,
+    /// Whether a text passes the pattern filter in the second argument.
+    Fits,
+    /// One object of the labels of some objects, and of names that their value follows.
+    Labels,
+    /// The labels of a service and a resource.
+    StreamLabels,
+    /// Ends the query with this message, unless it is null.
+    Fail,
 }
 
 /// How `parse` reads a text.
@@ -195,6 +234,41 @@ pub enum TextFormat {
     Logfmt,
     /// A regular expression, and for each of its groups the name of a field.
     Regex(String, Vec<Option<String>>),
+    /// The step `extract`. Its context is the resource, and then a level if the record came as a
+    /// JSON object of which the text is only the message.
+    Labels(Box<LabelParser>),
+}
+
+/// The label that says why a line could not be read.
+pub const ERROR_LABEL: &str = "__error__";
+
+/// Reads labels from a line, as a parser of LogQL does.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct LabelParser {
+    /// The format of the line.
+    pub format: LabelFormat,
+    /// The label `a` becomes the field `NAME.a`.
+    pub name: String,
+    /// If there are some, it reads only these labels, each at a path of keys and places.
+    pub picks: Vec<(String, Vec<String>)>,
+}
+
+/// How a [`LabelParser`] reads a line.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum LabelFormat {
+    /// A JSON object; nested keys are joined by `_`.
+    Json,
+    /// `key=value` pairs.
+    Logfmt {
+        /// Whether an invalid pair is an error.
+        is_strict: bool,
+        /// Whether a key without a value is a label.
+        keeps_empty: bool,
+    },
+    /// A regular expression, and for each of its groups the name of a label.
+    Regex(String, Vec<Option<String>>),
+    /// The text at the start, and then names, each with the text behind it. The name `_` skips.
+    Pattern((String, Vec<(String, String)>)),
 }
 
 /// The order of a sorted column.
@@ -235,6 +309,8 @@ pub struct Buckets {
     pub width_ns: i64,
     /// The zone in whose days buckets begin.
     pub zone: Option<TimeZone>,
+    /// How much later than a multiple of its width a bucket begins.
+    pub offset_ns: i64,
     /// The time that a bucket covers up to its end, if that is not its width.
     pub over_ns: Option<i64>,
     /// Whether buckets without rows are shown.
@@ -334,7 +410,7 @@ impl Kinship {
 impl Step {
     /// Whether the rows after it are no records.
     pub fn makes_table(&self) -> bool {
-        matches!(self, Step::Fields(_) | Step::Journeys(_) | Step::Aggregate(_))
+        matches!(self, Step::Fields(_) | Step::Journeys(_) | Step::Aggregate(_) | Step::Append(_))
     }
 
     /// Whether its result for a row depends on that row alone.
@@ -360,6 +436,10 @@ impl Step {
             Step::Where(condition) => condition.visit(visit),
             Step::Set(output) | Step::Expand(output) => output.value.visit(visit),
             Step::Parse { from, .. } => from.visit(visit),
+            Step::Append(appended) => {
+                visit(Part::Predicate(&appended.filter));
+                appended.steps.iter().for_each(|step| step.visit(visit));
+            }
             Step::Sort(keys) => keys.iter().for_each(|(key, _)| key.visit(visit)),
             Step::Limit { by, .. } => by.iter().for_each(|key| key.visit(visit)),
             Step::Fields(outputs) => outputs.iter().for_each(|output| output.value.visit(visit)),

@@ -65,11 +65,12 @@ const STATES: [(&str, &str, &str); 12] = [
 ];
 
 /// The words within steps.
-const KEYWORDS: [(&str, &str); 15] = [
+const KEYWORDS: [(&str, &str); 16] = [
     ("by", "groups by fields"),
     ("every", "groups by time, as in `every 1m`"),
     ("as", "names the column"),
     ("in", "the zone of the buckets, as in `in 'Europe/Berlin'`"),
+    ("offset", "how much later buckets begin, as in `offset 15s`"),
     ("over", "the time that each bucket covers, as in `over 5m`"),
     ("fill", "also the buckets without rows"),
     ("weight", "how many times a row counts"),

@@ -121,6 +121,10 @@ pub(in crate::language) fn roles(steps: &[Step]) -> Vec<ColumnRole> {
                 let values = values.map(|one| (one.name.as_str(), ColumnRole::Value));
                 columns = time.chain(groups).chain(values).collect();
             }
+            Step::Append(appended) => {
+                let added = &appended.columns[columns.len().min(appended.columns.len())..];
+                columns.extend(added.iter().map(|(name, _)| (name.as_str(), ColumnRole::Value)));
+            }
             Step::Set(Output { name, .. }) if columns.iter().all(|(other, _)| other != name) => {
                 columns.push((name, ColumnRole::Value));
             }

@@ -1,4 +1,4 @@
-//! Reads the stream selectors and line filters of LogQL.
+//! Reads the stream selectors and line filters of LogQL where they stand among needle's own syntax.
 //!
 //! The rules are those of "Log queries" in the manual of Grafana Loki: a regular expression on a
 //! label matches the whole value, a line filter any part of the line, and both regard case. An
@@ -7,10 +7,12 @@
 use std::ops::Range;
 
 use super::super::error::LanguageError;
+use super::super::foreign::{KnownKeys, MatchOperator, Matcher, go_regex, go_string};
+use super::super::logql::pasted_matcher;
 use super::super::token::is_blank;
 use super::super::values::compile;
+use super::super::writing::regex_text;
 use super::translation::Edit;
-use super::writing::{listed, quoted_text, regex_text};
 use crate::limits::QUERY_PATTERNS_MAX;
 
 /// The stages of LogQL that needle has no step of the same name for.
@@ -77,16 +79,14 @@ impl<'a> Reader<'a> {
             return Ok(false);
         };
         for (label, operator, value) in matchers {
-            let name = match &self.query[label.clone()] {
-                "app" | "service_name" => "service",
-                name => name,
-            };
-            let condition = match operator {
-                "=" | "!=" if value.is_empty() => format!("-{name}:/(?s)./"),
-                "=" | "!=" => format!("{name}:{}", quoted_text(&value)),
-                _ => self.matching(name, &value, label.start)?,
-            };
-            self.conditions.push((label.start, negated_if(operator.starts_with('!'), condition)));
+            *self.compiled += usize::from(operator.ends_with('~'));
+            let (name, position) = (self.query[label.clone()].to_owned(), label.start);
+            let matcher = Matcher { name, operator: MatchOperator::of(operator), value, position };
+            // The parser refuses a query with too many patterns, so those are not compiled.
+            self.conditions.push(match *self.compiled <= QUERY_PATTERNS_MAX {
+                true => (position, pasted_matcher(&matcher, &KnownKeys::default())?),
+                false => (position, matcher.on_present(&matcher.name)),
+            });
         }
         Ok(true)
     }
@@ -106,29 +106,14 @@ impl<'a> Reader<'a> {
         Some(matchers)
     }
 
-    /// The condition for `name=~"pattern"`. Plain values and beginnings can use the index.
-    fn matching(&mut self, name: &str, pattern: &str, at: usize) -> Result<String, LanguageError> {
-        let is_plain = |word: &str| {
-            !word.is_empty() && word.chars().all(|c| c.is_alphanumeric() || "-_".contains(c))
-        };
-        if pattern.split('|').all(is_plain) {
-            let values: Vec<String> = pattern.split('|').map(listed).collect();
-            return Ok(format!("{name}:({})", values.join(" OR ")));
-        }
-        if let Some(start) = pattern.strip_suffix(".*").filter(|start| is_plain(start)) {
-            return Ok(format!("{name}:{start}*"));
-        }
-        let whole = format!("^(?:{pattern})$");
-        let condition = format!("{name}:{}", regex_text(&whole));
-        let takes_absent = self.matches_empty(&whole, at)?;
-        Ok(if takes_absent { format!("({condition} OR -{name}:*)") } else { condition })
-    }
-
-    /// Checks a regular expression, and tries it on the empty text. The parser refuses a query with
-    /// too many of them, so those are not compiled.
-    fn matches_empty(&mut self, pattern: &str, at: usize) -> Result<bool, LanguageError> {
+    /// Checks a regular expression. The parser refuses a query with too many of them, so those are
+    /// not compiled.
+    fn check(&mut self, pattern: &str, at: usize) -> Result<(), LanguageError> {
         *self.compiled += 1;
-        Ok(*self.compiled <= QUERY_PATTERNS_MAX && compile(pattern, false, at)?.is_match(""))
+        if *self.compiled <= QUERY_PATTERNS_MAX {
+            compile(pattern, false, at)?;
+        }
+        Ok(())
     }
 
     /// Reads `|= "a" or "b" !~ "c"`, and refuses another stage of LogQL after them.
@@ -162,8 +147,9 @@ impl<'a> Reader<'a> {
         if operator.ends_with('=') {
             return Ok(regex::escape(&text));
         }
-        self.matches_empty(&text, at)?;
-        Ok(text)
+        let pattern = go_regex(&text);
+        self.check(&pattern, at)?;
+        Ok(pattern)
     }
 
     fn refuse_stage(&mut self) -> Result<(), LanguageError> {
@@ -177,8 +163,8 @@ impl<'a> Reader<'a> {
         if !is_filter && !STAGES.contains(&name) {
             return Ok(());
         }
-        let message = "this stage of LogQL is not supported: fields need no parser here, so write \
-            conditions such as level:error after the selector, or use `| parse` and `| where`";
+        let message = "a stage of LogQL needs a query that is all LogQL: remove needle's own \
+            conditions and steps, or use `| parse` and `| where`";
         Err(LanguageError::new(at, message))
     }
 
@@ -208,40 +194,5 @@ fn negated_if(is_negated: bool, condition: String) -> String {
         Some(positive) if is_negated => positive.to_owned(),
         None if is_negated => format!("-{condition}"),
         _ => condition,
-    }
-}
-
-/// The string at the start of a text, and its length as written. Between backticks a backslash is
-/// itself. Between quotes it escapes as in the "String literals" of the Go specification, except
-/// that an unknown escape stays as it is: `"\d+"` is what people mean by `"\\d+"`.
-fn go_string(text: &str) -> Option<(String, usize)> {
-    if let Some(inner) = text.strip_prefix('`') {
-        let (raw, _) = inner.split_once('`')?;
-        return Some((raw.to_owned(), raw.len() + 2));
-    }
-    let (mut rest, mut string) = (text.strip_prefix('"')?, String::new());
-    loop {
-        let (plain, after) = rest.split_at(rest.find(['"', '\\'])?);
-        string.push_str(plain);
-        let Some(escape) = after.strip_prefix('\\') else {
-            return Some((string, text.len() - after.len() + 1));
-        };
-        let code = |digits: usize| {
-            let code = u32::from_str_radix(escape.get(1..=digits)?, 16).ok()?;
-            Some((char::from_u32(code)?, digits + 1))
-        };
-        let known = match escape.chars().next()? {
-            'n' => Some(('\n', 1)),
-            'r' => Some(('\r', 1)),
-            't' => Some(('\t', 1)),
-            same @ ('"' | '\\') => Some((same, 1)),
-            'x' => code(2),
-            'u' => code(4),
-            'U' => code(8),
-            _ => None,
-        };
-        let (character, length) = known.unwrap_or(('\\', 0));
-        string.push(character);
-        rest = &escape[length..];
     }
 }

@@ -8,7 +8,6 @@ mod lists;
 mod logql;
 mod scan;
 mod translation;
-mod writing;
 
 #[cfg(test)]
 mod tests;
@@ -17,8 +16,6 @@ use super::error::LanguageError;
 use super::token::SearchText;
 pub(super) use scan::{Item, Kind, items};
 pub(super) use translation::Translation;
-pub(crate) use writing::listed;
-pub use writing::{condition_text, quoted_text, regex_text};
 
 /// Translates a query. One in needle's own syntax stays as it is.
 pub(super) fn translate(typed: &str) -> Result<Translation, LanguageError> {

@@ -61,13 +61,14 @@ fn lists_of_sql_are_read() {
 fn selectors_and_line_filters_have_the_meaning_of_logql() {
     for (typed, text) in [
         (r#"{service="x"}"#, r#"service:"x""#),
-        (r#"{a="x*", b=~"y.", c!="z"}"#, r#"a:"x*" b:/^(?:y.)$/ -c:"z""#),
+        (r#"{a="x*", b=~"y.", c!="z"}"#, r#"a:"x*" b:/^(?s:y.)$/ -c:"z""#),
         (r#"{app=~"a|b", pod!~"web.*",}"#, "service:(a OR b) -pod:web*"),
         (r#"{a="", b!=""}"#, "-a:/(?s)./ b:/(?s)./"),
-        (r#"{a=~"x?"}"#, "(a:/^(?:x?)$/ OR -a:*)"),
-        (r#"{a="x"} |= "Timeout" != "a.b/c""#, r#"a:"x" /Timeout/ -/a\.b\/c/"#),
-        (r#"{a="x"}|~"\\d+"!~`\w/`|~ "\s""#, r#"a:"x" /\d+/ -/\w\// /\s/"#),
-        (r#"{a="\"\u00e9"} |= `` |= "a" or "b""#, r#"a:"\"é" * (/a/ OR /b/)"#),
+        (r#"{a=~"x?"}"#, "(a:/^(?s:x?)$/ OR -a:*)"),
+        (r#"{a="x"} |= "Timeout" != "a.b/c""#, r#"a:"x" log.line:/Timeout/ -log.line:/a\.b\/c/"#),
+        (r#"{a="x"}|~"\\d+"!~`b/`"#, r#"a:"x" log.line:/[0-9]+/ -log.line:/b\//"#),
+        (r#"{a="x"} level:warn |~ "\d""#, r#"a:"x" level:warn /[0-9]/"#),
+        (r#"{a="\"\u00e9"} |= `` |= "a" or "b""#, r#"a:"\"é" (log.line:/a/ OR log.line:/b/)"#),
         (r#"{a="x"} level:warn |= "b"| count()"#, r#"a:"x" level:warn /b/ | count()"#),
         (r#"NOT {a="x"} |= "b""#, r#"NOT (a:"x" /b/)"#),
         (r#"-({a="x"} |= "b")"#, r#"-(a:"x" /b/)"#),
@@ -131,7 +132,7 @@ fn errors_point_at_what_was_typed() {
         ("{a=\"x\", kind=\"sapn\"}", "kind", "did you mean span?"),
         ("{a=\"x\"} |~ \"(\"", "\"(", "unclosed group"),
         ("{a=\"x\"} |= b", "b", "needs a text in quotes"),
-        ("{a=\"x\"} |= \"b\" | json | c=\"d\"", "| json", "LogQL"),
+        ("{a=\"x\"} level:warn |= \"b\" | json | c=\"d\"", "| json", "LogQL"),
         ("{a=\"x\"} |= \"b\" | cuont()", "cuont", "did you mean count?"),
         ("child(a | count()) > 5", "(a", "`| where child(...)`"),
     ] {

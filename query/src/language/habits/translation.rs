@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::super::error::LanguageError;
 
 /// A part of the typed text, and what replaces it.
-pub(super) type Edit = (Range<usize>, String);
+pub(in crate::language) type Edit = (Range<usize>, String);
 
 /// A query as it was typed, and in needle's syntax.
 #[derive(Clone, Debug, Default)]
@@ -16,11 +16,22 @@ pub(in crate::language) struct Translation {
     replaced: Vec<(Range<usize>, Range<usize>)>,
     /// Notes on what stays text, although it may be meant as syntax.
     pub(in crate::language) hints: Vec<String>,
+    /// Whether all of the text was in another language.
+    pub(in crate::language) is_whole: bool,
 }
 
 impl Translation {
+    pub(in crate::language) fn whole(typed: &str, translated: String) -> Translation {
+        let replaced = Translation::new(typed, vec![(0..typed.len(), translated)], Vec::new());
+        Translation { is_whole: true, ..replaced }
+    }
+
     /// Applies edits, which do not overlap.
-    pub(super) fn new(typed: &str, mut edits: Vec<Edit>, hints: Vec<String>) -> Translation {
+    pub(in crate::language) fn new(
+        typed: &str,
+        mut edits: Vec<Edit>,
+        hints: Vec<String>,
+    ) -> Translation {
         edits.sort_by_key(|(span, _)| (span.start, span.end));
         let (mut text, mut replaced, mut copied) = (String::new(), Vec::new(), 0);
         for (span, replacement) in edits {
@@ -30,7 +41,7 @@ impl Translation {
             text.push_str(&replacement);
         }
         text.push_str(&typed[copied..]);
-        Translation { typed: typed.to_owned(), translated: text, replaced, hints }
+        Translation { typed: typed.to_owned(), translated: text, replaced, hints, is_whole: false }
     }
 
     /// The note that names the query that runs, if it is not the typed one.

@@ -112,10 +112,13 @@ impl StepParser<'_> {
                     );
                 }
                 let (width_ns, column) = (self.interval("every 1m")?, self.new_column());
+                let (zone, over_ns, offset_ns) = (None, None, 0);
                 *buckets =
-                    Some(Buckets { column, width_ns, zone: None, over_ns: None, fill: false });
+                    Some(Buckets { column, width_ns, zone, offset_ns, over_ns, fill: false });
             }
-            None if ["in", "over", "fill"].contains(&word.to_ascii_lowercase().as_str()) => {
+            None if ["in", "over", "offset", "fill"]
+                .contains(&word.to_ascii_lowercase().as_str()) =>
+            {
                 return refused(format!("`{word}` needs buckets: write `every 1m` before it"));
             }
             Some(Buckets { zone: zone @ None, .. }) if self.scanner.keyword("in") => {
@@ -123,6 +126,11 @@ impl StepParser<'_> {
             }
             Some(Buckets { over_ns: over_ns @ None, .. }) if self.scanner.keyword("over") => {
                 *over_ns = Some(self.interval("over 5m")?);
+            }
+            Some(Buckets { offset_ns: offset_ns @ 0, width_ns, .. })
+                if self.scanner.keyword("offset") =>
+            {
+                *offset_ns = self.interval("offset 15s")? % *width_ns;
             }
             Some(Buckets { fill: fill @ false, .. }) if self.scanner.keyword("fill") => {
                 *fill = true;

@@ -206,7 +206,7 @@ impl<'a> StepParser<'a> {
         Ok(value)
     }
 
-    fn comma(&mut self, form: &str) -> Parsed<()> {
+    pub(super) fn comma(&mut self, form: &str) -> Parsed<()> {
         match self.scanner.sign(',') {
             true => Ok(()),
             false => Err(self.scanner.error(format!("`,` is expected here, as in `{form}`"))),
@@ -265,6 +265,12 @@ impl<'a> StepParser<'a> {
             FunctionKind::SampleWeight => {
                 self.expect_records("sample_weight", position)?;
                 Expression::SampleWeight
+            }
+            FunctionKind::StreamLabels => {
+                self.expect_records("stream_labels", position)?;
+                let service = self.scope.value("service", position)?;
+                let resource = Expression::Stored(StoredField::resource());
+                Expression::Call(Function::StreamLabels, vec![service, resource])
             }
             FunctionKind::ErrorGroup => {
                 self.expect_records("error_group", position)?;
@@ -477,7 +483,7 @@ impl<'a> StepParser<'a> {
     }
 
     /// Each of them reads the records once more.
-    fn count_relations(&mut self, count: usize, position: usize) -> Parsed<()> {
+    pub(super) fn count_relations(&mut self, count: usize, position: usize) -> Parsed<()> {
         self.relations += count;
         if self.relations <= PIPE_RELATIONS_MAX {
             return Ok(());

@@ -2,16 +2,21 @@
 
 mod aggregation;
 mod expression;
+mod extract;
 pub(crate) mod names;
-mod pattern;
+pub(super) mod pattern;
 mod scanner;
 mod scope;
 
-use needle_sql::steps::{Direction, Expression, JOURNEY_COLUMNS, Output, Step, TextFormat};
+use needle_sql::steps::{
+    Appended, Condition, Direction, Expression, JOURNEY_COLUMNS, Output, Step, TextFormat,
+};
+use needle_storage::predicate::Predicate;
 
-use self::expression::{StepParser, unknown_name};
+use self::expression::{CallTarget, StepParser, unknown_name};
 use self::names::{STEPS, StepKind};
 use self::scanner::Scanner;
+use self::scope::Scope;
 use super::error::LanguageError;
 use super::lexer::ConditionEnd;
 use super::marks::{Expected, MarkKind};
@@ -36,38 +41,91 @@ pub(super) fn parse(
     progress: &Progress,
 ) -> Result<ParsedSteps, LanguageError> {
     let mut parser = StepParser::new(Scanner { query, at: position, progress });
-    let mut parsed = ParsedSteps::default();
-    while !parser.scanner.rest().is_empty() {
-        let position = parser.scanner.position();
-        if !parser.scanner.sign('|') {
-            return Err(parser
-                .scanner
-                .error("unexpected text after this step: only a `|` can follow"));
-        }
-        let was_table = parser.scope.is_table;
-        let steps = parser.step()?;
-        if was_table && steps.iter().any(looks_back) && parsed.steps.iter().any(looks_back) {
-            let message = "only one aggregation can have `ago`: compute both periods in the first";
-            return Err(LanguageError::new(position, message));
-        }
-        parsed.steps.extend(steps);
-        parsed.table_at = parsed.table_at.or(parser.scope.is_table.then_some(position));
-        if parsed.steps.len() > PIPE_STEPS_MAX {
-            let message = format!("more than {PIPE_STEPS_MAX} steps and assignments: remove some");
-            return Err(LanguageError::new(position, message));
-        }
-    }
+    let mut parsed = parser.steps(false)?;
     parsed.first_dependent = parser.first_dependent.map(|(name, at)| (name.to_owned(), at));
     Ok(parsed)
 }
 
 /// Whether a step runs the steps before it on other time ranges.
 fn looks_back(step: &Step) -> bool {
-    let Step::Aggregate(aggregation) = step else { return false };
-    aggregation.calls.iter().any(|(_, call)| call.ago_ns != 0)
+    match step {
+        Step::Aggregate(aggregation) => aggregation.calls.iter().any(|(_, it)| it.ago_ns != 0),
+        Step::Append(appended) => appended.steps.iter().any(looks_back),
+        _ => false,
+    }
 }
 
 impl StepParser<'_> {
+    /// Reads steps up to the end of the text, or those within parentheses.
+    fn steps(&mut self, is_nested: bool) -> Result<ParsedSteps, LanguageError> {
+        let mut parsed = ParsedSteps::default();
+        while !(self.scanner.rest().is_empty() || is_nested && self.scanner.rest().starts_with(')'))
+        {
+            let position = self.scanner.position();
+            if !self.scanner.sign('|') {
+                let message = "unexpected text after this step: only a `|` can follow";
+                return Err(self.scanner.error(message));
+            }
+            let was_table = self.scope.is_table;
+            let steps = self.step()?;
+            if was_table
+                && steps.iter().any(|it| matches!(it, Step::Aggregate(_)) && looks_back(it))
+                && parsed.steps.iter().any(looks_back)
+            {
+                let message =
+                    "only one aggregation can have `ago`: compute both periods in the first";
+                return Err(LanguageError::new(position, message));
+            }
+            parsed.steps.extend(steps);
+            parsed.table_at = parsed.table_at.or(self.scope.is_table.then_some(position));
+            if parsed.steps.len() > PIPE_STEPS_MAX {
+                let message =
+                    format!("more than {PIPE_STEPS_MAX} steps and assignments: remove some");
+                return Err(LanguageError::new(position, message));
+            }
+        }
+        Ok(parsed)
+    }
+
+    /// `(paid | count() by service)`
+    fn append(&mut self, form: &str, position: usize) -> Result<Step, LanguageError> {
+        let opened = self.scanner.position();
+        let refused = |what: &str| {
+            LanguageError::new(
+                position,
+                format!("`append` needs {what}, as in `| count() | {form}`"),
+            )
+        };
+        if !self.scope.is_table || !self.scanner.sign('(') {
+            return Err(refused("a table before it and a query in parentheses"));
+        }
+        self.scanner.progress.descend(opened)?;
+        self.count_relations(1, position)?;
+        let ((condition, mut steps, scope), _) =
+            self.within(Scope::default(), CallTarget::Column, |parser| {
+                let condition = match parser.scanner.rest().starts_with('|') {
+                    true => Condition::Stored(Predicate::All),
+                    false => parser.condition(ConditionEnd::Pipe, form)?,
+                };
+                Ok((condition, parser.steps(true)?.steps, parser.scope.clone()))
+            })?;
+        self.scanner.close(opened, form)?;
+        self.scanner.progress.ascend(1);
+        if !scope.is_table {
+            return Err(refused("a query that makes a table"));
+        }
+        let filter = condition.clone().into_stored().unwrap_or_else(|| {
+            steps.insert(0, Step::Where(condition));
+            Predicate::All
+        });
+        let own = self.scope.clone();
+        let mut names = own.columns();
+        names.extend(scope.columns().into_iter().filter(|it| !own.columns().contains(it)));
+        let columns = Vec::from_iter(names.iter().map(|it| ((*it).to_owned(), self.new_column())));
+        self.enter_table(columns.iter().map(|(name, column)| (name.as_str(), *column)))?;
+        Ok(Step::Append(Box::new(Appended { filter, steps, columns })))
+    }
+
     /// Reads the text up to the next `|`.
     fn step(&mut self) -> Result<Vec<Step>, LanguageError> {
         let (word, position) = (self.scanner.word(), self.scanner.position());
@@ -87,6 +145,8 @@ impl StepParser<'_> {
             StepKind::Where => vec![Step::Where(self.condition(ConditionEnd::Pipe, entry.form)?)],
             StepKind::Set => self.assignments(entry.form)?,
             StepKind::Parse => self.parse()?,
+            StepKind::Extract => vec![self.extract(entry.form, position)?],
+            StepKind::Append => vec![self.append(entry.form, position)?],
             StepKind::Expand => {
                 let position = self.scanner.position();
                 self.expect_name(position);
@@ -164,7 +224,7 @@ impl StepParser<'_> {
         };
         let names: Option<Vec<String>> = match &format {
             TextFormat::Regex(_, names) => Some(names.iter().flatten().cloned().collect()),
-            TextFormat::Json | TextFormat::Logfmt => None,
+            _ => None,
         };
         if names.as_ref().is_some_and(Vec::is_empty) {
             let message = "this pattern names no field: write 'took <ms> ms' or /took (?<ms>\\d+)/";
@@ -172,7 +232,7 @@ impl StepParser<'_> {
         }
         let column = self.new_column();
         self.scope.add_parsed(column, names.clone());
-        let mut steps = vec![Step::Parse { column, format, from }];
+        let mut steps = vec![Step::Parse { column, format, from, context: Vec::new() }];
         // In a table, each name becomes a column.
         for name in names.filter(|_| self.scope.is_table).unwrap_or_default() {
             steps.push(Step::Set(self.assigned(&name, self.scope.value(&name, position)?)));

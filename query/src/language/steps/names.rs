@@ -35,15 +35,17 @@ pub(crate) enum StepKind {
     Where,
     Set,
     Parse,
+    Extract,
     Expand,
     Sort,
     Limit,
     Top,
     Fields,
     Journeys,
+    Append,
 }
 
-pub(crate) static STEPS: [Entry<StepKind>; 9] = [
+pub(crate) static STEPS: [Entry<StepKind>; 11] = [
     entry("where level:error", StepKind::Where, "keeps what matches"),
     entry("set a = b / c", StepKind::Set, "adds or replaces fields"),
     entry("parse 'took <ms> ms'", StepKind::Parse, "reads fields from a text, json or logfmt"),
@@ -53,6 +55,8 @@ pub(crate) static STEPS: [Entry<StepKind>; 9] = [
     entry("top 10 path", StepKind::Top, "the most frequent values"),
     entry("fields service, body", StepKind::Fields, "a table of these columns"),
     entry("journeys", StepKind::Journeys, "a row for each journey of the records"),
+    entry("append (paid | count())", StepKind::Append, "adds the rows of another table"),
+    entry("extract json as parsed", StepKind::Extract, "reads labels from the line, as Loki does"),
 ];
 
 /// Any other `pN` is a percentile, too.
@@ -98,21 +102,24 @@ pub(crate) enum FunctionKind {
     SelfTime,
     SampleWeight,
     ErrorGroup,
+    StreamLabels,
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 17] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 26] = {
     use FunctionKind::*;
     [
         entry("if(status:error, 1, 0)", If, "one of two values"),
         entry("coalesce(a, b)", Plain(Function::Coalesce, 1, 64), "the first value that exists"),
         entry("concat(a, '-', b)", Plain(Function::Concat, 1, 64), "texts, joined"),
         entry("lower(user)", Plain(Function::Lower, 1, 1), "a text in lower case"),
+        entry("upper(user)", Plain(Function::Upper, 1, 1), "a text in upper case"),
         entry("length(body)", Plain(Function::Length, 1, 1), "the bytes of a text"),
         entry(r"replace(path, /\d+/, 'N')", Replace, "a text with all matches replaced"),
         entry("abs(offset)", Plain(Function::Abs, 1, 1), "a number without its sign"),
         entry("round(share, 2)", Plain(Function::Round, 1, 2), "a rounded number"),
         entry("floor(size)", Plain(Function::Floor, 1, 1), "the next lower integer"),
         entry("log2(size)", Plain(Function::Log2, 1, 1), "the logarithm to base 2"),
+        entry("pow(size, 2)", Plain(Function::Power, 2, 2), "a number to a power"),
         entry("duration(took)", Plain(Function::Duration, 1, 1), "the duration of `1.5s`"),
         entry("bytes(size)", Plain(Function::Bytes, 1, 1), "the bytes of `1.5 MiB`"),
         entry("subnet(ip, 24)", Plain(Function::Subnet, 2, 2), "the network of an address"),
@@ -120,6 +127,13 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 17] = {
         entry("self_time()", SelfTime, "the time of a span in which no child ran"),
         entry("sample_weight()", SampleWeight, "how many spans a sampled span stands for"),
         entry("error_group()", ErrorGroup, "the type and stack of an error, or its pattern"),
+        entry("type(code)", Plain(Function::Type, 1, 1), "text, number, bool, list or object"),
+        entry("member(card, 'brand')", Plain(Function::MemberNamed, 2, 2), "a value of an object"),
+        entry("labels('a', user)", Plain(Function::Labels, 1, 256), "an object of named texts"),
+        entry("stream_labels()", StreamLabels, "the service and the resource as labels"),
+        entry("convert(took, 'seconds')", Plain(Function::Convert, 2, 2), "a number, as in Loki"),
+        entry("fits(body, 'got <_>')", Plain(Function::Fits, 2, 2), "Loki's pattern filter"),
+        entry("fail(problem)", Plain(Function::Fail, 1, 1), "ends the query, unless it is null"),
     ]
 };
 

@@ -31,3 +31,31 @@ fn next_name(text: &str) -> Option<(&str, &str, &str)> {
         starts_well.then_some((&text[..at], &inner[..length], after))
     })
 }
+
+/// The parts of a pattern of Loki: the text at its start, and each name with the text behind it.
+pub(in crate::language) fn parts(pattern: &str) -> Result<(String, Vec<(String, String)>), String> {
+    let (mut start, mut parts) = (String::new(), Vec::<(String, String)>::new());
+    let mut rest = pattern;
+    while let Some(first) = rest.chars().next() {
+        let is_part = |c: char| c.is_ascii_alphanumeric() || c == '_';
+        let name = rest.strip_prefix('<').and_then(|inner| {
+            let (name, behind) = inner.split_at(inner.find(|c| !is_part(c))?);
+            name.starts_with(|c: char| !c.is_ascii_digit()).then_some(())?;
+            Some((name, behind.strip_prefix('>')?))
+        });
+        let Some((name, behind)) = name else {
+            parts.last_mut().map_or(&mut start, |(_, text)| text).push(first);
+            rest = &rest[first.len_utf8()..];
+            continue;
+        };
+        if parts.last().is_some_and(|(_, text)| text.is_empty()) {
+            return Err(format!("nothing stands before <{name}>: put text between two names"));
+        }
+        if name != "_" && parts.iter().any(|(other, _)| other == name) {
+            return Err(format!("<{name}> stands twice: give one of them another name"));
+        }
+        parts.push((name.to_owned(), String::new()));
+        rest = behind;
+    }
+    Ok((start, parts))
+}

@@ -38,7 +38,7 @@ impl<'a> Scanner<'a> {
     }
 
     pub(super) fn is_at_step_end(&self) -> bool {
-        self.rest().is_empty() || self.rest().starts_with('|')
+        self.rest().is_empty() || self.rest().starts_with(['|', ')'])
     }
 
     /// Reads a sign, if it is next.

@@ -26,6 +26,8 @@ enum Made {
     Members(String, ColumnId),
     /// The fields of a `parse`: these, or any if the text decides.
     Parsed(ColumnId, Option<Vec<String>>),
+    /// `parsed.user` after `extract json as parsed`, and `parsed` for all of them.
+    Labels(String, ColumnId),
 }
 
 /// Where a name has its value.
@@ -54,6 +56,10 @@ impl Scope {
         self.made.push(Made::Parsed(column, names));
     }
 
+    pub(super) fn add_labels(&mut self, name: &str, column: ColumnId) {
+        self.made.push(Made::Labels(name.to_owned(), column));
+    }
+
     /// The names of the columns, each once.
     pub(super) fn columns(&self) -> Vec<&str> {
         let mut names = Vec::new();
@@ -72,7 +78,7 @@ impl Scope {
         let names = self.made.iter().rev().flat_map(|made| match made {
             Made::Column(name, _) => vec![name.clone()],
             Made::Parsed(_, names) => names.clone().unwrap_or_default(),
-            Made::Members(..) => Vec::new(),
+            Made::Members(..) | Made::Labels(..) => Vec::new(),
         });
         names.collect()
     }
@@ -100,7 +106,11 @@ impl Scope {
                     places.made.push(member(column, &name[prefix.len()..]));
                     return Places { is_stored: false, ..places };
                 }
-                Made::Column(..) | Made::Members(..) => {}
+                Made::Labels(all, column) if name.split('.').next() == Some(all) => {
+                    places.made.push(member(column, name));
+                    return Places { is_stored: false, ..places };
+                }
+                Made::Column(..) | Made::Members(..) | Made::Labels(..) => {}
                 Made::Parsed(column, None) => places.made.push(member(column, attribute_key(name))),
                 Made::Parsed(column, Some(keys)) => {
                     let meant = keys.iter().filter(|key| is_meant(key));

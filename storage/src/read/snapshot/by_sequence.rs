@@ -2,7 +2,9 @@
 //! records.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
+use crate::memtable::ShardList;
 use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
 
@@ -61,6 +63,15 @@ impl Snapshot {
             _ => until,
         };
         Ok(RecordsSince { records: self.fetch(&hits, &mut coverage)?, next, coverage })
+    }
+
+    /// A snapshot with at least the records from `from` on, and the id up to which it has all.
+    pub fn accepted_since(&self, from: RecordId) -> (Snapshot, RecordId) {
+        let shards = self.shards.select(|it| it.record_max >= from).map(|(_, it)| it.clone());
+        let shards = Arc::new(ShardList::new(shards.collect()));
+        let mut recent = Snapshot { shards, ..self.clone() };
+        recent.batches.retain(|batch| batch.record_ids().1 >= from);
+        (recent, self.accepted_until(from))
     }
 
     /// The first id from `from` on that a record may have, judging by the ranges of batches and

@@ -86,6 +86,7 @@ impl Planner<'_> {
         let zone = buckets.and_then(|buckets| buckets.zone.clone()).or(self.pipeline.zone.clone());
         Calendar {
             width_ns: buckets.map_or(i64::MAX, |buckets| buckets.width_ns),
+            offset_ns: buckets.map_or(0, |buckets| buckets.offset_ns),
             zone: zone.unwrap_or(TimeZone::UTC),
         }
     }

@@ -57,7 +57,7 @@ impl Planner<'_> {
         use Function::*;
         let is_of_numbers = matches!(
             function,
-            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2
+            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2 | Power
         );
         let compile = |argument| match is_of_numbers {
             true => self.number(plan, argument),
@@ -66,7 +66,8 @@ impl Planner<'_> {
         let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
         let kind = match function {
             Coalesce => values.last().map_or(Kind::Text, |value| value.kind),
-            Concat | Lower | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
+            Concat | Lower | Upper | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
+            MemberNamed | Type | Labels | StreamLabels | Fail => Kind::Text,
             Duration => Kind::Duration,
             Length | Bytes => Kind::Int,
             _ => Kind::Double,

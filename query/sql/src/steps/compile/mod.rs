@@ -4,6 +4,7 @@
 //! of an open time range. The planner computes each of them with a plan of its own.
 
 mod aggregate;
+mod append;
 mod buckets;
 mod expression;
 mod kinship;

@@ -44,6 +44,13 @@ pub(super) struct Doubts {
     pub(super) open: usize,
 }
 
+impl Doubts {
+    pub(super) fn add(&mut self, other: &Doubts) {
+        self.inferred += other.inferred;
+        self.open += other.open;
+    }
+}
+
 impl<'a> Planner<'a> {
     pub(in crate::steps) fn new(pipeline: &'a Pipeline<'a>, inputs: Inputs<'a>) -> Planner<'a> {
         let memory = MemoryConsumer::new("steps").register(&inputs.executor.memory.0);

@@ -26,6 +26,9 @@ impl Planner<'_> {
             return self.aggregate(before, aggregation, range);
         }
         let mut plan = self.plan(before, range)?;
+        if let Step::Append(appended) = last {
+            return self.append(&plan, appended);
+        }
         self.add(&mut plan, last)?;
         Ok(plan)
     }
@@ -43,12 +46,12 @@ impl Planner<'_> {
                 let value = self.output(plan, output)?;
                 show(plan, &output.name, value);
             }
-            Step::Parse { column, format, from } => {
-                let text = self.value(plan, from)?.expr;
-                let fields = Value::of(
-                    plan.extend(Operation::Parse(format.clone()).of(vec![text])),
-                    Kind::Text,
-                );
+            Step::Parse { column, format, from, context } => {
+                let inputs = std::iter::once(from).chain(context);
+                let inputs = inputs.map(|it| Ok(self.value(plan, it)?.expr));
+                let inputs = inputs.collect::<Planned<_>>()?;
+                let fields =
+                    Value::of(plan.extend(Operation::Parse(format.clone()).of(inputs)), Kind::Text);
                 plan.columns.insert(*column, fields.clone());
                 plan.shown.push((None, fields));
             }
@@ -74,7 +77,9 @@ impl Planner<'_> {
                 plan.is_table = true;
             }
             Step::Journeys(columns) => *plan = self.journeys(plan, columns)?,
-            Step::Where(_) | Step::Aggregate(_) => unreachable!("they are planned above"),
+            Step::Where(_) | Step::Aggregate(_) | Step::Append(_) => {
+                unreachable!("they are planned above")
+            }
         }
         Ok(())
     }

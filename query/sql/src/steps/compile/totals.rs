@@ -20,6 +20,7 @@ impl Planner<'_> {
         if !rest.iter().all(is_plain) || aggregation.weight.is_some() || aggregation.is_staged() {
             return None;
         }
+        self.calendar(aggregation).is_aligned().then_some(())?;
         let by = match facet(aggregation)? {
             None => TotalsBy::Nothing,
             Some(Facet::First(fields)) if fields == [Field::Service] => TotalsBy::Service,

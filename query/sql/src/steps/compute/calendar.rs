@@ -8,10 +8,12 @@ const SECOND_NS: i64 = 1_000_000_000;
 const HOUR_NS: i64 = 3_600 * SECOND_NS;
 const DAY_NS: i64 = 24 * HOUR_NS;
 
-/// Buckets that begin where the local time is a multiple of their width.
+/// Buckets that begin where the local time is a multiple of their width, or `offset_ns` later.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Calendar {
     pub(crate) width_ns: i64,
+    #[serde(default)]
+    pub(crate) offset_ns: i64,
     #[serde(with = "jiff::fmt::serde::tz::required")]
     pub(crate) zone: TimeZone,
 }
@@ -19,12 +21,20 @@ pub(crate) struct Calendar {
 impl Calendar {
     /// The start of the bucket that contains a time.
     pub(crate) fn start_of(&self, time: i64) -> i64 {
-        let offset = self.offset_ns(time);
+        self.multiple_before(time.saturating_sub(self.offset_ns)).saturating_add(self.offset_ns)
+    }
+
+    pub(crate) fn is_aligned(&self) -> bool {
+        self.offset_ns == 0
+    }
+
+    fn multiple_before(&self, time: i64) -> i64 {
+        let offset = self.zone_offset_ns(time);
         let local = time.saturating_add(offset);
         let local_start = local.saturating_sub(local.rem_euclid(self.width_ns));
         let start = local_start.saturating_sub(offset);
         // An hour that the clocks repeat is a bucket again, but a day is not.
-        if self.width_ns < DAY_NS && self.offset_ns(start) == offset {
+        if self.width_ns < DAY_NS && self.zone_offset_ns(start) == offset {
             return start;
         }
         let civil = Offset::UTC.to_datetime(timestamp(local_start));
@@ -69,12 +79,12 @@ impl Calendar {
         change.is_none_or(|change| change.timestamp() > timestamp(to))
     }
 
-    /// The offset of a zone whose clocks never change.
+    /// In a zone whose clocks never change: what makes the start of a bucket a multiple.
     pub(super) fn fixed_offset_ns(&self) -> Option<i64> {
-        self.zone.to_fixed_offset().ok().map(|offset| i64::from(offset.seconds()) * SECOND_NS)
+        Some(i64::from(self.zone.to_fixed_offset().ok()?.seconds()) * SECOND_NS - self.offset_ns)
     }
 
-    fn offset_ns(&self, time: i64) -> i64 {
+    fn zone_offset_ns(&self, time: i64) -> i64 {
         i64::from(self.zone.to_offset(timestamp(time)).seconds()) * SECOND_NS
     }
 }
@@ -116,8 +126,11 @@ mod tests {
 
     /// The hours of the buckets of two days, where they differ from the width.
     fn odd_hours(zone: &str, from: &str, width_hours: i64) -> Vec<f64> {
-        let calendar =
-            Calendar { width_ns: width_hours * HOUR_NS, zone: TimeZone::get(zone).unwrap() };
+        let calendar = Calendar {
+            width_ns: width_hours * HOUR_NS,
+            offset_ns: 0,
+            zone: TimeZone::get(zone).unwrap(),
+        };
         let from = i64::try_from(from.parse::<Timestamp>().unwrap().as_nanosecond()).unwrap();
         let starts: Vec<i64> = calendar.starts(from, from + 3 * DAY_NS).collect();
         for time in (from..from + 2 * DAY_NS).step_by(600 * SECOND_NS as usize) {

@@ -20,12 +20,13 @@ use serde::{Deserialize, Serialize};
 use super::arithmetic::{Unit, calculate, compare, holds, identity, of_number, sort_key};
 use super::calendar::{Calendar, Windows};
 use super::column::Values;
+use super::label_parser::LabelWriter;
 use super::text_format::{FieldWriter, member, members};
-use super::text_functions;
+use super::{labels, text_functions};
 use crate::error::COMPUTED_VALUES;
 use crate::error_group::ErrorText;
 use crate::limits::COMPUTED_BYTES_MAX;
-use crate::steps::tree::{Function, TextFormat};
+use crate::steps::tree::{Function, LabelFormat, TextFormat};
 
 /// A function of the values of one row. Unless it says otherwise, it returns scalars.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -172,7 +173,8 @@ impl Compiled {
             Operation::SortKey => {
                 Arc::new(rows.map(|row| sort_key(&first(row))).collect::<BinaryViewArray>())
             }
-            Operation::Parse(format) => self.parse(format, rows.map(first))?,
+            Operation::Parse(format) => self.parse(format, arguments, rows)?,
+            Operation::Call(Function::StreamLabels) => stream_labels(arguments, rows)?,
             Operation::Members => member_lists(rows.map(first))?,
             Operation::Places => places(&arguments.0[0].0),
             Operation::Bucket(calendar, shift_ns) => {
@@ -263,6 +265,9 @@ impl Compiled {
                 second.and_then(|second| calculate(function, &first, &second))
             }
             Abs | Round | Floor | Log2 => of_number(function, &first, second.as_ref()),
+            Power => first.number().zip(second.and_then(|it| it.number())).map(|(base, power)| {
+                Unit::None.of(Number::Double(base.as_f64().powf(power.as_f64())))
+            }),
             Coalesce => arguments.all(row).find(|value| *value != Scalar::Null),
             Concat => {
                 let mut joined = String::new();
@@ -274,6 +279,7 @@ impl Compiled {
                 Some(text(joined))
             }
             Lower => first.text().map(|value| text(value.to_lowercase())),
+            Upper => first.text().map(|value| text(value.to_uppercase())),
             Length => first.text().and_then(|value| value.len().try_into().ok()).map(Scalar::int),
             Replace(pattern) => match first.text().zip(second.as_ref().and_then(Scalar::text)) {
                 Some((value, by)) => {
@@ -302,19 +308,36 @@ impl Compiled {
                 made.add(group.len())?;
                 Some(text(group))
             }
-            Member(_) => None,
+            _ => return of_labels(function, arguments, row, made),
         })
     }
 
-    fn parse<'a>(
+    fn parse(
         &self,
         format: &TextFormat,
-        texts: impl Iterator<Item = Scalar<'a>>,
+        arguments: &Arguments,
+        all: std::ops::Range<usize>,
     ) -> Result<ArrayRef> {
         let (mut rows, mut made) = (BinaryViewBuilder::new(), Made::default());
-        for text in texts {
+        let mut streams: HashMap<String, labels::Labels, ahash::RandomState> = HashMap::default();
+        for row in all {
             let mut fields = FieldWriter::new(COMPUTED_BYTES_MAX);
-            match (format, text.text()) {
+            match (format, arguments.get(0, row).text()) {
+                (TextFormat::Labels(parser), line) => {
+                    let (resource, level) = (arguments.get(1, row), arguments.get(2, row));
+                    let resource = resource.text().unwrap_or_default();
+                    if !streams.contains_key(&*resource) {
+                        let labels = labels::stream_labels("", &labels::members(&resource));
+                        streams.insert(resource.to_string(), labels);
+                    }
+                    let regex = match &parser.format {
+                        LabelFormat::Regex(pattern, _) => Some(self.regex(pattern)?),
+                        _ => None,
+                    };
+                    let (stream, fields) = (&streams[&*resource], &mut fields);
+                    let mut writer = LabelWriter { parser, stream, fields };
+                    writer.read(&line.unwrap_or_default(), level.text().as_deref(), regex);
+                }
                 (_, None) => {}
                 (TextFormat::Json, Some(text)) => fields.json(&text),
                 (TextFormat::Logfmt, Some(text)) => fields.logfmt(&text),
@@ -327,6 +350,69 @@ impl Compiled {
         }
         Ok(Arc::new(rows.finish()))
     }
+}
+
+/// The functions for the languages of other tools.
+fn of_labels<'a>(
+    function: &Function,
+    arguments: &'a Arguments,
+    row: usize,
+    made: &mut Made,
+) -> Result<Option<Scalar<'a>>> {
+    let (first, second) = (arguments.get(0, row), arguments.all(row).nth(1).unwrap_or_default());
+    let texts = first.text().zip(second.text());
+    Ok(match function {
+        Function::MemberNamed => texts.and_then(|(json, name)| {
+            let members = labels::members(&json);
+            members.iter().find(|(key, _)| *key == name).map(|(_, value)| Scalar::of_value(value))
+        }),
+        Function::Type => type_name(&first).map(|name| Scalar::Text(name.into())),
+        Function::Convert => {
+            texts.and_then(|(text, unit)| labels::convert(&text, &unit)).map(Scalar::double)
+        }
+        Function::Fits => texts.map(|(line, pattern)| Scalar::Bool(labels::fits(&line, &pattern))),
+        Function::Labels => {
+            let json = labels::object(&labels::merged(arguments.all(row)));
+            made.add(json.len())?;
+            Some(Scalar::Json(json.into()))
+        }
+        Function::Fail => match first.text() {
+            Some(message) => return Err(DataFusionError::Execution(message.into_owned())),
+            None => None,
+        },
+        _ => None,
+    })
+}
+
+/// The rows of a batch have few streams.
+fn stream_labels(arguments: &Arguments, rows: std::ops::Range<usize>) -> Result<ArrayRef> {
+    let (mut values, mut made) = (ScalarBuilder::default(), Made::default());
+    let mut known: HashMap<_, String, ahash::RandomState> = HashMap::default();
+    for row in rows {
+        let stream = [0, 1].map(|argument| match arguments.get(argument, row) {
+            Scalar::Text(text) | Scalar::Json(text) => text,
+            _ => "".into(),
+        });
+        let json = known.entry(stream).or_insert_with_key(|[service, resource]| {
+            labels::object(&labels::stream_labels(service, &labels::members(resource)))
+        });
+        made.add(json.len())?;
+        values.append(&Scalar::Json(json.as_str().into()));
+    }
+    Ok(values.finish())
+}
+
+fn type_name(value: &Scalar<'_>) -> Option<&'static str> {
+    Some(match value {
+        Scalar::Null => return None,
+        Scalar::Bool(_) => "bool",
+        Scalar::Number(_) => "number",
+        Scalar::Text(_) => "text",
+        Scalar::Time(_) => "time",
+        Scalar::Duration(_) => "duration",
+        Scalar::Json(json) if json.starts_with('[') => "list",
+        Scalar::Json(_) => "object",
+    })
 }
 
 fn member_lists<'a>(values: impl Iterator<Item = Scalar<'a>>) -> Result<ArrayRef> {

@@ -24,8 +24,13 @@ impl FieldWriter {
     }
 
     fn add(&mut self, name: &str, value: &Scalar<'_>) {
+        self.add_joined(&[name], value);
+    }
+
+    /// Adds a field whose name has several parts.
+    pub(super) fn add_joined(&mut self, name: &[&str], value: &Scalar<'_>) {
         if *value != Scalar::Null && self.bytes.len() <= self.bytes_max {
-            write_part(&mut self.bytes, |out| out.extend(name.as_bytes()));
+            write_part(&mut self.bytes, |out| name.iter().for_each(|it| out.extend(it.as_bytes())));
             write_part(&mut self.bytes, |out| value.encode(out));
         }
     }

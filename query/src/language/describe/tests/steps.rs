@@ -78,7 +78,7 @@ fn a_step_is_completed_with_what_its_parser_looks_for() {
     for (query, wanted) in [
         ("a | s^", &["set", "sort", "sum", "stddev"][..]),
         ("| count() ^", &["as", "by", "weight", "every"]),
-        ("| count() every 1m ^", &["by", "weight", "in", "over", "fill"]),
+        ("| count() every 1m ^", &["by", "weight", "in", "over", "offset", "fill"]),
         ("| count(wh^)", &["where"]),
         ("| parse ^", &["json", "logfmt"]),
         ("| where -desc^", &["descendant"]),

@@ -1,0 +1,259 @@
+//! Translates a template of Go's `text/template` into an expression. Its functions are those of
+//! "Template functions" in the manual of Loki.
+
+use super::labels::LabelPlan;
+use crate::language::foreign::{
+    KnownKeys, Scanner, all_of, go_regex, negated, single_quoted, within_limit,
+};
+use crate::language::writing::regex_text;
+use crate::limits::FOREIGN_DEPTH_MAX;
+
+type Written<T> = Result<T, String>;
+
+/// The value of a part of an action.
+#[derive(Clone)]
+enum Value {
+    /// As it stands in the template.
+    Literal(String),
+    Number(String),
+    /// An expression that is never null.
+    Text(String),
+    /// A term.
+    Truth(String),
+}
+
+impl Value {
+    fn text(&self) -> String {
+        match self {
+            Value::Literal(text) | Value::Number(text) => single_quoted(text),
+            Value::Text(expression) => expression.clone(),
+            Value::Truth(term) => format!("if({term}, 'true', 'false')"),
+        }
+    }
+
+    fn truth(&self) -> String {
+        match self {
+            Value::Truth(term) => term.clone(),
+            Value::Number(number) if number == "0" => "-*".to_owned(),
+            other => format!("length({})", other.text()),
+        }
+    }
+}
+
+/// The expression of a template. The error says what is wrong with it, or is not supported.
+pub(super) fn expression(template: &str, plan: &LabelPlan, keys: &KnownKeys) -> Written<String> {
+    let mut reader = Reader { rest: template, plan, keys };
+    match reader.parts(0)? {
+        (expression, None) => Ok(expression),
+        (_, Some(_)) => Err("the template has `else` or `end` without `if`".to_owned()),
+    }
+}
+
+struct Reader<'t, 'p> {
+    rest: &'t str,
+    plan: &'p LabelPlan,
+    keys: &'p KnownKeys,
+}
+
+impl<'t> Reader<'t, '_> {
+    /// Reads up to the end, or up to an `else` or `end`, which it returns.
+    fn parts(&mut self, depth: usize) -> Written<(String, Option<Scanner<'t>>)> {
+        let mut parts = Vec::new();
+        let closing = loop {
+            let (text, action) = self.next()?;
+            parts.extend((!text.is_empty()).then(|| single_quoted(text)));
+            let Some(mut action) = action else { break None };
+            match action.word() {
+                "else" | "end" => break Some(action),
+                "if" => parts.push(self.branches(action, depth + 1)?),
+                _ if action.rest().is_empty() => {}
+                _ => parts.push(self.whole(&mut action)?.text()),
+            }
+            within_limit(&parts.concat()).map_err(|error| error.message)?;
+        };
+        // `concat` has a limited number of arguments.
+        while parts.len() > 1 {
+            parts = parts.chunks(64).map(|it| format!("concat({})", it.join(", "))).collect();
+        }
+        Ok((parts.pop().unwrap_or_else(|| "''".to_owned()), closing))
+    }
+
+    /// The text before the next action, and that action.
+    fn next(&mut self) -> Written<(&'t str, Option<Scanner<'t>>)> {
+        let Some((text, inner)) = self.rest.split_once("{{") else {
+            return Ok((std::mem::take(&mut self.rest), None));
+        };
+        let trimmed = inner.strip_prefix('-').filter(|it| it.starts_with(char::is_whitespace));
+        let (text, inner) = trimmed.map_or((text, inner), |inner| (text.trim_end(), inner));
+        let mut ahead = Scanner::new(inner, &[("/*", "*/")]);
+        while !ahead.rest().starts_with("}}") {
+            let next = ahead.rest().chars().next().ok_or("the template lacks `}}`")?;
+            if !ahead.is_at_string() || ahead.string().is_err() {
+                ahead.take(next.len_utf8());
+            }
+        }
+        let (action, rest) = (&inner[..ahead.position()], &ahead.rest()[2..]);
+        let trimmed = action.strip_suffix('-').filter(|it| it.ends_with(char::is_whitespace));
+        self.rest = if trimmed.is_some() { rest.trim_start() } else { rest };
+        Ok((text, Some(Scanner::new(trimmed.unwrap_or(action), &[("/*", "*/")]))))
+    }
+
+    fn branches(&mut self, mut action: Scanner<'t>, depth: usize) -> Written<String> {
+        if depth > FOREIGN_DEPTH_MAX {
+            return Err(format!("the template has more than {FOREIGN_DEPTH_MAX} levels of `if`"));
+        }
+        action.keyword("if");
+        let condition = self.whole(&mut action)?.truth();
+        let (then, closing) = self.parts(depth)?;
+        let mut closing = closing.ok_or("the template lacks `{{end}}`")?;
+        let otherwise = match closing.keyword("else") {
+            true if closing.word() == "if" => self.branches(closing, depth + 1)?,
+            true => match self.parts(depth)? {
+                (otherwise, Some(end)) if end.word() == "end" => otherwise,
+                _ => return Err("the template lacks `{{end}}`".to_owned()),
+            },
+            false => "''".to_owned(),
+        };
+        Ok(format!("if({condition}, {then}, {otherwise})"))
+    }
+
+    fn whole(&self, action: &mut Scanner<'_>) -> Written<Value> {
+        let value = self.commands(action)?;
+        action.expect_end().map_err(|error| format!("in the template, {}", error.message))?;
+        Ok(value)
+    }
+
+    /// `a | f b`: the result of a command is the last argument of the next.
+    fn commands(&self, action: &mut Scanner<'_>) -> Written<Value> {
+        let (depth, mut piped) = (action.depth(), None);
+        loop {
+            action.descend().map_err(|error| error.message)?;
+            let name = action.word();
+            action.take(name.len());
+            let mut arguments = Vec::new();
+            while !action.rest().is_empty() && !action.rest().starts_with(['|', ')']) {
+                arguments.push(self.argument(action)?);
+            }
+            arguments.extend(piped);
+            let value = self.call(name, &arguments)?;
+            within_limit(&value.text()).map_err(|error| error.message)?;
+            if !action.has("|") {
+                action.return_to(depth);
+                return Ok(value);
+            }
+            piped = Some(value);
+        }
+    }
+
+    fn argument(&self, action: &mut Scanner<'_>) -> Written<Value> {
+        let invalid =
+            |error: crate::language::LanguageError| format!("in the template, {}", error.message);
+        if action.is_at_string() {
+            action.string().map(Value::Literal).map_err(invalid)
+        } else if !action.quantity().is_empty() {
+            Ok(Value::Number(action.take(action.quantity().len()).to_owned()))
+        } else if action.has("(") {
+            let value = self.commands(action)?;
+            action.expect(")").map(|()| value).map_err(invalid)
+        } else if action.has(".") {
+            let (start, name) = (action.position(), action.name().map_err(invalid)?);
+            if action.position() == start + name.len() && action.rest().starts_with('.') {
+                return Err(format!("a label has no members: write .{name}_... in the template"));
+            }
+            let name = if name == "__error_details__" { "__error__" } else { &name };
+            Ok(Value::Text(format!("coalesce({}, '')", self.plan.value(name, self.keys))))
+        } else if action.word().is_empty() {
+            Err("variables in a template are not supported".to_owned())
+        } else {
+            self.call(action.take(action.word().len()), &[])
+        }
+    }
+
+    fn call(&self, name: &str, arguments: &[Value]) -> Written<Value> {
+        use Value::{Literal, Number, Text};
+        let replace = |of: &Value, pattern: &str, by: &str| {
+            format!("replace({}, {}, {by})", of.text(), regex_text(pattern))
+        };
+        let escaped = |text: &String| regex::escape(text);
+        Ok(Text(match (name, arguments) {
+            ("", [only]) => return Ok(only.clone()),
+            ("__line__", []) => format!("coalesce({}, '')", self.plan.line()),
+            ("lower" | "ToLower", [of]) => format!("lower({})", of.text()),
+            ("upper" | "ToUpper", [of]) => format!("upper({})", of.text()),
+            ("trim" | "TrimSpace", [of]) => replace(of, r"^\s+|\s+$", "''"),
+            ("trimAll", [Literal(set), of]) | ("Trim", [of, Literal(set)]) if !set.is_empty() => {
+                replace(of, &format!("^[{0}]+|[{0}]+$", escaped(set)), "''")
+            }
+            ("trimPrefix", [Literal(it), of]) | ("TrimPrefix", [of, Literal(it)]) => {
+                replace(of, &format!("^{}", escaped(it)), "''")
+            }
+            ("trimSuffix", [Literal(it), of]) | ("TrimSuffix", [of, Literal(it)]) => {
+                replace(of, &format!("{}$", escaped(it)), "''")
+            }
+            ("replace", [Literal(old), new, of]) => replace(of, &escaped(old), &new.text()),
+            ("Replace", [of, Literal(old), new, Number(count)]) if count == "-1" => {
+                replace(of, &escaped(old), &new.text())
+            }
+            // Without a group, `replace` would not read `$0`.
+            ("regexReplaceAll", [Literal(pattern), of, by]) => {
+                replace(of, &format!("(?:{})()", go_regex(pattern)), &by.text())
+            }
+            ("regexReplaceAllLiteral", [Literal(pattern), of, Literal(by)]) => {
+                let by = single_quoted(&by.replace('$', "$$"));
+                replace(of, &format!("(?:{})()", go_regex(pattern)), &by)
+            }
+            ("trunc", [Number(count), of]) if count.parse::<u8>().is_ok() => {
+                replace(of, &format!("(?s)^(.{{{count}}}).*"), "'${1}'")
+            }
+            ("default", [fallback, of]) => {
+                format!("if({}, {}, {})", of.truth(), of.text(), fallback.text())
+            }
+            ("printf", [Literal(format), values @ ..]) => printed(format, values)?,
+            _ => return test(name, arguments).map(Value::Truth),
+        }))
+    }
+}
+
+/// The term of a function that returns true or false.
+fn test(name: &str, arguments: &[Value]) -> Written<String> {
+    let search =
+        |of: &Value, pattern: String| format!("concat({}):{}", of.text(), regex_text(&pattern));
+    let is_text = |value: &Value| matches!(value, Value::Text(_) | Value::Literal(_));
+    let are_truths = arguments.iter().all(|value| matches!(value, Value::Truth(_)));
+    let truths = Vec::from_iter(arguments.iter().map(Value::truth));
+    Ok(match (name, arguments) {
+        ("eq" | "ne", [left, right]) if is_text(left) && is_text(right) => {
+            let equal = format!("concat({}):concat({})", left.text(), right.text());
+            if name == "eq" { equal } else { negated(&equal) }
+        }
+        ("contains", [Value::Literal(it), of]) => search(of, regex::escape(it)),
+        ("hasPrefix", [Value::Literal(it), of]) => search(of, format!("^{}", regex::escape(it))),
+        ("hasSuffix", [Value::Literal(it), of]) => search(of, format!("{}$", regex::escape(it))),
+        ("not", [of]) => negated(&of.truth()),
+        ("and", [_, ..]) if are_truths => all_of(truths),
+        ("or", [_, ..]) if are_truths => format!("({})", truths.join(" OR ")),
+        ("", _) => return Err("an action of the template needs one value".to_owned()),
+        _ => {
+            return Err(format!(
+                "`{name}` in a template is not supported, or not with these arguments: see \
+                 docs/grafana.md, or use `| set` in needle's language"
+            ));
+        }
+    })
+}
+
+/// `printf` with the verbs `%s` and `%v`.
+fn printed(format: &str, values: &[Value]) -> Written<String> {
+    let format = format.replace("%v", "%s");
+    let texts = Vec::from_iter(format.split("%s"));
+    if texts.len() != values.len() + 1 || texts.iter().any(|text| text.contains('%')) {
+        return Err(
+            "`printf` in a template is only supported with one %s for each value".to_owned()
+        );
+    }
+    let parts = values
+        .iter()
+        .zip(&texts[1..])
+        .map(|(value, text)| format!(", {}, {}", value.text(), single_quoted(text)));
+    Ok(format!("concat({}{})", single_quoted(texts[0]), String::from_iter(parts)))
+}

@@ -1,0 +1,346 @@
+//! Translates a selection of spans into one condition on a span.
+//!
+//! TraceQL compares only values of the same type, and an absent value passes no comparison. The
+//! *trace* of a span is its journey, and parents are those of the journey's tree.
+
+use needle_storage::model::ValueKind;
+
+use super::attribute::{AttributeScope, SpanAttribute};
+use super::parser::{COMPARISONS, KINDS, STATUSES};
+use super::tree::{Constant, Field, Spans};
+use crate::language::error::LanguageError;
+use crate::language::foreign::{
+    KnownKeys, MatchOperator, Matcher, Place, Translated, all_of, any_of, duration_text, name_text,
+    negated, single_quoted, unsupported, within_limit,
+};
+
+const IDS: [&str; 3] = ["trace:id", "span:id", "span:parentID"];
+
+/// Terms that must all hold. Each says whether it tests only the stored record.
+pub(super) type Terms = Vec<(String, bool)>;
+
+pub(super) fn joined(terms: &Terms) -> String {
+    all_of(terms.iter().map(|(term, _)| term.clone()).collect())
+}
+
+fn is_stored(terms: &Terms) -> bool {
+    terms.iter().all(|(_, is_stored)| *is_stored)
+}
+
+fn either(sides: &[Terms]) -> Terms {
+    vec![(any_of(sides.iter().map(joined).collect()), sides.iter().all(is_stored))]
+}
+
+/// The condition of a relation on other spans.
+fn of_spans(terms: &Terms) -> String {
+    format!("kind:span {}", joined(terms)).trim_end_matches(" *").to_owned()
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Conditions<'k>(pub(super) &'k KnownKeys);
+
+impl Conditions<'_> {
+    /// The terms for the selected ones of the spans that pass `within`.
+    pub(super) fn spans(self, spans: &Spans, within: &Terms) -> Translated<Terms> {
+        let terms = match spans {
+            Spans::Filter(field) => [within.clone(), self.holds(field, None)?].concat(),
+            Spans::Then(first, second) => self.spans(second, &self.spans(first, within)?)?,
+            Spans::Having(field) => [within.clone(), self.holds(field, Some(within))?].concat(),
+            Spans::Operation(left, operator, right) => {
+                operation(self.spans(left, within)?, operator, self.spans(right, within)?)
+            }
+        };
+        within_limit(&joined(&terms))?;
+        Ok(terms)
+    }
+
+    /// `set` selects the spans that aggregates are computed of.
+    pub(super) fn holds(self, field: &Field, set: Option<&Terms>) -> Translated<Terms> {
+        Ok(match field {
+            Field::Constant(Constant::Bool(truth)) => {
+                vec![(if *truth { "*" } else { "-*" }.into(), true)]
+            }
+            Field::Attribute(attribute) if attribute.scope != AttributeScope::Intrinsic => {
+                self.compared(attribute, "=", &Constant::Bool(true), 0)?
+            }
+            Field::Not(inner) => {
+                let inner = self.holds(inner, set)?;
+                vec![(negated(&joined(&inner)), is_stored(&inner))]
+            }
+            Field::Binary(left, "&&", right, _) => {
+                [self.holds(left, set)?, self.holds(right, set)?].concat()
+            }
+            Field::Binary(left, "||", right, _) => {
+                either(&[self.holds(left, set)?, self.holds(right, set)?])
+            }
+            Field::Binary(left, operator, right, at) if COMPARISONS.contains(operator) => {
+                match (&**left, &**right, flipped(operator)) {
+                    (Field::Attribute(attribute), Field::Constant(constant), _) => {
+                        self.compared(attribute, operator, constant, *at)?
+                    }
+                    (Field::Constant(constant), Field::Attribute(attribute), Some(flipped)) => {
+                        self.compared(attribute, flipped, constant, *at)?
+                    }
+                    (.., None) => {
+                        return Err(unsupported(*at, "a pattern that is no constant", ""));
+                    }
+                    _ => self.computed([left, right], operator, set, *at)?,
+                }
+            }
+            _ => {
+                return Err(LanguageError::new(
+                    0,
+                    "a filter needs a condition, as in { span.k = 1 }",
+                ));
+            }
+        })
+    }
+
+    fn computed(
+        self,
+        sides: [&Field; 2],
+        operator: &str,
+        set: Option<&Terms>,
+        at: usize,
+    ) -> Translated<Terms> {
+        let [left, right] = [self.value(sides[0], set, at)?, self.value(sides[1], set, at)?];
+        let mut terms = vec![(format!("coalesce({left}){operator}coalesce({right})"), false)];
+        let is_plain = |it: &&Field| matches!(it, Field::Attribute(it) if !it.is_duration());
+        if sides.iter().all(is_plain) {
+            terms.push((format!("type({left})=type({right})"), false));
+        }
+        Ok(terms)
+    }
+
+    fn value(self, field: &Field, set: Option<&Terms>, at: usize) -> Translated<String> {
+        Ok(match field {
+            Field::Constant(Constant::Text(text)) => single_quoted(text),
+            Field::Constant(Constant::Word(word)) => single_quoted(word),
+            Field::Constant(Constant::Number(number)) => number.clone(),
+            Field::Constant(Constant::Duration(nanos)) => nanos.to_string(),
+            Field::Constant(Constant::Bool(truth)) => truth.to_string(),
+            Field::Constant(Constant::Nil) => "null".to_owned(),
+            // Durations compute as nanoseconds.
+            Field::Attribute(it) if it.is_duration() => {
+                format!("({} / 1ns)", self.value_of(it, at)?)
+            }
+            Field::Attribute(attribute) => self.value_of(attribute, at)?,
+            Field::Aggregate(name, of) => {
+                let of = of.as_ref().map(|of| self.value(of, None, at)).transpose()?;
+                let set = of_spans(set.unwrap_or(&Terms::new()));
+                format!("journey({set} | {name}({}))", of.unwrap_or_default())
+            }
+            Field::Binary(left, operator @ ("+" | "-" | "*" | "/" | "%" | "^"), right, _) => {
+                let (left, right) = (self.value(left, set, at)?, self.value(right, set, at)?);
+                if *operator == "^" {
+                    format!("pow({left}, {right})")
+                } else {
+                    format!("({left} {operator} {right})")
+                }
+            }
+            condition => format!("if({}, true, false)", joined(&self.holds(condition, set)?)),
+        })
+    }
+
+    pub(super) fn value_of(self, attribute: &SpanAttribute, position: usize) -> Translated<String> {
+        let what = format!("`{}` at this place", attribute.name());
+        attribute.value(self.0).ok_or_else(|| unsupported(position, &what, ""))
+    }
+
+    fn compared(
+        self,
+        attribute: &SpanAttribute,
+        operator: &str,
+        constant: &Constant,
+        at: usize,
+    ) -> Translated<Terms> {
+        if let Some(term) = of_tree(attribute, operator, constant) {
+            return Ok(vec![(term.to_owned(), true)]);
+        }
+        let value = self.value_of(attribute, at)?;
+        let places = attribute.places(self.0);
+        if places.is_empty() {
+            return intrinsic(attribute, &value, operator, constant, at);
+        }
+        let (mut sides, mut earlier) = (Vec::new(), Terms::new());
+        for place in places {
+            let field = name_text(&place.field(&attribute.key));
+            if *constant != Constant::Nil {
+                let mut terms =
+                    [earlier.clone(), vec![(test(&field, operator, constant, at)?, true)]].concat();
+                terms.extend(self.of_type(&field, (&attribute.key, place), constant));
+                sides.push(terms);
+            }
+            earlier.push((format!("-{field}:*"), true));
+        }
+        Ok(match (sides.len(), operator) {
+            (0, "=") => earlier,
+            (0, "!=") => vec![(negated(&joined(&earlier)), true)],
+            (0, _) => return Err(LanguageError::new(at, "nil can only be compared by = and !=")),
+            (1, _) => sides.remove(0),
+            _ => either(&sides),
+        })
+    }
+
+    /// The term for values of the type of a constant, unless all are of that type.
+    fn of_type(
+        self,
+        field: &str,
+        (key, place): (&str, Place),
+        constant: &Constant,
+    ) -> Option<(String, bool)> {
+        let (name, kinds): (_, &[ValueKind]) = match constant {
+            Constant::Text(_) => ("text", &[ValueKind::String]),
+            Constant::Bool(_) => ("bool", &[ValueKind::Bool]),
+            _ => ("number", &[ValueKind::Int, ValueKind::Double]),
+        };
+        let fits = |kind: &ValueKind| kinds.contains(kind) || *kind == ValueKind::Array;
+        match self.0.kinds(key, place) {
+            Some(known) if known.iter().all(fits) => None,
+            Some(known) if !known.iter().any(fits) => Some(("-*".to_owned(), true)),
+            _ => Some((format!("type({field}):({name} OR list)"), false)),
+        }
+    }
+}
+
+fn operation(left: Terms, operator: &str, right: Terms) -> Terms {
+    let related =
+        |relation: &str, other: &Terms| (format!("{relation}({})", of_spans(other)), false);
+    let (up, down) = match operator.trim_start_matches(['!', '&']) {
+        "||" => return either(&[left, right]),
+        "" => {
+            let both = vec![related("journey", &left), related("journey", &right)];
+            return [either(&[left, right]), both].concat();
+        }
+        ">" => ("parent", "child"),
+        ">>" => ("ancestor", "descendant"),
+        "<" => ("child", "parent"),
+        "<<" => ("descendant", "ancestor"),
+        _ => ("sibling", "sibling"),
+    };
+    let (term, _) = related(up, &left);
+    let term = if operator.starts_with('!') { negated(&term) } else { term };
+    let found = [right.clone(), vec![(term, false)]].concat();
+    match operator.starts_with('&') {
+        true => either(&[found, [left, vec![related(down, &right)]].concat()]),
+        false => found,
+    }
+}
+
+/// The operator for the sides in the other order; none for a pattern.
+fn flipped(operator: &str) -> Option<&'static str> {
+    let pairs = [("=", "="), ("!=", "!="), (">", "<"), ("<", ">"), (">=", "<="), ("<=", ">=")];
+    pairs.into_iter().find(|(own, _)| *own == operator).map(|(_, other)| other)
+}
+
+/// The tests of `nestedSetParent` that tell whether a span is a root, whose parent is -1.
+fn of_tree(attribute: &SpanAttribute, operator: &str, constant: &Constant) -> Option<&'static str> {
+    let Constant::Number(number) = constant else { return None };
+    match (attribute.is("nestedSetParent").then_some(operator)?, number.as_str()) {
+        ("<", "0") | ("=" | "<=", "-1") => Some("is:root"),
+        (">=" | ">", "0") | ("!=" | ">", "-1") => Some("-is:root"),
+        _ => None,
+    }
+}
+
+/// The term for a value that is present and passes a comparison.
+fn test(subject: &str, operator: &str, constant: &Constant, position: usize) -> Translated<String> {
+    let is_equality = ["=", "!="].contains(&operator);
+    let sign = if operator == "=" { ":" } else { operator };
+    Ok(match constant {
+        Constant::Text(value) if MatchOperator::SIGNS.contains(&operator) => {
+            let (operator, value) = (MatchOperator::of(operator), value.clone());
+            let term =
+                Matcher { name: String::new(), operator, value, position }.on_present(subject);
+            if operator.is_negated { format!("({subject}:* {})", negated(&term)) } else { term }
+        }
+        Constant::Text(_) => return Err(unsupported(position, "the order of texts", "")),
+        Constant::Number(number) if !operator.ends_with('~') => format!("{subject}{sign}{number}"),
+        Constant::Duration(nanos) if !operator.ends_with('~') => format!("{subject}{sign}{nanos}"),
+        Constant::Bool(truth) if is_equality => format!("{subject}{sign}{truth}"),
+        Constant::Nil if is_equality => {
+            format!("{}{subject}:*", if operator == "=" { "-" } else { "" })
+        }
+        _ => {
+            return Err(LanguageError::new(
+                position,
+                format!("`{operator}` does not fit this value"),
+            ));
+        }
+    })
+}
+
+/// The terms for an id, which may be written without its leading zeros.
+fn of_id(value: &str, operator: &str, id: &str, at: usize) -> Translated<Terms> {
+    let width = if value == "trace_id" { 32 } else { 16 };
+    let id = Constant::Text(format!("{:0>width$}", id.to_ascii_lowercase()));
+    let mut terms = vec![(test(&format!("concat({value})"), operator, &id, at)?, false)];
+    if operator == "=" && !value.contains('(') {
+        // This term uses the index.
+        terms.push((test(value, "=", &id, at)?, true));
+    }
+    Ok(terms)
+}
+
+/// The terms for a value that has one type, or is within an event, a link or a scope.
+fn intrinsic(
+    attribute: &SpanAttribute,
+    value: &str,
+    operator: &str,
+    constant: &Constant,
+    at: usize,
+) -> Translated<Terms> {
+    let (is_stored, sign) = (!value.contains('('), if operator == "=" { ":" } else { operator });
+    let is_equality = ["=", "!="].contains(&operator);
+    let is_typed = attribute.scope == AttributeScope::Intrinsic || attribute.is_service();
+    let is_word = attribute.is("status") || attribute.is("kind");
+    let is_number = attribute.is_duration() || attribute.is("span:childCount");
+    let term = match constant {
+        Constant::Word(word)
+            if is_equality && is_word && STATUSES.contains(word) == attribute.is("status") =>
+        {
+            assert!(STATUSES.contains(word) || KINDS.contains(word), "the parser knows no others");
+            format!("{value}{sign}{word}")
+        }
+        Constant::Duration(nanos) if attribute.is_duration() && !operator.ends_with('~') => {
+            format!("{value}{sign}{}", duration_text(*nanos))
+        }
+        Constant::Number(number) if attribute.is_duration() && !operator.ends_with('~') => {
+            format!("{value}{sign}{number}ns")
+        }
+        Constant::Text(id) if is_equality && IDS.iter().any(|name| attribute.is(name)) => {
+            return of_id(value, operator, id, at);
+        }
+        Constant::Text(text)
+            if !is_word && !is_number && is_typed && MatchOperator::SIGNS.contains(&operator) =>
+        {
+            let subject = if value.ends_with("_id") && is_stored && !value.starts_with("link") {
+                format!("concat({value})")
+            } else {
+                value.to_owned()
+            };
+            let matcher = Matcher {
+                name: String::new(),
+                operator: MatchOperator::of(operator),
+                value: text.clone(),
+                position: at,
+            };
+            let term =
+                match attribute.key.starts_with("event:") || attribute.key.starts_with("link:") {
+                    true => test(&subject, operator, constant, at)?,
+                    false => matcher.on_first_of(std::slice::from_ref(&subject))?,
+                };
+            return Ok(vec![(term, !subject.contains('('))]);
+        }
+        Constant::Nil => test(value, operator, constant, at)?,
+        Constant::Number(_) if is_number => test(value, operator, constant, at)?,
+        _ if !is_typed => test(value, operator, constant, at)?,
+        _ => {
+            return Err(LanguageError::new(
+                at,
+                format!("`{}` cannot be compared with this value", attribute.name()),
+            ));
+        }
+    };
+    Ok(vec![(term, is_stored)])
+}

@@ -1,0 +1,41 @@
+//! The answers of translations are tested with the cases in `tests/support/grafana`.
+
+use needle_storage::FieldCounts;
+use needle_storage::model::ValueKind;
+
+use super::*;
+
+#[test]
+fn only_the_places_and_types_that_exist_are_tested() {
+    let mut counts = FieldCounts::default();
+    let of = |kinds: &[ValueKind]| kinds.iter().map(|it| (it.letter() as char, 1)).collect();
+    counts.attributes.insert("n".to_owned(), of(&[ValueKind::Int]));
+    counts.attributes.insert("mixed".to_owned(), of(&[ValueKind::Int, ValueKind::String]));
+    counts.resource.insert("zone".to_owned(), of(&[ValueKind::String]));
+    let keys = KnownKeys::of(counts, true);
+    for (text, expected) in [
+        (r#"{.n>1 && .zone="a"}"#, r#"attr.n>1 resource.zone:"a""#),
+        ("{.mixed=1}", "attr.mixed:1 | where type(attr.mixed):(number OR list)"),
+        ("{.zone=1}", "resource.zone:1 -*"),
+        (
+            "{kind=server} >> {status=error}",
+            "span.status:error | where ancestor(kind:span span.kind:server)",
+        ),
+    ] {
+        let query = TraceQl::parse(text).and_then(|it| it.spans(&keys, &[])).unwrap();
+        assert_eq!(query.text(), format!("kind:span {expected}"), "{text}");
+    }
+}
+
+#[test]
+fn a_query_that_nests_too_deeply_is_refused() {
+    for text in [
+        format!("{}{{}}", "(".repeat(100)),
+        format!("{{{}true}}", "!".repeat(100)),
+        format!("{{}}{}", " > {}".repeat(100)),
+        format!("{{.a=1{}}}", "+1".repeat(100)),
+    ] {
+        let error = TraceQl::parse(&text).unwrap_err().to_string();
+        assert!(error.contains("64 levels"), "{text}: {error}");
+    }
+}

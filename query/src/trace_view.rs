@@ -1,0 +1,146 @@
+//! Shows a journey as one trace, for the tools that know only spans.
+//!
+//! Each node becomes a span, and each log an event of its node. A node without a span gets an id
+//! that follows from its id in the journey, and the attribute `needle.inferred`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use needle_storage::model::{
+    CommonFields, ORIGINAL_KEY, Record, Span, SpanEvent, SpanId, Tenant, TraceId, Value,
+};
+use twox_hash::XxHash3_64;
+
+use crate::error::QueryError;
+use crate::limits::TRACE_VIEW_RECORDS_MAX;
+use crate::response::{CompletenessState, JourneyRequest, Node};
+use crate::{QueryEngine, record_message};
+
+/// A journey as one trace.
+#[derive(Clone, Debug)]
+pub struct TraceView {
+    /// The id of all its spans.
+    pub id: TraceId,
+    /// Its spans, each before those below it. Their resources name the service.
+    pub spans: Vec<Span>,
+    /// Why some are missing.
+    pub warnings: Vec<String>,
+}
+
+impl QueryEngine {
+    /// The journey of any id as one trace; none if no record has the id.
+    pub async fn trace_view(
+        &self,
+        tenant: &Tenant,
+        id: &str,
+    ) -> Result<Option<TraceView>, QueryError> {
+        let mut request = JourneyRequest {
+            id: id.to_owned(),
+            inferred: true,
+            corrected: false,
+            limit: None,
+            cursor: None,
+        };
+        let (mut view, mut places, mut records) = (None, HashMap::new(), 0);
+        while let Some(page) = self.journey(tenant, request.clone()).await? {
+            let view = view.get_or_insert_with(|| TraceView {
+                id: trace_id(id, &page.trace_ids),
+                spans: Vec::new(),
+                warnings: Vec::new(),
+            });
+            if page.completeness.state == CompletenessState::Partial && view.warnings.is_empty() {
+                view.warnings = page.completeness.reasons;
+            }
+            // The logs of a node may go on over several pages.
+            for mut node in page.nodes.into_iter().filter(|it| !it.missing || it.logs_total > 0) {
+                records += 1 + node.logs.len();
+                let place = *places.entry(node.node_id.clone()).or_insert(view.spans.len());
+                if place == view.spans.len() {
+                    view.spans.push(span_of(&mut node, view.id));
+                }
+                view.spans[place].events.extend(node.logs.iter().map(|log| event_of(&log.record)));
+            }
+            request.cursor = page.next_cursor;
+            if request.cursor.is_none() {
+                break;
+            } else if records >= TRACE_VIEW_RECORDS_MAX {
+                view.warnings.push(format!(
+                    "this is the first {records} spans and logs: `needle trace` shows all"
+                ));
+                break;
+            }
+        }
+        Ok(view)
+    }
+}
+
+/// The trace that was asked for, or else the first of the journey, or else one made of the id.
+fn trace_id(asked: &str, known: &[TraceId]) -> TraceId {
+    let asked_id = TraceId::from_hex(&format!("{:0>32}", asked.replace('-', "")));
+    let own = asked_id.filter(|id| known.contains(id)).or(known.first().copied()).or(asked_id);
+    let half = |seed| u128::from(XxHash3_64::oneshot_with_seed(seed, asked.as_bytes()));
+    own.unwrap_or_else(|| TraceId((half(0) << 64 | half(1)).to_be_bytes()))
+}
+
+fn span_id(node_id: &str, trace: TraceId) -> SpanId {
+    let own = SpanId::from_hex(node_id.strip_prefix("missing-").unwrap_or(node_id));
+    let made = || XxHash3_64::oneshot(&[&trace.0, node_id.as_bytes()].concat()).max(1);
+    own.unwrap_or_else(|| SpanId(made().to_be_bytes()))
+}
+
+fn span_of(node: &mut Node, trace: TraceId) -> Span {
+    let text = |key: &str, text: &str| (key.to_owned(), Value::String(text.to_owned()));
+    let mut span = node.span.take().map_or_else(|| inferred_span(node), |span| *span);
+    let common = &mut span.common;
+    if let Some(inference) = &node.inferred {
+        common.attributes.push(text("needle.placement", &inference.reason));
+    }
+    if let Some(own) = common.trace_id.replace(trace).filter(|own| *own != trace) {
+        common.attributes.push(text("needle.trace_id", &own.to_string()));
+    }
+    if common.resource.iter().all(|(key, _)| key != "service.name") {
+        Arc::make_mut(&mut common.resource).insert(0, text("service.name", &common.service));
+    }
+    common.span_id = Some(span_id(&node.node_id, trace));
+    span.parent_span_id = node.parent_node_id.as_ref().map(|parent| span_id(parent, trace));
+    span
+}
+
+fn inferred_span(node: &Node) -> Span {
+    let first = node.logs.first().map(|log| log.record.common());
+    let service =
+        first.filter(|_| node.service.is_empty()).map_or(&*node.service, |it| &it.service);
+    let common = CommonFields {
+        time: node.start,
+        service: service.to_owned(),
+        attributes: vec![("needle.inferred".to_owned(), Value::Bool(true))],
+        resource: first
+            .filter(|it| it.service == service)
+            .map(|it| it.resource.clone())
+            .unwrap_or_default(),
+        ..CommonFields::default()
+    };
+    Span {
+        common,
+        duration_ns: node.duration_ns,
+        name: if node.name.is_empty() { service } else { &node.name }.to_owned(),
+        kind: node.kind,
+        status: node.status,
+        status_message: node.failure.as_ref().and_then(|failure| failure.message.clone()),
+        ..Span::default()
+    }
+}
+
+fn event_of(record: &Record) -> SpanEvent {
+    let mut attributes = record.common().attributes.clone();
+    attributes.retain(|(key, _)| key != ORIGINAL_KEY);
+    let mut name = record_message(record).to_string();
+    if let Record::Log(log) = record {
+        let level = Some(log.severity.level()).filter(|level| !level.is_empty());
+        if attributes.iter().all(|(key, _)| key != "level") {
+            attributes.splice(..0, level.map(|it| ("level".to_owned(), Value::String(it.into()))));
+        }
+        name = log.body.as_ref().map_or(name, Value::text);
+    }
+    SpanEvent { time: record.common().time, name, attributes, dropped_attributes_count: 0 }
+}

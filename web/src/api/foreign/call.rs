@@ -1,0 +1,189 @@
+//! Reads a request to the API of another tool, and runs its queries.
+
+use std::time::Duration;
+
+use axum::extract::{Form, FromRequest as _, FromRequestParts as _, RawPathParams, Request};
+use axum::http::Method;
+use axum::http::request::Parts;
+use needle_query::model::{Record, Tenant, TraceId, UnixNanos};
+use needle_query::{
+    AggregateRequest, Completeness, CompletenessState, KnownKeys, Order, Query, QueryEngine,
+    QueryError, SampleTimes, SearchRequest, Table,
+};
+
+use crate::api::v1::parameters::{CurrentTenant, number};
+use crate::api::v1::response::blocking;
+use crate::error::ApiError;
+use crate::state::Web;
+
+/// The spans on the first page of a search for traces, for each trace that is wanted.
+const SPANS_PER_TRACE: usize = 16;
+
+/// From a time on, inclusive, up to another, exclusive.
+pub(in crate::api) type Range = (Option<UnixNanos>, Option<UnixNanos>);
+
+/// A request. Clients of these APIs send parameters that mean nothing here, so unknown ones are
+/// ignored.
+pub(in crate::api) struct Call {
+    pub(in crate::api) web: Web,
+    pub(in crate::api) tenant: Tenant,
+    pub(in crate::api) parts: Parts,
+    /// It answers with what it has read shortly before the timeout.
+    pub(in crate::api) engine: QueryEngine,
+    pub(super) timeout: Duration,
+    /// Those of the path, of the query string and of a form.
+    parameters: Vec<(String, String)>,
+}
+
+/// Why an answer is partial.
+pub(in crate::api) fn reasons(completeness: &Completeness) -> Vec<String> {
+    let is_partial = completeness.state == CompletenessState::Partial;
+    completeness.reasons.iter().filter(|_| is_partial).cloned().collect()
+}
+
+impl Call {
+    pub(super) async fn of(web: Web, request: Request) -> Result<Call, ApiError> {
+        type Pairs = Vec<(String, String)>;
+        let (mut parts, body) = request.into_parts();
+        let CurrentTenant(tenant) = CurrentTenant::from_request_parts(&mut parts, &()).await?;
+        let path = RawPathParams::from_request_parts(&mut parts, &()).await;
+        let path = path.map_err(|error| ApiError::Path(error.body_text()))?;
+        let mut parameters =
+            Pairs::from_iter(path.iter().map(|(name, it)| (name.into(), it.into())));
+        let query = axum::extract::Query::<Pairs>::try_from_uri(&parts.uri);
+        parameters.extend(query.map_err(|error| ApiError::QueryString(error.body_text()))?.0);
+        if parts.method == Method::POST && parts.headers.contains_key("content-type") {
+            let form =
+                Form::<Pairs>::from_request(Request::from_parts(parts.clone(), body), &()).await;
+            parameters.extend(form.map_err(|error| ApiError::QueryString(error.body_text()))?.0);
+        }
+        let (engine, timeout) = (web.engine().clone(), Duration::ZERO);
+        let mut call = Call { web, tenant, parts, engine, timeout, parameters };
+        let asked = call.duration_ns("timeout")?.map(|it| Duration::from_nanos(it.unsigned_abs()));
+        call.timeout = call.web.settings().query_timeout(asked);
+        call.engine = call.web.engine_within(asked);
+        Ok(call)
+    }
+
+    /// The values of a parameter that are not empty.
+    pub(in crate::api) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+        let own = self.parameters.iter().filter(move |(it, value)| it == name && !value.is_empty());
+        own.map(|(_, value)| value.as_str())
+    }
+
+    pub(in crate::api) fn get(&self, name: &str) -> Option<&str> {
+        self.all(name).next()
+    }
+
+    pub(in crate::api) fn required(&self, name: &'static str) -> Result<&str, ApiError> {
+        self.get(name).ok_or_else(|| self.invalid(name, "it is required"))
+    }
+
+    pub(in crate::api) fn invalid(&self, name: &'static str, hint: &str) -> ApiError {
+        let value = self.get(name).unwrap_or_default().to_owned();
+        ApiError::Parameter { name, value, hint: hint.to_owned() }
+    }
+
+    /// Refuses parameters that would change the answer.
+    pub(in crate::api) fn refuse(
+        &self,
+        names: &[&'static str],
+        instead: &str,
+    ) -> Result<(), ApiError> {
+        match names.iter().find(|name| self.get(name).is_some_and(|it| !["0", "0s"].contains(&it)))
+        {
+            Some(name) => Err(self.invalid(name, &format!("it is not supported: {instead}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// A number of records or rows. 0 means the default.
+    pub(in crate::api) fn limit(
+        &self,
+        name: &'static str,
+        default: usize,
+    ) -> Result<usize, ApiError> {
+        let max = self.web.settings().search_limit_max;
+        let given = number(name, self.get(name).map(str::to_owned), max)?;
+        Ok(given.filter(|limit| *limit > 0).unwrap_or(default.min(max)))
+    }
+
+    pub(in crate::api) fn header(&self, name: &str) -> &str {
+        self.parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    pub(in crate::api) async fn keys(&self) -> Result<KnownKeys, ApiError> {
+        Ok(self.engine.known_keys(&self.tenant, false).await?)
+    }
+
+    /// Parses or translates. A blocking thread does it, because regular expressions take time.
+    pub(in crate::api) async fn translate<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        Ok(blocking(work).await?)
+    }
+
+    pub(in crate::api) async fn table(
+        &self,
+        query: Query,
+        (start, end): Range,
+    ) -> Result<Table, ApiError> {
+        let request = AggregateRequest { query, start, end, ..AggregateRequest::default() };
+        Ok(self.engine.aggregate(&self.tenant, request).await?)
+    }
+
+    /// The table of a query whose buckets end at some times.
+    pub(in crate::api) async fn samples(
+        &self,
+        query: Query,
+        times: SampleTimes,
+    ) -> Result<Table, ApiError> {
+        let after = |time: i64| Some(UnixNanos(time.saturating_add(1).try_into().unwrap_or(0)));
+        self.table(query, (after(times.first_ns - times.step_ns), after(times.last_ns()))).await
+    }
+
+    /// Passes the pages of a search to `take`, which returns how many records it wants next.
+    /// Returns why some are missing, and whether it has seen all.
+    pub(in crate::api) async fn search(
+        &self,
+        (query, (start, end), order): (Query, Range, Order),
+        limit: usize,
+        mut take: impl FnMut(Vec<Record>) -> usize,
+    ) -> Result<(Vec<String>, bool), ApiError> {
+        let mut request = SearchRequest { query, start, end, limit, cursor: None, order };
+        let mut warnings = Vec::new();
+        loop {
+            request.limit = request.limit.min(self.web.settings().search_limit_max);
+            let page = self.engine.search(&self.tenant, request.clone()).await?;
+            warnings.extend(reasons(&page.completeness));
+            (request.limit, request.cursor) = (take(page.records), page.next_cursor);
+            if request.limit == 0 || request.cursor.is_none() || page.completeness.covered.is_some()
+            {
+                warnings.dedup();
+                return Ok((warnings, request.cursor.is_none()));
+            }
+        }
+    }
+
+    /// The traces with the newest matching spans, and why some may be missing.
+    pub(in crate::api) async fn newest_traces(
+        &self,
+        query: Query,
+        range: Range,
+        limit: usize,
+    ) -> Result<(Vec<TraceId>, Vec<String>), ApiError> {
+        let (mut traces, mut seen) = (Vec::new(), std::collections::HashSet::new());
+        let mut wanted =
+            limit.saturating_mul(if query.is_row_by_row() { 2 } else { SPANS_PER_TRACE });
+        let found = self.search((query, range, Order::Descending), wanted, |spans| {
+            let ids = spans.iter().filter_map(|span| span.common().trace_id);
+            traces.extend(ids.filter(|id| seen.insert(*id)));
+            wanted = wanted.saturating_mul(4);
+            if traces.len() < limit { wanted } else { 0 }
+        });
+        let (warnings, _) = found.await?;
+        traces.truncate(limit);
+        Ok((traces, warnings))
+    }
+}

@@ -1,0 +1,185 @@
+//! Finds the newest traces with matching spans.
+
+use std::collections::{BTreeMap, HashMap};
+use std::mem::discriminant;
+use std::sync::Arc;
+
+use futures::{StreamExt as _, TryStreamExt as _};
+use needle_query::model::{Record, Span, SpanId, StatusCode, TraceId, Value};
+use needle_query::{AttributeScope, Order, SpanAttribute, TraceView};
+use serde_json::{Value as Json, json};
+
+use super::{jobs, key_value, parsed, range};
+use crate::api::foreign::{Answer, Call};
+use crate::api::v1::response;
+
+/// The traces of an answer and the spans of each, by default.
+const TRACES: usize = 20;
+const SPANS_PER_SET: usize = 3;
+/// The traces whose spans one query reads, and the spans on a page of it.
+const TRACES_AT_ONCE: usize = 500;
+const PAGE_SPANS: usize = 10_000;
+/// Journeys that are stitched at the same time.
+const JOURNEYS_AT_ONCE: usize = 4;
+
+/// The number of the matching spans of a trace, and the first of them.
+type Matches = (usize, Vec<Span>);
+
+pub(super) async fn search(call: Call) -> Answer {
+    call.refuse(&["tags", "minDuration", "maxDuration"], "write the condition in `q`")?;
+    let (query, keys) = (Arc::new(parsed(&call).await?), Arc::new(call.keys().await?));
+    if query.is_metrics() {
+        return Err(
+            call.invalid("q", "it is a query for metrics: use /tempo/api/metrics/query_range")
+        );
+    }
+    let spans_of = |traces: &[TraceId]| {
+        let (query, keys, traces) = (query.clone(), keys.clone(), traces.to_vec());
+        call.translate(move || query.spans(&keys, &traces))
+    };
+    let (limit, per_set) = (call.limit("limit", TRACES)?, call.limit("spss", SPANS_PER_SET)?);
+    let (traces, mut warnings) =
+        call.newest_traces(spans_of(&[]).await?, range(&call)?, limit).await?;
+    let mut matches: HashMap<TraceId, Matches> = HashMap::new();
+    for some in traces.chunks(TRACES_AT_ONCE) {
+        let take = |records: Vec<Record>| {
+            for record in records {
+                let (Some(id), Record::Span(span)) = (record.common().trace_id, record) else {
+                    continue;
+                };
+                let (count, spans) = matches.entry(id).or_default();
+                *count += 1;
+                spans.extend((spans.len() < per_set).then_some(*span));
+            }
+            PAGE_SPANS
+        };
+        let wanted = (spans_of(some).await?, (None, None), Order::Ascending);
+        warnings.extend(call.search(wanted, PAGE_SPANS, take).await?.0);
+    }
+    let shown = |id: TraceId| {
+        let (call, query, (count, spans)) =
+            (&call, &query, matches.remove(&id).unwrap_or_default());
+        async move {
+            let view = call.engine.trace_view(&call.tenant, &id.to_string()).await?;
+            Ok::<_, needle_query::QueryError>(
+                view.map(|view| Found::of(&view, (count, spans), query.shown())),
+            )
+        }
+    };
+    let shown = Vec::from_iter(traces.into_iter().map(shown));
+    let found: Vec<Option<Found>> =
+        futures::stream::iter(shown).buffered(JOURNEYS_AT_ONCE).try_collect().await?;
+    let mut found = Vec::from_iter(found.into_iter().flatten());
+    found.sort_by_key(|trace| std::cmp::Reverse(trace.start_ns));
+    Ok(response::json(move || json!({"traces": described(found), "metrics": jobs(&warnings)}))
+        .await)
+}
+
+/// A trace of the answer.
+struct Found {
+    start_ns: u64,
+    summary: Json,
+    matched: usize,
+    spans: Vec<(Json, Vec<(String, Value)>)>,
+}
+
+impl Found {
+    fn of(view: &TraceView, (matched, spans): Matches, shown: &[SpanAttribute]) -> Found {
+        let start_ns = view.spans.iter().map(|span| span.common.time.0).min().unwrap_or(0);
+        let end_ns = view.spans.iter().map(|span| span.end().0).max().unwrap_or(0);
+        let root = view.spans.iter().find(|span| span.parent_span_id.is_none());
+        let mut services: BTreeMap<&str, [usize; 2]> = BTreeMap::new();
+        for span in &view.spans {
+            let counts = services.entry(&span.common.service).or_default();
+            *counts = [counts[0] + 1, counts[1] + usize::from(span.status == StatusCode::ERROR)];
+        }
+        let stats = services
+            .into_iter()
+            .map(|(name, [all, failed])| (name, json!({"spanCount": all, "errorCount": failed})));
+        let millis = end_ns.saturating_sub(start_ns) / 1_000_000;
+        let summary = json!({
+            "traceID": view.id.to_string(),
+            "rootServiceName": root.map_or("<root span not yet received>", |it| &it.common.service),
+            "rootTraceName": root.map_or("", |it| &it.name),
+            "startTimeUnixNano": start_ns.to_string(),
+            "durationMs": u32::try_from(millis).unwrap_or(u32::MAX),
+            "serviceStats": BTreeMap::from_iter(stats),
+        });
+        let numbers = nested_sets(view);
+        let spans = spans.iter().map(|span| {
+            let own = json!({
+                "spanID": span.common.span_id.map(|id| id.to_string()),
+                "name": span.name,
+                "startTimeUnixNano": span.common.time.0.to_string(),
+                "durationNanos": span.duration_ns.max(0).to_string(),
+            });
+            (own, values_of(span, shown, span.common.span_id.and_then(|id| numbers.get(&id))))
+        });
+        Found { start_ns, summary, matched, spans: spans.collect() }
+    }
+}
+
+/// For each span the `left` of its parent, and its own `left` and `right`, which count a walk of
+/// the tree. The parent of a root is -1, and a parent that is missing 0.
+fn nested_sets(view: &TraceView) -> HashMap<SpanId, [i64; 3]> {
+    let (mut numbers, mut open, mut next) = (HashMap::<SpanId, [i64; 3]>::new(), Vec::new(), 0);
+    let spans =
+        view.spans.iter().filter_map(|span| Some((span.common.span_id?, span.parent_span_id)));
+    for span in spans.map(Some).chain([None]) {
+        let parent = span.and_then(|(_, parent)| parent);
+        while let Some(closed) = open.pop_if(|last| Some(*last) != parent) {
+            next += 1;
+            numbers.entry(closed).or_default()[2] = next;
+        }
+        let Some((id, _)) = span else { break };
+        next += 1;
+        let above = parent.map_or(-1, |parent| numbers.get(&parent).map_or(0, |it| it[1]));
+        numbers.insert(id, [above, next, 0]);
+        open.push(id);
+    }
+    numbers
+}
+
+/// The values that the query names, by their keys without the scope.
+fn values_of(
+    span: &Span,
+    shown: &[SpanAttribute],
+    numbers: Option<&[i64; 3]>,
+) -> Vec<(String, Value)> {
+    let mut values: Vec<(String, Value)> = Vec::new();
+    for attribute in shown {
+        let place = ["nestedSetParent", "nestedSetLeft", "nestedSetRight"]
+            .iter()
+            .position(|it| attribute.is(it));
+        let value = match place.filter(|_| attribute.scope == AttributeScope::Intrinsic) {
+            Some(place) => numbers.map(|numbers| Value::Int(numbers[place])),
+            None => attribute.of(span),
+        };
+        let is_new = values.iter().all(|(key, _)| *key != attribute.key);
+        values.extend(value.filter(|_| is_new).map(|value| (attribute.key.clone(), value)));
+    }
+    values
+}
+
+/// Grafana makes one column of a key, so a key with values of several types has texts.
+fn described(found: Vec<Found>) -> Vec<Json> {
+    let mut types = HashMap::new();
+    for (key, value) in found.iter().flat_map(|trace| &trace.spans).flat_map(|(_, values)| values) {
+        let known = types.entry(key.clone()).or_insert(Some(discriminant(value)));
+        *known = known.filter(|known| *known == discriminant(value));
+    }
+    let pair = |(key, value): &(String, Value)| match types[key] {
+        Some(_) => key_value(key, value),
+        None => key_value(key, &Value::String(value.text())),
+    };
+    let describe = |Found { mut summary, matched, spans, .. }| {
+        let spans = spans.into_iter().map(|(mut span, values): (Json, Vec<_>)| {
+            span["attributes"] = values.iter().map(pair).collect();
+            span
+        });
+        summary["spanSet"] = json!({"spans": Vec::from_iter(spans), "matched": matched});
+        summary["spanSets"] = json!([summary["spanSet"]]);
+        summary
+    };
+    found.into_iter().map(describe).collect()
+}

@@ -1,0 +1,100 @@
+//! Lists the attributes of spans, and their values.
+
+use std::collections::BTreeSet;
+
+use needle_query::model::Value;
+use needle_query::{AttributeScope, FieldsRequest, Query, SpanAttribute, TraceQl};
+use serde_json::json;
+
+use super::{parsed, range};
+use crate::api::foreign::{Answer, Call};
+use crate::api::v1::response;
+use crate::error::ApiError;
+
+const SCOPES: [(&str, AttributeScope); 5] = [
+    ("resource", AttributeScope::Resource),
+    ("span", AttributeScope::Span),
+    ("event", AttributeScope::Event),
+    ("link", AttributeScope::Link),
+    ("instrumentation", AttributeScope::Instrumentation),
+];
+/// The fields of events, links and scopes that are intrinsics.
+const OWN_FIELDS: [&str; 6] = [
+    "event.name",
+    "link.trace_id",
+    "link.span_id",
+    "link.trace_state",
+    "scope.name",
+    "scope.version",
+];
+
+/// As in Tempo, a query that is still being typed selects all spans.
+async fn filter(call: &Call) -> Result<TraceQl, ApiError> {
+    Ok(parsed(call).await.or_else(|_| TraceQl::parse(""))?)
+}
+
+/// The attributes of the spans of a query.
+pub(super) async fn attributes(
+    call: &Call,
+    request: FieldsRequest,
+) -> Result<BTreeSet<SpanAttribute>, ApiError> {
+    let (keys, _) = call.engine.attribute_keys(&call.tenant, request).await?;
+    let places = [keys.resource, keys.attributes, keys.events, keys.links, keys.scope];
+    let own = places.into_iter().zip(SCOPES).flat_map(|(keys, (_, scope))| {
+        let is_own = move |key: &String| {
+            [AttributeScope::Resource, AttributeScope::Span].contains(&scope)
+                || !OWN_FIELDS.contains(&key.as_str())
+        };
+        keys.into_keys().filter(is_own).map(move |key| SpanAttribute { scope, key })
+    });
+    let service = (!keys.columns.is_empty()).then(|| SpanAttribute::named("resource.service.name"));
+    Ok(own.chain(service).collect())
+}
+
+pub(super) async fn names(call: Call, has_scopes: bool) -> Answer {
+    let (query, keys, (start, end)) = (filter(&call).await?, call.keys().await?, range(&call)?);
+    let query: Query = call.translate(move || query.spans(&keys, &[])).await?;
+    let all = attributes(&call, FieldsRequest { query, start, end }).await?;
+    let of_scope = |scope| all.iter().filter(move |it| it.scope == scope).map(|it| it.key.as_str());
+    let mut scopes = Vec::from_iter(SCOPES.iter().map(|it| (it.0, Vec::from_iter(of_scope(it.1)))));
+    scopes.push(("intrinsic", SpanAttribute::intrinsic_names().collect()));
+    let asked = call.get("scope").filter(|scope| !["none", "all"].contains(scope));
+    scopes.retain(|(name, tags)| {
+        !tags.is_empty() && asked.map_or(has_scopes || *name != "intrinsic", |it| it == *name)
+    });
+    let answer = match has_scopes {
+        true => {
+            let scopes = scopes.iter().map(|(name, tags)| json!({"name": name, "tags": tags}));
+            json!({"scopes": Vec::from_iter(scopes)})
+        }
+        false => json!({"tagNames": BTreeSet::from_iter(scopes.iter().flat_map(|(_, tags)| tags))}),
+    };
+    Ok(response::json(|| answer).await)
+}
+
+pub(super) async fn values(call: Call, has_types: bool) -> Answer {
+    let (attribute, query) = (SpanAttribute::named(call.required("name")?), filter(&call).await?);
+    let (keys, limit) = (call.keys().await?, call.limit("limit", usize::MAX)?);
+    let (own_keys, own) = (keys.clone(), attribute.clone());
+    let query = call.translate(move || query.values_query(&own_keys, &own)).await?;
+    let table = call.table(query, range(&call)?).await?;
+    let answer = move || {
+        let describe = |value: Value| {
+            let kind = match value {
+                _ if attribute.is("status") || attribute.is("kind") => "keyword",
+                Value::Int(_) => "int",
+                Value::Double(_) => "float",
+                Value::Bool(_) => "bool",
+                _ => "string",
+            };
+            if has_types {
+                json!({"type": kind, "value": value.text()})
+            } else {
+                json!(value.text())
+            }
+        };
+        let values = TraceQl::values(&table, &keys, &attribute).into_iter().take(limit);
+        json!({"tagValues": Vec::from_iter(values.map(describe))})
+    };
+    Ok(response::json(answer).await)
+}

@@ -1,0 +1,83 @@
+//! Returns a journey as a trace.
+
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse as _;
+use base64::Engine as _;
+use needle_query::model::{SpanId, SpanKind, StatusCode, TraceId};
+use opentelemetry_proto::tonic::trace::v1::TracesData;
+use prost::Message;
+use serde_json::{Value, json};
+
+use crate::api::foreign::{Answer, Call, otlp};
+use crate::api::v1::response;
+use crate::error::ApiError;
+
+const PROTOBUF: &str = "application/protobuf";
+
+/// Tempo's `TraceByIDResponse`.
+#[derive(Message)]
+struct TraceResponse {
+    #[prost(message, optional, tag = "1")]
+    trace: Option<TracesData>,
+    /// 1 if it is partial.
+    #[prost(int32, tag = "3")]
+    status: i32,
+    #[prost(string, tag = "4")]
+    message: String,
+}
+
+pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
+    let id = call.required("id")?;
+    let view = call.engine.trace_view(&call.tenant, id).await?;
+    let view = view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?;
+    let (is_partial, message) = (!view.warnings.is_empty(), view.warnings.join("; "));
+    if call.header("accept").contains(PROTOBUF) {
+        let body = response::blocking(move || match otlp::traces_data(&view.spans) {
+            data if is_wrapped => {
+                TraceResponse { trace: Some(data), status: is_partial.into(), message }
+                    .encode_to_vec()
+            }
+            data => data.encode_to_vec(),
+        });
+        return Ok(([(CONTENT_TYPE, PROTOBUF)], body.await).into_response());
+    }
+    let answer = move || {
+        let mut trace = otlp::json(&otlp::traces_data(&view.spans));
+        as_protobuf_json(&mut trace);
+        match (is_wrapped, is_partial) {
+            (false, _) => json!({"batches": trace["resourceSpans"].take()}),
+            (true, false) => json!({"trace": trace}),
+            (true, true) => json!({"trace": trace, "status": "PARTIAL", "message": message}),
+        }
+    };
+    Ok(response::json(answer).await)
+}
+
+/// Unlike OTLP, the JSON of protobuf has ids in base64 and the values of enums by name.
+fn as_protobuf_json(json: &mut Value) {
+    let base64 = |bytes: &[u8]| json!(base64::engine::general_purpose::STANDARD.encode(bytes));
+    match json {
+        Value::Array(all) => all.iter_mut().for_each(as_protobuf_json),
+        Value::Object(members) => {
+            for (key, value) in members {
+                let (hex, number) =
+                    (value.as_str().unwrap_or_default(), value.as_i64().unwrap_or(0) as i32);
+                let named =
+                    |prefix: &str, name: &str| json!(prefix.to_owned() + &name.to_uppercase());
+                *value = match key.as_str() {
+                    "traceId" => base64(&TraceId::from_hex(hex).map_or([0; 16], |id| id.0)),
+                    "spanId" | "parentSpanId" => {
+                        base64(&SpanId::from_hex(hex).map_or([0; 8], |id| id.0))
+                    }
+                    "kind" => named("SPAN_KIND_", SpanKind(number).name()),
+                    "code" => named("STATUS_CODE_", StatusCode(number).name()),
+                    _ => {
+                        as_protobuf_json(value);
+                        continue;
+                    }
+                };
+            }
+        }
+        _ => {}
+    }
+}
