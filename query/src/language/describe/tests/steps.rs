@@ -86,7 +86,7 @@ fn a_step_is_completed_with_what_its_parser_looks_for() {
         ("| parse 'took <millis> ms' | avg(mi^", &["millis"]),
         ("| set wanted = 1 | where got<$wa^", &["wanted"]),
         ("| count() as chief | where ch^", &["chief"]),
-        ("| p95(duration) | sort -p^", &["p95(duration)"]),
+        ("| p95(duration) | sort -p^", &["p95(duration)", "pow"]),
         ("desc^", &[]),
         ("| limit ^", &[]),
     ] {
