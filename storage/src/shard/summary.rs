@@ -40,6 +40,9 @@ pub(crate) struct ShardSummary {
     groups: RecordBatch,
     /// The number of rows in each group.
     pub(crate) rows: Vec<u32>,
+    /// How many of them are at the first nanosecond of the slot, if the file says so. The windows
+    /// of Loki and Tempo include their end, so they end with that nanosecond.
+    pub(crate) rows_at_start: Option<Vec<u32>>,
     pub(crate) slots: Vec<Slot>,
     /// The number of rows with each frequent word.
     pub(crate) words: BTreeMap<String, u32>,
@@ -48,6 +51,7 @@ pub(crate) struct ShardSummary {
 /// The time range of the groups that follow those of the slot before.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slot {
+    pub(crate) start: UnixNanos,
     pub(crate) time_min: UnixNanos,
     pub(crate) time_max: UnixNanos,
     pub(crate) groups_end: u32,
@@ -64,6 +68,7 @@ struct StoredSummary {
     severity_text: Vec<Option<i32>>,
     status_code: Vec<i32>,
     rows: Vec<u32>,
+    rows_at_start: Option<Vec<u32>>,
     words: BTreeMap<String, u32>,
 }
 
@@ -85,7 +90,11 @@ impl ShardSummary {
         }
         let groups = RecordBatch::try_from_iter(columns)?;
         let rows: u64 = stored.rows.iter().copied().map(u64::from).sum();
-        if rows != meta.rows || [stored.rows.len(), stored.second.len()] != [groups.num_rows(); 2] {
+        let at_start = stored.rows_at_start.as_ref().unwrap_or(&stored.rows);
+        if rows != meta.rows
+            || [stored.rows.len(), at_start.len(), stored.second.len()] != [groups.num_rows(); 3]
+            || at_start.iter().zip(&stored.rows).any(|(part, all)| part > all)
+        {
             return Err(ShardError::Form("its summary does not count each row once".to_owned()));
         }
         let (mut groups_end, width_ns) = (0, stored.slot_seconds.saturating_mul(SECOND_NS));
@@ -94,11 +103,16 @@ impl ShardSummary {
             let last = UnixNanos(start.saturating_add(width_ns.saturating_sub(1)));
             groups_end += seconds.len() as u32;
             let time_min = UnixNanos(start).max(meta.time_min);
-            Slot { time_min, time_max: last.min(meta.time_max), groups_end }
+            Slot {
+                start: UnixNanos(start),
+                time_min,
+                time_max: last.min(meta.time_max),
+                groups_end,
+            }
         };
         let slots = stored.second.chunk_by(u64::eq).map(slot).collect();
-        let StoredSummary { rows, words, .. } = stored;
-        Ok(ShardSummary { signal: meta.signal, groups, rows, slots, words })
+        let StoredSummary { rows, rows_at_start, words, .. } = stored;
+        Ok(ShardSummary { signal: meta.signal, groups, rows, rows_at_start, slots, words })
     }
 
     /// The groups, as rows with the [`SUMMARY_COLUMNS`] of their signal.
@@ -111,6 +125,7 @@ impl ShardSummary {
         const WORD_BYTES: usize = 80;
         self.groups.get_array_memory_size()
             + size_of_val(&*self.rows)
+            + self.rows_at_start.as_deref().map_or(0, size_of_val)
             + size_of_val(&*self.slots)
             + self.words.len() * WORD_BYTES
     }
@@ -125,11 +140,17 @@ struct GroupKey {
     status_code: i32,
 }
 
+#[derive(Default)]
+struct GroupRows {
+    all: u32,
+    at_start: u32,
+}
+
 /// Counts the rows while they are written.
 #[derive(Default)]
 pub(super) struct SummaryBuilder {
     texts: TextCodes,
-    groups: HashMap<GroupKey, u32, ahash::RandomState>,
+    groups: HashMap<GroupKey, GroupRows, ahash::RandomState>,
     rows: usize,
 }
 
@@ -138,14 +159,17 @@ impl SummaryBuilder {
         let services = self.texts.of_rows(view.services(), view.len());
         let levels = self.texts.of_rows(view.severity_texts(), view.len());
         for row in 0..view.len() {
+            let UnixNanos(time) = view.time(row);
             let key = GroupKey {
-                second: view.time(row).0 / SECOND_NS,
+                second: time / SECOND_NS,
                 service: services[row],
                 severity_number: view.severity(row).0,
                 severity_text: levels[row],
                 status_code: view.status(row).unwrap_or_default().0,
             };
-            *self.groups.entry(key).or_default() += 1;
+            let group = self.groups.entry(key).or_default();
+            group.all += 1;
+            group.at_start += u32::from(time.is_multiple_of(SECOND_NS));
         }
         self.rows += view.len();
     }
@@ -155,12 +179,14 @@ impl SummaryBuilder {
         let slot_seconds = SLOT_SECONDS.into_iter().find(|seconds| {
             for (key, rows) in std::mem::take(&mut self.groups) {
                 let second = key.second / seconds * seconds;
-                *self.groups.entry(GroupKey { second, ..key }).or_default() += rows;
+                let group = self.groups.entry(GroupKey { second, ..key }).or_default();
+                group.all += rows.all;
+                group.at_start += if second == key.second { rows.at_start } else { 0 };
             }
             let groups = self.groups.len();
             groups <= GROUPS_MAX && (*seconds >= 60 || groups * GROUP_ROWS_MIN <= self.rows)
         })?;
-        let groups: BTreeMap<GroupKey, u32> = self.groups.into_iter().collect();
+        let groups: BTreeMap<GroupKey, GroupRows> = self.groups.into_iter().collect();
         let stored = StoredSummary {
             slot_seconds,
             texts: self.texts.into_texts(TEXT_BYTES_MAX)?,
@@ -169,7 +195,8 @@ impl SummaryBuilder {
             severity_number: groups.keys().map(|key| key.severity_number).collect(),
             severity_text: groups.keys().map(|key| key.severity_text).collect(),
             status_code: groups.keys().map(|key| key.status_code).collect(),
-            rows: groups.into_values().collect(),
+            rows: groups.values().map(|rows| rows.all).collect(),
+            rows_at_start: Some(groups.values().map(|rows| rows.at_start).collect()),
             words,
         };
         let json = serde_json::to_vec(&stored).expect("the summary has string keys only");

@@ -269,24 +269,28 @@ impl<'h> HistogramCollector<'h> {
     }
 
     /// Counts the matching groups of a summary, or nothing if the boundary of a bucket is in a
-    /// slot.
+    /// slot. The first nanosecond of a slot may be in another bucket than its rest.
     fn add_groups(&mut self, summary: &ShardSummary) -> Option<()> {
-        let mut buckets = Vec::with_capacity(summary.rows.len());
+        let mut bucket_of = |first: UnixNanos, last: UnixNanos| {
+            let is_wanted = first <= last && self.wants(first, last);
+            if is_wanted { self.bucket_of_all(first, last).map(Some) } else { Some(None) }
+        };
+        let (at_start, mut buckets) = (summary.rows_at_start.as_ref(), Vec::new());
         for slot in &summary.slots {
-            let bucket = if self.wants(slot.time_min, slot.time_max) {
-                Some(self.bucket_of_all(slot.time_min, slot.time_max)?)
-            } else {
-                None
-            };
-            buckets.resize(slot.groups_end as usize, bucket);
+            let rest = UnixNanos(slot.start.0.saturating_add(at_start.is_some().into()));
+            let of_rest = bucket_of(rest.max(slot.time_min), slot.time_max)?;
+            buckets.resize(slot.groups_end as usize, [bucket_of(slot.start, slot.start)?, of_rest]);
         }
         let view = summary.view();
         let mut values = FacetValues::of(self.histogram.by.as_ref(), &view);
         for group in matching_rows(&self.histogram.predicate, &view, &|| false)? {
-            let Some(bucket) = buckets[group as usize] else { continue };
-            let number = values.number(group as usize, &mut |value| self.groups.number(value));
-            self.groups.counts[number.unwrap_or(WITHOUT) as usize][bucket] +=
-                u64::from(summary.rows[group as usize]);
+            let group = group as usize;
+            let first = at_start.map_or(0, |rows| rows[group]);
+            for (bucket, rows) in buckets[group].iter().zip([first, summary.rows[group] - first]) {
+                let Some(bucket) = bucket.filter(|_| rows > 0) else { continue };
+                let number = values.number(group, &mut |value| self.groups.number(value));
+                self.groups.counts[number.unwrap_or(WITHOUT) as usize][bucket] += u64::from(rows);
+            }
         }
         Some(())
     }

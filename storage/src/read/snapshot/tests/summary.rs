@@ -36,8 +36,9 @@ fn store(folder: &tempfile::TempDir, runtime: &tokio::runtime::Runtime) -> Arc<S
     store
 }
 
-/// Histograms by service, level and status from a second on, each as sorted text.
-fn histograms(store: &Store, start: u64, bucket_seconds: u64) -> Vec<Vec<String>> {
+/// Histograms by service, level and status from a second on, each as sorted text. All
+/// boundaries are `offset_ns` later.
+fn histograms(store: &Store, start: u64, bucket_seconds: u64, offset_ns: u64) -> Vec<Vec<String>> {
     let equals = |field, text| {
         let literal = Literal { severity: Severity::from_name(text), ..Literal::of(text) };
         Predicate::Field { field, test: FieldTest::Compare(Comparison::Equal, literal) }
@@ -50,10 +51,10 @@ fn histograms(store: &Store, start: u64, bucket_seconds: u64) -> Vec<Vec<String>
         for field in [Field::Service, Field::Severity, Field::Status] {
             let histogram = Histogram {
                 predicate: predicate.clone(),
-                start: Some(UnixNanos(start * SECOND_NS)),
-                end: Some(UnixNanos(540 * SECOND_NS)),
+                start: Some(UnixNanos(start * SECOND_NS + offset_ns)),
+                end: Some(UnixNanos(540 * SECOND_NS + offset_ns)),
                 buckets: TimeBuckets {
-                    first: UnixNanos(0),
+                    first: UnixNanos(offset_ns),
                     width_ns: bucket_seconds * SECOND_NS,
                     count: 90,
                 },
@@ -76,8 +77,9 @@ fn whole_minutes_and_frequent_words_are_counted_without_the_columns() {
     let folder = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let store = store(&folder, &runtime);
-    let whole = || [histograms(&store, 0, 60), histograms(&store, 60, 120)];
-    let parts = || [histograms(&store, 61, 60), histograms(&store, 0, 7)];
+    let of = |(start, seconds, offset_ns)| histograms(&store, start, seconds, offset_ns);
+    let whole = || [(0, 60, 0), (60, 120, 0), (0, 60, 1), (60, 120, 1)].map(of);
+    let parts = || [(61, 60, 0), (0, 7, 0), (0, 7, 1), (0, 60, 2)].map(of);
     let count = |word: &str| {
         let word = Predicate::Text(TextTest::Word(word.to_owned()));
         store.snapshot(&Tenant::default()).count(&word, None, None, &|| false).unwrap().0
