@@ -255,6 +255,17 @@ fn rows_are_sorted_as_requested_and_always_in_the_same_order() {
     assert_eq!(answer("nowhere | count()"), [["0"]]);
     assert_eq!(answer("nowhere | count() by lane"), Vec::<Vec<String>>::new());
     assert_eq!(answer("lane:c | rate() by lane every 1m").len(), 2);
+    for query in [
+        "| count() / 4 as n, sum(lap) - count() by lane every 1m offset 1ns",
+        "| count() by lane | set lane = coalesce(lane, 'a0') | sort lane | limit 2",
+        "| max(lap) as m by lane | sort -lane | set m = m * 0 | set n = 1 / m | sort m, n",
+    ] {
+        assert_eq!(
+            answer(query),
+            answer(&format!("| set z = 1 {query}")),
+            "a plan agrees: {query}"
+        );
+    }
 }
 
 #[test]

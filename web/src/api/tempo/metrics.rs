@@ -6,6 +6,7 @@ use needle_query::model::UnixNanos;
 use needle_query::{
     AttributeScope, FieldsRequest, QueryError, SampleTimes, SpanAttribute, TempoSeries,
 };
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::{jobs, key_value, parsed, tags};
@@ -58,23 +59,47 @@ fn labels(series: &TempoSeries) -> Value {
     series.labels.iter().map(|(key, value)| key_value(key, value)).collect()
 }
 
-fn with_samples(series: &TempoSeries) -> Value {
-    let samples = series.samples.iter().map(|(time_ns, value)| {
-        let millis = (time_ns / 1_000_000).to_string();
-        json!({"timestampMs": millis, "value": value})
-    });
-    json!({"labels": labels(series), "samples": Value::from_iter(samples), "exemplars": []})
+/// Each series has a sample for each step, so a tree of JSON values would cost more than the query.
+#[derive(Serialize)]
+struct RangeAnswer {
+    series: Vec<Series>,
+    metrics: Value,
+    #[serde(flatten)]
+    partial: Option<Value>,
+}
+
+#[derive(Serialize)]
+struct Series {
+    labels: Value,
+    samples: Vec<Sample>,
+    exemplars: [Value; 0],
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Sample {
+    #[serde(serialize_with = "as_text")]
+    timestamp_ms: i64,
+    value: f64,
+}
+
+fn as_text<S: Serializer>(number: &i64, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_str(number)
+}
+
+fn with_samples(series: TempoSeries) -> Series {
+    let sample = |(time_ns, value)| Sample { timestamp_ms: time_ns / 1_000_000, value };
+    let labels = labels(&series);
+    Series { labels, samples: series.samples.into_iter().map(sample).collect(), exemplars: [] }
 }
 
 pub(super) async fn range(call: Call) -> Answer {
     let (all, warnings) = series(&call, call.sample_times()?).await?;
-    let answer = move || {
-        let series = Value::from_iter(all.iter().map(with_samples));
-        let mut answer = json!({"series": series, "metrics": jobs(&warnings)});
-        if !warnings.is_empty() {
-            (answer["status"], answer["message"]) = (json!("PARTIAL"), json!(warnings.join("; ")));
-        }
-        answer
+    let answer = move || RangeAnswer {
+        series: all.into_iter().map(with_samples).collect(),
+        metrics: jobs(&warnings),
+        partial: (!warnings.is_empty())
+            .then(|| json!({"status": "PARTIAL", "message": warnings.join("; ")})),
     };
     Ok(response::json(answer).await)
 }

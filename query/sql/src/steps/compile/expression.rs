@@ -64,14 +64,7 @@ impl Planner<'_> {
             false => self.value(plan, argument),
         };
         let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
-        let kind = match function {
-            Coalesce => values.last().map_or(Kind::Text, |value| value.kind),
-            Concat | Lower | Upper | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
-            MemberNamed | Type | Labels | StreamLabels | Fail => Kind::Text,
-            Duration => Kind::Duration,
-            Length | Bytes => Kind::Int,
-            _ => Kind::Double,
-        };
+        let kind = kind_of_call(function, values.last().map(|value| value.kind));
         let arguments = values.into_iter().map(|value| value.expr).collect();
         Ok(Value::of(Operation::Call(function.clone()).of(arguments), kind))
     }
@@ -260,7 +253,19 @@ fn kinds_of(field: &Field, known: &FieldCounts) -> Option<Vec<ValueKind>> {
     Some(kinds.filter(|kind| *kind != ValueKind::Empty).collect())
 }
 
-fn kind_of(value: &Scalar<'_>) -> Kind {
+pub(super) fn kind_of_call(function: &Function, last_argument: Option<Kind>) -> Kind {
+    use Function::*;
+    match function {
+        Coalesce => last_argument.unwrap_or(Kind::Text),
+        Concat | Lower | Upper | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
+        MemberNamed | Type | Labels | StreamLabels | Fail => Kind::Text,
+        Duration => Kind::Duration,
+        Length | Bytes => Kind::Int,
+        _ => Kind::Double,
+    }
+}
+
+pub(super) fn kind_of(value: &Scalar<'_>) -> Kind {
     match value {
         Scalar::Number(_) => Kind::Double,
         Scalar::Duration(_) => Kind::Duration,

@@ -8,6 +8,7 @@ mod append;
 mod buckets;
 mod expression;
 mod kinship;
+mod plain_summary;
 mod plan;
 mod planner;
 mod rarest;

@@ -3,9 +3,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BinaryViewArray, RecordBatch, StringArray, TimestampNanosecondArray};
-use arrow::compute::{SortColumn, SortOptions, lexsort_to_indices, take_record_batch};
-use datafusion::common::DataFusionError;
+use arrow::array::{ArrayRef, RecordBatch, StringArray, TimestampNanosecondArray};
 use datafusion::logical_expr::ident;
 use needle_storage::model::{Number, Scalar, ScalarBuilder, UnixNanos};
 use needle_storage::predicate::Facet;
@@ -14,11 +12,8 @@ use needle_storage::{Group, Histogram, IntegerStats, TableColumn, TimeBuckets};
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
 use crate::limits::SUMMARY_BUCKETS_MAX;
-use crate::rows::Rows;
-use crate::steps::compute::{Values, sort_key};
 use crate::steps::tree::{
-    AggregateCall, AggregateFunction, Aggregation, ColumnId, Direction, Expression, Output, Step,
-    StoredField, TIME_COLUMN,
+    AggregateCall, AggregateFunction, Aggregation, ColumnId, Expression, Output, StoredField,
 };
 
 /// The records in one time bucket and with one value.
@@ -105,47 +100,6 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    /// The result of a summary that is only sorted and limited, with the name and the kind of each
-    /// column. A plan would take longer than the summary itself.
-    pub(super) fn plain_summary(
-        &self,
-        steps: &[Step],
-        range: TimeRange,
-    ) -> Planned<Option<PlainSummary>> {
-        let Some((Step::Aggregate(aggregation), rest)) = steps.split_first() else {
-            return Ok(None);
-        };
-        let (keys, limit) = match rest {
-            [] => (&[][..], None),
-            [Step::Sort(keys)] => (&keys[..], None),
-            [Step::Limit { count, by }] if by.is_empty() => (&[][..], Some(*count)),
-            [Step::Sort(keys), Step::Limit { count, by }] if by.is_empty() => {
-                (&keys[..], Some(*count))
-            }
-            _ => return Ok(None),
-        };
-        let (Some(columns), Some(order)) =
-            (plain_columns(aggregation), plain_order(aggregation, keys))
-        else {
-            return Ok(None);
-        };
-        let Some(batch) = self.summarized(aggregation, range)? else { return Ok(None) };
-        let sorted_by = |(place, direction)| {
-            let values = Values(batch.column(place));
-            let keys: BinaryViewArray =
-                (0..batch.num_rows()).map(|row| sort_key(&values.get(row))).collect();
-            SortColumn {
-                values: Arc::new(keys),
-                options: Some(SortOptions::new(direction == Direction::Descending, false)),
-            }
-        };
-        let rows = lexsort_to_indices(&order.into_iter().map(sorted_by).collect::<Vec<_>>(), limit);
-        let sorted = rows
-            .and_then(|rows| take_record_batch(&batch, &rows))
-            .map_err(DataFusionError::from)?;
-        Ok(Some((Rows::of(sorted), columns)))
-    }
-
     /// The time buckets; none if there are too many, or if they differ in width.
     pub(super) fn even_buckets(
         &self,
@@ -172,40 +126,6 @@ impl Planner<'_> {
             count,
         })
     }
-}
-
-/// Rows, and the name and the kind of each column.
-pub(super) type PlainSummary = (Rows, Vec<(String, Kind)>);
-
-/// The columns of the table, if its outputs are its calls.
-fn plain_columns(aggregation: &Aggregation) -> Option<Vec<(String, Kind)>> {
-    let Aggregation { calls, outputs, groups, buckets, .. } = aggregation;
-    let time = buckets.iter().map(|_| Some((TIME_COLUMN.to_owned(), Kind::Time)));
-    let groups = groups.iter().map(|group| Some((group.name.clone(), Kind::Text)));
-    let outputs = outputs.iter().enumerate().map(|(place, Output { name, value, .. })| {
-        let (column, call) = calls.get(place)?;
-        matches!(value, Expression::Column(same) if same == column)
-            .then(|| (name.clone(), kind(call)))
-    });
-    time.chain(groups).chain(outputs).collect()
-}
-
-/// The places of the columns that decide the order, if the keys of `sort` are columns.
-fn plain_order(
-    aggregation: &Aggregation,
-    keys: &[(Expression, Direction)],
-) -> Option<Vec<(usize, Direction)>> {
-    let Aggregation { outputs, groups, buckets, .. } = aggregation;
-    let others = groups.iter().chain(outputs).map(|output| output.column);
-    let columns: Vec<ColumnId> =
-        buckets.iter().map(|buckets| buckets.column).chain(others).collect();
-    let place =
-        |(column, direction)| Some((columns.iter().position(|other| *other == column)?, direction));
-    let keys = keys.iter().map(|(key, direction)| match key {
-        Expression::Column(column) => place((*column, *direction)),
-        _ => None,
-    });
-    keys.chain(aggregation.order().into_iter().map(place)).collect()
 }
 
 /// The one field that the functions compute with, if any. `None` if they are not supported here.
@@ -301,7 +221,7 @@ fn measured(function: AggregateFunction, cell: &Cell<'_>) -> Option<Number> {
     })
 }
 
-fn kind(call: &AggregateCall) -> Kind {
+pub(super) fn kind(call: &AggregateCall) -> Kind {
     match (&call.argument, call.function) {
         (Some(Expression::Stored(field)), _) if field.is_duration() => Kind::Duration,
         (_, AggregateFunction::Average) => Kind::Double,

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 
+use arrow::array::ArrayRef;
 use arrow::datatypes::DataType;
 use datafusion::common::{DataFusionError, Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
@@ -23,6 +24,12 @@ impl Operation {
         arguments.push(lit(serde_json::to_string(&self).unwrap_or_default()));
         ScalarUDF::new_from_impl(OperationFunction::Planned(Arc::new(Compiled::of(self))))
             .call(arguments)
+    }
+
+    /// Applies it to some columns without a plan.
+    pub(crate) fn apply(self, columns: Vec<ArrayRef>, rows: usize) -> Result<ArrayRef> {
+        let arguments = Arguments(columns.into_iter().map(|column| (column, 1)).collect());
+        Compiled::of(self).apply(&arguments, 0..rows)
     }
 }
 
