@@ -126,7 +126,7 @@ mod tests {
             ("x OR y", "(x OR y) @"),
             ("x || y | count()", "(x || y) @ | count()"),
             ("\"a | b\" | patterns", "\"a | b\" @ | patterns"),
-            ("{a=\"b\"} |= \"c\"", "a:\"b\" log.line:/c/ @"),
+            ("{a=\"b\"} |= \"c\"", "a:\"b\" needle.line:/c/ @"),
         ] {
             let text = text.replace('@', "(service:a OR service:b) level>=warn");
             assert_eq!(Query::parse(query).unwrap().text_with(&conditions), text);

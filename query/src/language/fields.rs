@@ -5,8 +5,9 @@ use needle_storage::TableColumn;
 use needle_storage::model::{ORIGINAL_KEY, Signal, Within};
 use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 
-/// The name for a log as it was sent: its original, or else its message.
-pub(super) const LINE: &str = "log.line";
+/// The name for a log as it was sent: its original, or else its message. A new name of a field
+/// begins with `needle.`, because any other may be the key of an attribute in a saved query.
+pub(super) const LINE: &str = "needle.line";
 /// Before a key of [`SAME_ATTRIBUTE`], it leaves the other names out: `attr.exact.http.method`.
 const EXACT: &str = "exact.";
 
@@ -214,8 +215,8 @@ pub(super) fn target(name: &str) -> Target {
             Field::Name,
         ]),
         "name" | "span.name" | "span_name" => one(Field::Name),
-        "duration" | "duration_ns" | "span.duration" => one(Field::Duration),
-        "span.status" => one(Field::Status),
+        "duration" | "duration_ns" | "needle.duration" => one(Field::Duration),
+        "needle.status" => one(Field::Status),
         "status_message" | "status.message" => one(Field::StatusMessage),
         "span.kind" | "span_kind" => one(Field::SpanKind),
         // In older versions of the conventions, the event name was an attribute.

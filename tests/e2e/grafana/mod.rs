@@ -156,6 +156,17 @@ fn a_pasted_query_runs_and_shows_its_translation() {
 }
 
 #[test]
+fn the_fields_of_translations_hide_no_attribute() {
+    let server = shop();
+    let line = r#"{"msg":"own keys","log":{"line":42},"span":{"duration":7,"status":"error"}}"#;
+    server.post("/api/v1/logs", "application/json", line).expect(200);
+    for query in ["log.line:42", "span.duration>5", "span.status:error"] {
+        let found = server.search(query);
+        assert_eq!(Vec::from_iter(found.iter().map(|it| &it["body"])), ["own keys"], "{query}");
+    }
+}
+
+#[test]
 fn the_counters_of_spans_outlive_a_crash_and_a_deletion() {
     let mut server = shop();
     let has = |server: &Server, lines: &[&str]| {

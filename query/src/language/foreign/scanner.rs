@@ -21,7 +21,15 @@ impl<'a> Scanner<'a> {
         query: &'a str,
         comments: &'static [(&'static str, &'static str)],
     ) -> Scanner<'a> {
-        let mut scanner = Scanner { query, at: 0, depth: 0, comments };
+        Scanner::starting_at(query, 0, comments)
+    }
+
+    pub(in crate::language) fn starting_at(
+        query: &'a str,
+        at: usize,
+        comments: &'static [(&'static str, &'static str)],
+    ) -> Scanner<'a> {
+        let mut scanner = Scanner { query, at, depth: 0, comments };
         scanner.take(0);
         scanner
     }

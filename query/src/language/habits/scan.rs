@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::super::error::LanguageError;
 use super::super::fields;
 use super::super::lexer::{Lexer, LexerState};
+use super::super::logql::embedded;
 use super::super::parser::Parser;
 use super::super::token::{Operator, SearchText, Token, is_blank};
 use super::translation::Edit;
@@ -145,15 +146,15 @@ impl<'a> Scanner<'a> {
         let is_negated = (self.found.items.last())
             .is_some_and(|item| item.kind == Kind::Not || item.word() == Some("not"));
         let is_filter = self.is_logql && self.rest().starts_with('|');
-        let mut reader = logql::Reader::new(self.query, self.at, &mut self.compiled);
-        if !is_filter && (is_in_text || !reader.selector()?) {
+        if !is_filter && (is_in_text || !self.rest().starts_with('{')) {
             return Ok(false);
         }
+        let Some(read) = embedded(self.query, self.at, &mut self.compiled)? else {
+            return Ok(false);
+        };
         self.is_logql = true;
-        reader.line_filters()?;
-        let Some((edits, end)) = reader.finish(is_negated) else { return Ok(false) };
-        self.found.edits.extend(edits);
-        self.push(Kind::Condition, end);
+        self.found.edits.extend(logql::edits(self.query, self.at, &read, is_negated));
+        self.push(Kind::Condition, read.end);
         Ok(true)
     }
 

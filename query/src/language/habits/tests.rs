@@ -65,13 +65,20 @@ fn selectors_and_line_filters_have_the_meaning_of_logql() {
         (r#"{app=~"a|b", pod!~"web.*",}"#, "service:(a OR b) -pod:web*"),
         (r#"{a="", b!=""}"#, "-a:/(?s)./ b:/(?s)./"),
         (r#"{a=~"x?"}"#, "(a:/^(?s:x?)$/ OR -a:*)"),
-        (r#"{a="x"} |= "Timeout" != "a.b/c""#, r#"a:"x" log.line:/Timeout/ -log.line:/a\.b\/c/"#),
-        (r#"{a="x"}|~"\\d+"!~`b/`"#, r#"a:"x" log.line:/[0-9]+/ -log.line:/b\//"#),
-        (r#"{a="x"} level:warn |~ "\d""#, r#"a:"x" level:warn /[0-9]/"#),
-        (r#"{a="\"\u00e9"} |= `` |= "a" or "b""#, r#"a:"\"é" (log.line:/a/ OR log.line:/b/)"#),
-        (r#"{a="x"} level:warn |= "b"| count()"#, r#"a:"x" level:warn /b/ | count()"#),
-        (r#"NOT {a="x"} |= "b""#, r#"NOT (a:"x" /b/)"#),
-        (r#"-({a="x"} |= "b")"#, r#"-(a:"x" /b/)"#),
+        (
+            r#"{a="x"} |= "Timeout" != "a.b/c""#,
+            r#"a:"x" needle.line:/Timeout/ -needle.line:/a\.b\/c/"#,
+        ),
+        (r#"{a="x"}|~"\\d+"!~`b/`"#, r#"a:"x" needle.line:/[0-9]+/ -needle.line:/b\//"#),
+        (r#"{a="x"} level:warn |~ "\d""#, r#"a:"x" level:warn needle.line:/[0-9]/"#),
+        (
+            r#"{a="\"\u00e9"} |= `` |= "a" or "b""#,
+            r#"a:"\"é" (needle.line:/a/ OR needle.line:/b/)"#,
+        ),
+        (r#"{a="x"} level:warn |= "b"| count()"#, r#"a:"x" level:warn needle.line:/b/ | count()"#),
+        (r#"{k8s.pod.name="x" b="y"} c"#, r#"k8s.pod.name:"x" b:"y" c"#),
+        (r#"NOT {a="x"} |= "b""#, r#"NOT (a:"x" needle.line:/b/)"#),
+        (r#"-({a="x"} |= "b")"#, r#"-(a:"x" needle.line:/b/)"#),
     ] {
         runs_as(typed, text);
     }

@@ -1,5 +1,6 @@
 //! Translates LogQL into needle's language. `docs/grafana.md` says what is supported.
 
+mod embedded;
 mod labels;
 mod metric;
 mod metric_parser;
@@ -13,10 +14,10 @@ mod vector;
 
 use needle_sql::steps::Labels;
 
+pub(super) use self::embedded::{Embedded, embedded};
 pub use self::labels::{LabelPlan, LokiEntry};
 use self::metric::{MetricWriter, label_of};
 use self::parser::Parser;
-pub(super) use self::pipeline::pasted_matcher;
 use self::pipeline::{Context, Pipeline};
 use self::tree::{Grouping, Logs, Metric, Stage, Tree};
 use super::error::LanguageError;

@@ -14,14 +14,22 @@ pub(super) struct Parser<'a> {
     pub(super) scanner: Scanner<'a>,
     /// Whether it has read something that only LogQL has.
     pub(super) is_certain: bool,
+    /// Whether it reads among needle's own syntax.
+    is_embedded: bool,
     parts: usize,
-    patterns: usize,
+    pub(super) patterns: usize,
 }
 
 impl<'a> Parser<'a> {
     pub(super) fn new(query: &'a str) -> Parser<'a> {
         let scanner = Scanner::new(query, &[("#", "\n")]);
-        Parser { scanner, is_certain: false, parts: 0, patterns: 0 }
+        Parser { scanner, is_certain: false, is_embedded: false, parts: 0, patterns: 0 }
+    }
+
+    /// Reads from a position in a query of needle, which has so many regular expressions before it.
+    pub(super) fn embedded(query: &'a str, at: usize, patterns: usize) -> Parser<'a> {
+        let scanner = Scanner::starting_at(query, at, &[]);
+        Parser { scanner, is_certain: false, is_embedded: true, parts: 0, patterns }
     }
 
     /// Reads one or more parts with commas between them.
@@ -39,6 +47,7 @@ impl<'a> Parser<'a> {
         if self.parts <= FOREIGN_PARTS_MAX {
             return Ok(());
         }
+        self.is_certain = true;
         let message =
             format!("more than {FOREIGN_PARTS_MAX} stages, tests and labels: remove some");
         Err(LanguageError::new(self.scanner.position(), message))
@@ -49,11 +58,13 @@ impl<'a> Parser<'a> {
         let (position, pattern) = (self.scanner.position(), self.scanner.string()?);
         self.patterns += 1;
         if self.patterns > QUERY_PATTERNS_MAX {
+            self.is_certain = true;
             let message =
                 format!("more than {QUERY_PATTERNS_MAX} regular expressions: remove some");
             return Err(LanguageError::new(position, message));
         }
-        compile(&crate::language::foreign::go_regex(&pattern), false, position)?;
+        compile(&crate::language::foreign::go_regex(&pattern), false, position)
+            .inspect_err(|_| self.is_certain = true)?;
         Ok(pattern)
     }
 
@@ -66,18 +77,30 @@ impl<'a> Parser<'a> {
             self.scanner.return_to(self.scanner.depth() - 1);
             return Ok(logs);
         }
-        self.scanner.expect("{")?;
-        let mut logs = Logs::default();
-        while !self.scanner.has("}") {
-            self.count_part()?;
-            let (position, name) = (self.scanner.position(), self.scanner.name()?);
-            logs.selector.push(self.matcher(name, position)?);
-            if !self.scanner.rest().starts_with('}') {
-                self.scanner.expect(",")?;
-            }
-        }
+        let mut logs = Logs { selector: self.selector()?, stages: Vec::new() };
         self.stages(&mut logs)?;
         Ok(logs)
+    }
+
+    /// Among needle's own syntax, a name may have dots, and the commas are optional.
+    pub(super) fn selector(&mut self) -> Translated<Vec<Matcher>> {
+        self.scanner.expect("{")?;
+        let mut matchers = Vec::new();
+        while !self.scanner.has("}") {
+            self.count_part()?;
+            let (position, mut name) = (self.scanner.position(), self.scanner.name()?);
+            if self.is_embedded && self.scanner.rest().starts_with('.') {
+                let end =
+                    self.scanner.rest().find(|c: char| !c.is_alphanumeric() && !"_.".contains(c));
+                name += self.scanner.take(end.unwrap_or(0));
+            }
+            matchers.push(self.matcher(name, position)?);
+            if !self.scanner.has(",") && !self.is_embedded && !self.scanner.rest().starts_with('}')
+            {
+                return Err(self.scanner.expected("`,`"));
+            }
+        }
+        Ok(matchers)
     }
 
     fn matcher(&mut self, name: String, position: usize) -> Translated<Matcher> {
@@ -101,7 +124,7 @@ impl<'a> Parser<'a> {
         loop {
             let position = self.scanner.position();
             let stage = match self.scanner.sign(&LINE_OPERATORS) {
-                Some(operator) => self.line_filter(operator)?,
+                Some(operator) => Stage::Lines(operator, self.line_texts(operator)?),
                 None if self.scanner.has("|") => self.stage()?,
                 None => return Ok(()),
             };
@@ -114,19 +137,25 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn line_filter(&mut self, operator: &'static str) -> Translated<Stage> {
+    /// The texts of a line filter, which have `or` between them.
+    pub(super) fn line_texts(&mut self, operator: &str) -> Translated<Vec<String>> {
         self.is_certain |= operator.ends_with('>');
         let mut texts = Vec::new();
         while texts.is_empty() || self.is_at_further_text() && self.scanner.keyword("or") {
             self.count_part()?;
             self.refuse_ip()?;
+            if !self.scanner.is_at_string() {
+                let message =
+                    format!("`{operator}` needs a text in quotes: {operator} \"timeout\"");
+                return Err(LanguageError::new(self.scanner.position(), message));
+            }
             texts.push(if operator.ends_with('~') {
                 self.regex()?
             } else {
                 self.scanner.string()?
             });
         }
-        Ok(Stage::Lines(operator, texts))
+        Ok(texts)
     }
 
     fn is_at_further_text(&self) -> bool {
@@ -134,7 +163,7 @@ impl<'a> Parser<'a> {
         ahead.keyword("or") && (ahead.is_at_string() || ahead.word() == "ip")
     }
 
-    fn stage(&mut self) -> Translated<Stage> {
+    pub(super) fn stage(&mut self) -> Translated<Stage> {
         let (word, position, mut ahead) =
             (self.scanner.word(), self.scanner.position(), self.scanner);
         ahead.take(word.len());

@@ -39,10 +39,7 @@ pub(super) struct Pipeline<'k> {
 }
 
 /// The term for a matcher of a selector that was typed into needle itself.
-pub(in crate::language) fn pasted_matcher(
-    matcher: &Matcher,
-    keys: &KnownKeys,
-) -> Translated<String> {
+pub(super) fn pasted_matcher(matcher: &Matcher, keys: &KnownKeys) -> Translated<String> {
     let name = matcher.name.as_str();
     let mut names = match name {
         "app" | SERVICE_LABEL => vec!["service".to_owned()],
@@ -52,6 +49,19 @@ pub(in crate::language) fn pasted_matcher(
         names = vec![name.to_owned()];
     }
     matcher.on_first_of(&[name_text(&names[0])])
+}
+
+/// The term for a line filter on the field `line`.
+pub(super) fn line_term(line: &str, operator: &str, texts: &[String]) -> String {
+    let term = |text: &String| match operator {
+        "|~" | "!~" => format!("{line}:{}", regex_text(&go_regex(text))),
+        "|=" | "!=" => format!("{line}:{}", regex_text(&regex::escape(text))),
+        _ => format!("fits({line}, {})", single_quoted(text)),
+    };
+    // Grafana's query builder begins with an empty filter, which every line passes.
+    let is_any = !operator.ends_with('>') && texts.iter().any(String::is_empty);
+    let any = if is_any { "*".to_owned() } else { any_of(texts.iter().map(term).collect()) };
+    if operator.starts_with('!') { negated(&any) } else { any }
 }
 
 impl<'k> Pipeline<'k> {
@@ -74,8 +84,9 @@ impl<'k> Pipeline<'k> {
                 _ => matcher.on_first_of(&stream_fields(&matcher.name, keys))?,
             });
         }
-        for (position, stage) in &logs.stages {
+        for (place, (position, stage)) in logs.stages.iter().enumerate() {
             pipeline.stage(stage, *position)?;
+            pipeline.set_early_errors(&logs.stages, place)?;
             within_limit(&pipeline.query.text())?;
         }
         Ok(pipeline)
@@ -134,26 +145,13 @@ impl<'k> Pipeline<'k> {
 
     fn line_filter(&mut self, operator: &str, texts: &[String], position: usize) -> Translated<()> {
         let (line, is_pattern) = (self.line(), operator.ends_with('>'));
-        let search = |pattern: &str| match pattern {
-            "" => "*".to_owned(),
-            _ => format!("{line}:{}", regex_text(pattern)),
-        };
-        let mut terms = Vec::new();
-        for text in texts {
-            if is_pattern && !pattern::parts(text).is_ok_and(|it| it.1.iter().all(|it| it.0 == "_"))
-            {
-                let message = "a pattern filter has only `<_>`, with text between two of them";
-                return Err(LanguageError::new(position, message));
-            }
-            terms.push(match operator {
-                "|~" | "!~" => search(&go_regex(text)),
-                "|=" | "!=" => search(&regex::escape(text)),
-                _ => format!("fits({line}, {})", single_quoted(text)),
-            });
+        let is_valid =
+            |text: &String| pattern::parts(text).is_ok_and(|it| it.1.iter().all(|it| it.0 == "_"));
+        if is_pattern && !texts.iter().all(is_valid) {
+            let message = "a pattern filter has only `<_>`, with text between two of them";
+            return Err(LanguageError::new(position, message));
         }
-        // Grafana's query builder begins with an empty filter, which every line passes.
-        let any = if terms.iter().any(|term| term == "*") { "*".to_owned() } else { any_of(terms) };
-        let term = if operator.starts_with('!') { negated(&any) } else { any };
+        let term = line_term(line, operator, texts);
         if !is_pattern && !self.plan.is_formatted {
             self.query.stored(term);
             return Ok(());
@@ -161,7 +159,7 @@ impl<'k> Pipeline<'k> {
         if let ("|>", [text], false) = (operator, texts, self.plan.is_formatted) {
             // With its longest literal, the scan uses the index.
             let longest = text.split("<_>").max_by_key(|it| it.len()).unwrap_or_default();
-            self.query.stored(search(&regex::escape(longest)));
+            self.query.stored(line_term(line, "|=", &[longest.to_owned()]));
         }
         self.query.computed(&term);
         Ok(())
@@ -231,6 +229,39 @@ impl<'k> Pipeline<'k> {
         let mut places = self.plan.places(ERROR_LABEL, self.keys).0;
         places.push(format!("if({condition}, '{error}', null)"));
         self.set(ERROR_LABEL, &first_of(&places), false);
+    }
+
+    /// A parser without parameters runs the first filter of a label as soon as it has the label
+    /// (`ShouldContinueParsingLine` in Loki's `pkg/logql/log`). So `| json | __error__="" | n > 5`
+    /// drops a line whose `n` is no number.
+    fn set_early_errors(&mut self, stages: &[(usize, Stage)], parser: usize) -> Translated<()> {
+        let names = match (&stages[parser].1, self.plan.layers.last()) {
+            (Stage::Json(picks) | Stage::Logfmt { picks, .. }, _) if picks.is_empty() => None,
+            (Stage::Regexp(_) | Stage::Pattern(_), Some(Layer::Parsed { names, .. })) => {
+                names.clone()
+            }
+            _ => return Ok(()),
+        };
+        let (mut seen, mut is_error_tested, mut fails) = (Vec::new(), false, Vec::new());
+        for (place, (_, stage)) in stages.iter().enumerate() {
+            match stage {
+                Stage::Filter(filter @ LabelFilter::Number(name, ..)) => {
+                    let is_parsed = names.as_ref().is_none_or(|names| names.contains(name));
+                    if is_error_tested && is_parsed && !seen.contains(&name) {
+                        fails.extend(self.tested(filter)?.fails);
+                    }
+                    seen.push(name);
+                }
+                Stage::Filter(filter) if names_error(filter) => is_error_tested = place > parser,
+                Stage::Filter(LabelFilter::Text(matcher)) => seen.push(&matcher.name),
+                Stage::LabelFormat(sources) => seen.extend(sources.iter().map(|(name, _)| name)),
+                _ => {}
+            }
+        }
+        if !fails.is_empty() {
+            self.set_error(&any_of(fails), "LabelFilterErr");
+        }
+        Ok(())
     }
 
     /// The term for a matcher on a label, and whether it tests only the stored record.

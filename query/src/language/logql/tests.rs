@@ -13,14 +13,14 @@ fn translated(text: &str) -> Result<Query, QueryError> {
 #[test]
 fn what_tests_the_stored_record_stands_before_all_steps() {
     for (text, expected) in [
-        (r#"{service_name=~".+"} |= "a.b""#, r"kind:log log.line:/a\.b/"),
+        (r#"{service_name=~".+"} |= "a.b""#, r"kind:log needle.line:/a\.b/"),
         (
             r#"{service_name="a"} | logfmt != "b""#,
-            r#"kind:log service:"a" -log.line:/b/ | extract logfmt as parsed"#,
+            r#"kind:log service:"a" -needle.line:/b/ | extract logfmt as parsed"#,
         ),
         (
             r#"{service_name=~"a|b"} |> "<_> took <_>""#,
-            "kind:log service:(a OR b) log.line:/ took / | where fits(log.line, '<_> took <_>')",
+            "kind:log service:(a OR b) needle.line:/ took / | where fits(needle.line, '<_> took <_>')",
         ),
         (
             r#"{service_name="a"} | line_format "x" |= "b""#,

@@ -35,10 +35,10 @@ pub(super) const SCOPES: [(&str, AttributeScope); 6] = [
 /// The name of each intrinsic, its other name, and its value in needle's language if it has one.
 pub(super) const INTRINSICS: [(&str, &str, &str); 21] = [
     ("name", "span:name", "span.name"),
-    ("status", "span:status", "span.status"),
+    ("status", "span:status", "needle.status"),
     ("statusMessage", "span:statusMessage", "status_message"),
     ("kind", "span:kind", "span.kind"),
-    ("duration", "span:duration", "span.duration"),
+    ("duration", "span:duration", "needle.duration"),
     ("span:id", "", "span_id"),
     ("trace:id", "", "trace_id"),
     ("span:parentID", "", "parent(kind:span | first(span_id))"),
@@ -48,7 +48,7 @@ pub(super) const INTRINSICS: [(&str, &str, &str); 21] = [
     (
         "traceDuration",
         "trace:duration",
-        "journey(kind:span | max(timestamp + span.duration) - min(timestamp))",
+        "journey(kind:span | max(timestamp + needle.duration) - min(timestamp))",
     ),
     ("event:name", "", "event.name"),
     ("link:traceID", "", "link.trace_id"),

@@ -19,7 +19,7 @@ fn only_the_places_and_types_that_exist_are_tested() {
         ("{.zone=1}", "resource.zone:1 -*"),
         (
             "{kind=server} >> {status=error}",
-            "span.status:error | where ancestor(kind:span span.kind:server)",
+            "needle.status:error | where ancestor(kind:span span.kind:server)",
         ),
     ] {
         let query = TraceQl::parse(text).and_then(|it| it.spans(&keys, &[])).unwrap();

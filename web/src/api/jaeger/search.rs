@@ -88,7 +88,9 @@ fn condition(call: &Call, names: &Names) -> Result<String, ApiError> {
         let invalid = || call.invalid(name, "give a duration such as 1.5s");
         let nanos =
             call.get(name).map(|it| LogQl::duration_ns(it).ok_or_else(invalid)).transpose()?;
-        terms.extend(nanos.filter(|it| *it > 0).map(|it| format!("span.duration{operator}{it}ns")));
+        terms.extend(
+            nanos.filter(|it| *it > 0).map(|it| format!("needle.duration{operator}{it}ns")),
+        );
     }
     for pair in call.all("tag") {
         let (key, value) =
@@ -110,9 +112,9 @@ fn condition(call: &Call, names: &Names) -> Result<String, ApiError> {
 fn tag(key: &str, value: &str) -> String {
     const KINDS: [&str; 5] = ["server", "client", "internal", "producer", "consumer"];
     let own = match (key, value) {
-        ("error", "true") | ("otel.status_code", "ERROR") => "span.status:error".to_owned(),
-        ("error", "false") => return "-span.status:error".to_owned(),
-        ("otel.status_code", "OK") => "span.status:ok".to_owned(),
+        ("error", "true") | ("otel.status_code", "ERROR") => "needle.status:error".to_owned(),
+        ("error", "false") => return "-needle.status:error".to_owned(),
+        ("otel.status_code", "OK") => "needle.status:ok".to_owned(),
         ("otel.status_description", _) => format!("status_message:{}", quoted_text(value)),
         ("span.kind", _) if KINDS.contains(&value) => format!("span.kind:{value}"),
         ("otel.scope.name", _) => format!("scope.name:{}", quoted_text(value)),
