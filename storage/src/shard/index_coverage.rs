@@ -36,6 +36,9 @@ pub(super) struct IndexCoverage {
     /// runs.
     #[serde(default)]
     pub(super) all_terms: bool,
+    /// Whether the index knows the pages with numbers that are longer than an id.
+    #[serde(default)]
+    pub(super) long_numbers: bool,
     /// Every resource in the shard, as typed JSON; none if there are too many to list.
     #[serde(serialize_with = "packed", deserialize_with = "unpacked")]
     pub(super) resources: Option<Vec<String>>,
@@ -110,6 +113,7 @@ impl IndexCoverageBuilder {
             doubles,
             within: true,
             all_terms: true,
+            long_numbers: true,
             resources: all.then(|| self.resources.into_iter().collect()),
         }
     }

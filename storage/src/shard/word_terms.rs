@@ -27,6 +27,10 @@ pub(super) fn may_be_in_number(part: &str) -> bool {
     is_hexadecimal(part) || has_short_ending(part)
 }
 
+/// The lengths of ids in hexadecimal digits, each with the term for a page that has a longer
+/// number. On all other pages, such an id can only be a whole number.
+pub(super) const LONGER_NUMBERS: [(usize, &str); 2] = [(16, ">16"), (32, ">32")];
+
 /// Whether a term may be the beginning of a longer word.
 pub(super) fn may_be_cut(term: &str) -> bool {
     // Words are truncated at a character boundary, and a character has at most 4 bytes.

@@ -31,7 +31,7 @@ use crate::shard::index_coverage::{
 };
 use crate::shard::postings::Postings;
 use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
-use crate::shard::word_terms::{is_number, may_be_cut, truncated};
+use crate::shard::word_terms::{LONGER_NUMBERS, is_number, may_be_cut, truncated};
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -118,6 +118,9 @@ impl IndexBuilder {
                     let word = truncated(whole);
                     if is_number(word) {
                         pages.add(Fingerprint::of_value(super::number_words(), word), row);
+                        for (_, term) in LONGER_NUMBERS.iter().filter(|it| word.len() > it.0) {
+                            pages.add(Fingerprint::of_value(super::number_words(), term), row);
+                        }
                         // A regular expression may look for the text after a long digest.
                         if word.len() < whole.len() && !is_number(whole) {
                             words.add(word, row);

@@ -23,7 +23,7 @@ use super::index_coverage::{IndexCoverage, VALUE_BYTES_MAX};
 use super::outliers::{OUTLIERS_FILE, OutlierRows, OutlierSearch, OutliersLayout};
 use super::row_ranges::RowRanges;
 use super::summary::SUMMARY_FILE;
-use super::word_terms::{is_number, may_be_cut, may_be_in_number, truncated};
+use super::word_terms::{LONGER_NUMBERS, is_number, may_be_cut, may_be_in_number, truncated};
 use crate::model::{
     IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
@@ -459,8 +459,9 @@ impl ShardIndex {
 
     /// Rows with a word that contains this text.
     fn words_with(&self, part: &str) -> Result<Candidates, ShardError> {
-        if may_be_in_number(part) {
-            return Ok(Candidates::All);
+        let in_numbers = self.numbers_with(part)?;
+        if in_numbers == Candidates::All {
+            return Ok(in_numbers);
         }
         let inverted = self.segment.inverted_index(self.fields.word)?;
         let mut stream = inverted.terms().stream()?;
@@ -474,7 +475,18 @@ impl ShardIndex {
                 return Ok(Candidates::All);
             }
         }
-        Ok(Candidates::Rows(RowRanges::of_rows(rows)))
+        Ok(in_numbers.or(Candidates::Rows(RowRanges::of_rows(rows))))
+    }
+
+    /// Rows with a number that contains this text.
+    fn numbers_with(&self, part: &str) -> Result<Candidates, ShardError> {
+        match LONGER_NUMBERS.iter().rfind(|(length, _)| part.len() >= *length) {
+            _ if !may_be_in_number(part) => Ok(Candidates::none()),
+            Some((_, longer)) if self.cover.long_numbers => {
+                Ok(self.word(part)?.or(self.find(Fingerprint::of_value(number_words(), longer))?))
+            }
+            _ => Ok(Candidates::All),
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use proptest::test_runner::RngSeed;
 use super::*;
 use crate::model::{LogRow, LogsBuilder, RecordsView, UnixNanos, ValueKind};
 use crate::predicate::{matching_rows, matching_rows_of_each};
+use crate::shard::fingerprint_index::PAGE_ROWS;
 use crate::shard::tests::opened;
 use crate::shard::{Projection, ShardReader, verify_shard};
 
@@ -93,7 +94,8 @@ fn check(reader: &ShardReader, parts: &[(Index, Index, usize)]) {
 }
 
 fn any_parts() -> impl Strategy<Value = Vec<(Index, Index, usize)>> {
-    prop::collection::vec((any::<Index>(), any::<Index>(), 1..12_usize), 24)
+    let length = prop_oneof![3 => 1..12_usize, 1 => 15..70_usize];
+    prop::collection::vec((any::<Index>(), any::<Index>(), length), 24)
 }
 
 proptest! {
@@ -126,6 +128,20 @@ fn terms_narrow_a_search_in_unspaced_text() {
     let rows = |text| reader.among_all(reader.narrow(&word(text))).rows().collect::<Vec<_>>();
     assert_eq!(["超时", "payment", "café"].map(rows), [vec![0, 1], vec![1], vec![3]]);
     assert!(!reader.lacks_terms());
+}
+
+#[test]
+fn an_id_in_a_regular_expression_reads_only_the_pages_that_may_contain_it() {
+    let (id, page) = (&DIGEST[3..35], PAGE_ROWS as usize);
+    let mut texts = Vec::from_iter((0..12 * page).map(|n| format!("trace={n:032x}")));
+    texts[page] = format!("trace={id}");
+    texts[3 * page] = format!("sha={DIGEST}");
+    texts[5 * page] = format!("req{id}");
+    let (reader, regex) = (shard_of(&texts), ::regex::Regex::new(id).unwrap());
+    let rows = reader.among_all(reader.narrow(&Predicate::Text(TextTest::Regex(regex))));
+    let mut pages = Vec::from_iter(rows.rows().map(|row| row / PAGE_ROWS));
+    pages.dedup();
+    assert_eq!(pages, [1, 3, 5]);
 }
 
 #[test]
