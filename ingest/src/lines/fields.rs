@@ -23,6 +23,21 @@ pub(crate) enum FieldValue<'t> {
     Other(Value),
 }
 
+/// Adds a suffix to each key that has another value in `kept`, so that neither value is lost.
+pub(crate) fn rename_conflicts(fields: &mut [Field<'_>], kept: &[Field<'_>], suffix: &str) {
+    if fields.is_empty() || kept.is_empty() {
+        return;
+    }
+    let mut kept = Vec::from_iter(kept);
+    kept.sort_unstable_by_key(|field| &field.key);
+    for field in fields {
+        let same = kept.binary_search_by(|other| (*other.key).cmp(&*field.key));
+        if same.is_ok_and(|at| kept[at].value.to_text() != field.value.to_text()) {
+            field.key.to_mut().push_str(suffix);
+        }
+    }
+}
+
 impl<'t> Field<'t> {
     pub(crate) fn text(key: impl Into<Cow<'t, str>>, text: impl Into<Cow<'t, str>>) -> Field<'t> {
         Field { key: key.into(), value: FieldValue::Text(text.into()) }

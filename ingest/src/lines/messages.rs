@@ -13,7 +13,7 @@ use super::charset::{decode, without_colours};
 use super::entry::{Entry, Level, ORIGINAL, Weight};
 use super::envelope::Sign;
 use super::evidence::Evidence;
-use super::fields::Field;
+use super::fields::{Field, rename_conflicts};
 use super::json::{Object, object};
 use super::keys::{Role, role_of};
 use super::opening;
@@ -35,6 +35,8 @@ pub(crate) struct Message<'t> {
     bytes: usize,
     envelope: Entry<'t>,
     is_time_stated: bool,
+    /// Whether its fields count before those of the line.
+    are_fields_stated: bool,
 }
 
 impl<'t> Message<'t> {
@@ -81,6 +83,12 @@ impl<'t> Message<'t> {
 
     pub(crate) fn add_fields(&mut self, fields: Vec<Field<'t>>) {
         self.envelope.add_fields(fields);
+    }
+
+    /// Adds fields that keep their keys, also if the line has the same.
+    pub(crate) fn state_fields(&mut self, fields: Vec<Field<'t>>) {
+        self.are_fields_stated = true;
+        self.add_fields(fields);
     }
 }
 
@@ -221,7 +229,7 @@ impl<'d> MessageReader<'d> {
     /// `read` reads what the envelope holds, and returns the text to keep as it was sent.
     fn append<'t>(
         &mut self,
-        Message { bytes, envelope, is_time_stated }: Message<'t>,
+        Message { bytes, envelope, is_time_stated, are_fields_stated }: Message<'t>,
         read: impl FnOnce(
             &mut TextReader<'_>,
             &mut Entry<'t>,
@@ -236,6 +244,7 @@ impl<'d> MessageReader<'d> {
             format: self.formats.of(service.as_deref()),
             last_access: &mut self.last_access,
         };
+        let outer = fields.len();
         let mut entry = Entry { fields, ..Entry::default() };
         let _ = time.map(|time| entry.offer_time(time, Evidence::Envelope));
         entry.grounds.does_envelope_yield = !is_time_stated;
@@ -251,6 +260,12 @@ impl<'d> MessageReader<'d> {
         }
         let _ = level.map(|it| entry.offer_level(it, grounds.level.min(Evidence::Form)));
         let _ = service.map(|it| entry.offer_service(it, grounds.service.min(Evidence::Form)));
+        if let Some((outer, inner)) = entry.fields.split_at_mut_checked(outer) {
+            match are_fields_stated {
+                true => rename_conflicts(inner, outer, "_extracted"),
+                false => rename_conflicts(outer, inner, "_envelope"),
+            }
+        }
         self.append_row(&entry, original.as_deref(), bytes);
         Ok(())
     }

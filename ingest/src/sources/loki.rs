@@ -111,7 +111,7 @@ fn entry(
     message.set_time(time, Evidence::Stated);
     let levels = metadata.iter().filter(|field| LEVEL_LABELS.contains(&&*field.key));
     levels.filter_map(|field| field.value.as_str()).any(|level| message.state_level(level));
-    message.add_fields(metadata.to_vec());
+    message.state_fields(metadata.to_vec());
     reader.whole_line(message, line)
 }
 
