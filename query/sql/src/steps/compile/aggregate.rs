@@ -227,7 +227,7 @@ impl Planner<'_> {
             _ => arguments.extend(context.weight.clone()),
         }
         let built_in = match arguments.as_slice() {
-            [argument] if !context.is_staged => {
+            [argument] if !context.is_staged || matches!(call.function, Count | Rate) => {
                 built_in(call.function, argument.clone(), value.is_ordered.then_some(value.kind))
             }
             _ => None,
@@ -243,7 +243,7 @@ impl Planner<'_> {
         if let Expr::AggregateFunction(call) = &mut function {
             call.params.filter = filter.reduce(Expr::and).map(Box::new);
         }
-        let result = measured.grouping.add_call(function, fold);
+        let result = measured.grouping.add_call(function, (!is_ordered).then_some(fold));
         let kind = match (call.function, value.kind) {
             (Count | Rate | Distinct, _) => Kind::Int,
             (Deviation, Kind::Time) => Kind::Duration,

@@ -7,7 +7,7 @@
 
 use arrow::array::RecordBatch;
 use datafusion::common::ScalarValue;
-use datafusion::functions_aggregate::expr_fn::min;
+use datafusion::functions_aggregate::expr_fn::{min, sum};
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident, lit};
 use jiff::tz::TimeZone;
 use needle_storage::Search;
@@ -37,7 +37,9 @@ pub(super) struct Grouping {
     pub(super) keys: Vec<Expr>,
     /// The functions that choose one of the values with the same key.
     spellings: Vec<(String, Expr)>,
-    calls: Vec<(String, Expr, FoldFunction)>,
+    /// Each with its fold, unless it is a function of DataFusion. Of these, only a count has a
+    /// second stage: its state is its result, which takes little memory.
+    calls: Vec<(String, Expr, Option<FoldFunction>)>,
 }
 
 impl Grouping {
@@ -49,7 +51,7 @@ impl Grouping {
     }
 
     /// Returns the column with the result.
-    pub(super) fn add_call(&mut self, function: Expr, fold: FoldFunction) -> Expr {
+    pub(super) fn add_call(&mut self, function: Expr, fold: Option<FoldFunction>) -> Expr {
         let name = format!("call {}", self.calls.len());
         self.calls.push((name.clone(), function, fold));
         ident(name)
@@ -67,10 +69,14 @@ impl Grouping {
         self.spellings.iter().map(|(name, _)| min(ident(name)).alias(name))
     }
 
-    /// The columns that the second stage reads. `state` is the value of that of a call.
-    fn stage_inputs(&self, bucket: &str, state: impl Fn(&str) -> Expr) -> Vec<Expr> {
+    /// The columns that the second stage reads. Without `has_states`, no call has seen a row.
+    fn stage_inputs(&self, bucket: &str, has_states: bool) -> Vec<Expr> {
         let spellings = self.spellings.iter().map(|(name, _)| ident(name));
-        let states = self.calls.iter().map(|(name, ..)| state(name).alias(name));
+        let states = self.calls.iter().map(|(name, _, fold)| match fold {
+            _ if has_states => ident(name),
+            Some(_) => lit(ScalarValue::Binary(None)).alias(name),
+            None => lit(0_i64).alias(name),
+        });
         [ident(bucket).alias(BUCKET)]
             .into_iter()
             .chain(self.keys.clone())
@@ -209,19 +215,18 @@ impl Planner<'_> {
         };
         let mut rows = match windows.over_ns {
             Some(_) => in_buckets(first_stage.clone(), ident(BUCKET), ident(UNTIL))?
-                .project(grouping.stage_inputs(STARTS, |name| ident(name)))?,
-            None => {
-                first_stage.clone().project(grouping.stage_inputs(BUCKET, |name| ident(name)))?
-            }
+                .project(grouping.stage_inputs(STARTS, true))?,
+            None => first_stage.clone().project(grouping.stage_inputs(BUCKET, true))?,
         };
         if fill {
             let groups = self.groups_to_fill(first_stage, grouping, buckets)?;
             let [first, until] =
                 [windows.shown.start, windows.shown.end].map(|time| literal(&Scalar::Time(time)));
-            let empty = grouping.stage_inputs(STARTS, |_| lit(ScalarValue::Binary(None)));
+            let empty = grouping.stage_inputs(STARTS, false);
             rows = rows.union(in_buckets(groups, first, until)?.project(empty)?.build()?)?;
         }
         let merged = grouping.calls.iter().map(|(name, _, fold)| {
+            let Some(fold) = fold else { return sum(ident(name)).alias(name) };
             let fold = FoldFunction { takes_states: true, ..FoldFunction::of(fold.function) };
             fold.call(vec![ident(name)]).alias(name)
         });
