@@ -306,10 +306,15 @@ impl TestStore {
     /// Reopens the store, so that nothing is cached. Then removes the files of all shards of logs
     /// but the first `kept`, so that a query reports a failure if it opens another one.
     pub(crate) fn reopened_without_logs_after(self, kept: usize) -> TestStore {
+        self.reopened_without(Signal::Logs, kept)
+    }
+
+    /// The same for either signal.
+    pub(crate) fn reopened_without(self, signal: Signal, kept: usize) -> TestStore {
         let TestStore { store, runtime, folder } = self;
         drop(store);
         let store = open(&settings(folder.path()), true);
-        let shards = shard_files(folder.path(), Signal::Logs);
+        let shards = shard_files(folder.path(), signal);
         shards[kept..].iter().for_each(|shard| std::fs::remove_file(shard).expect("removed"));
         TestStore { store, runtime, folder }
     }

@@ -27,6 +27,9 @@ const SEPARATOR: char = '\u{1f}';
 pub struct SpanMetrics {
     /// The times of recent scrapes, each with the first record that it has not counted.
     pub(super) marks: Vec<(u64, RecordId)>,
+    /// The scrapes that have left out unreadable spans.
+    #[serde(default)]
+    pub partial_scrapes: u64,
     spans: Groups,
     calls: Groups,
     /// The key that was looked up last.

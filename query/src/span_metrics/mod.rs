@@ -24,6 +24,8 @@ const CALL_WAIT_NS: u64 = 60 * SECOND_NS;
 /// The first scrape, and one after this pause, count the spans among so many newest records.
 const PAUSE_MAX_NS: u64 = 3_600 * SECOND_NS;
 const FIRST_RECORDS: u64 = 1_000_000;
+/// So long after the last count, a scrape stops waiting for spans that cannot be read.
+const UNREADABLE_WAIT_NS: u64 = 120 * SECOND_NS;
 
 const COLUMNS: [&str; 9] = [
     column::RECORD_ID,
@@ -111,7 +113,12 @@ fn count(
         }
     })?;
     if let Some(failure) = coverage.failures.first() {
-        return Err(QueryError::Storage(format!("some new spans cannot be read: {failure}")));
+        if now.0.saturating_sub(last_ns) < UNREADABLE_WAIT_NS {
+            return Err(QueryError::Storage(format!("some new spans cannot be read: {failure}")));
+        }
+        metrics.partial_scrapes += 1;
+        // The next scrape must not read the same data for its calls.
+        metrics.marks.clear();
     }
     calls.count(metrics, now);
     // Scrapes within a second share a mark, so that the marks stay few.
@@ -172,5 +179,42 @@ impl Calls {
                 [caller, callee].map(|side| self.services[side.service as usize].as_str());
             metrics.add_call(services, caller.has_failed || callee.has_failed, *duration_ns, now);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_store::{Row, START, TestStore};
+
+    #[test]
+    fn a_scrape_waits_for_unreadable_spans_and_then_leaves_them_out() {
+        let span = |trace| Row {
+            span: true,
+            second: 1,
+            service: "web",
+            severity: 0,
+            text: "pay",
+            duration_ns: 1,
+            trace,
+            request: None,
+            attributes: Vec::new(),
+        };
+        let counted = |TestStore { store, .. }: &TestStore, second: u64| {
+            let (tenant, now) = (Tenant::default(), UnixNanos(START + second * SECOND_NS));
+            let all =
+                scrape((&store.snapshot(&tenant), &tenant), &*store.metadata(), now, &|| false)
+                    .ok()?;
+            Some((all.spans().flat_map(|(_, it)| it.buckets).sum::<u64>(), all.partial_scrapes))
+        };
+        let store = TestStore::of_shards(&[&[span(1)]]);
+        assert_eq!(counted(&store, 0), Some((1, 0)));
+        store.append(&[span(2)], 1);
+        store.flush();
+        let store = store.reopened_without(Signal::Spans, 1);
+        store.append(&[span(3)], 2);
+        assert_eq!([60, 120].map(|second| counted(&store, second)), [None, Some((2, 1))]);
+        store.append(&[span(4)], 3);
+        assert_eq!(counted(&store, 121), Some((3, 1)));
     }
 }

@@ -66,6 +66,9 @@ fn exposition(metrics: &SpanMetrics) -> String {
     counter(&mut text, failed, &calls, |counts| counts.failed);
     let seconds = ("traces_service_graph_request_server_seconds", "Seconds that the server took");
     histogram(&mut text, seconds, &calls);
+    let (name, partial) = ("needle_span_metrics_partial_scrapes_total", metrics.partial_scrapes);
+    counter(&mut text, (name, "Scrapes that have left out unreadable spans"), &[], all);
+    _ = writeln!(text, "{name} {partial}");
     text
 }
 
