@@ -20,7 +20,7 @@ datasources:
         # The data source of Jaeger also passes an id that is not hexadecimal.
         - name: Request
           matcherType: label
-          matcherRegex: request_id
+          matcherRegex: needle_journey
           datasourceUid: needle-jaeger
           url: $${__value.raw}
     secureJsonData: &token
@@ -46,7 +46,7 @@ datasources:
         spanStartTimeShift: -5m
         spanEndTimeShift: 5m
         customQuery: true
-        query: '{service_name=~".+"} | trace_id="$${__trace.traceId}"'
+        query: '{service_name=~".+"} | needle_journey="$${__trace.traceId}"'
     secureJsonData: *token
 
   - name: needle traces (Jaeger)

@@ -71,7 +71,7 @@ pub use language::{
 };
 pub use language::{
     Clause, ColumnRole, Completion, Description, Mark, MarkKind, Outcome, ResultKind, Suggestion,
-    Term, TimeSeries, describe,
+    Term, TimeSeries, describe, describe_with,
 };
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,

@@ -23,6 +23,8 @@ pub struct TraceView {
     pub id: TraceId,
     /// Its spans, each before those below it. Their resources name the service.
     pub spans: Vec<Span>,
+    /// The places of the spans that were sent with this id, and whether each was sent as a root.
+    pub sent: Vec<(usize, bool)>,
     /// Why some are missing.
     pub warnings: Vec<String>,
 }
@@ -46,17 +48,21 @@ impl QueryEngine {
             let view = view.get_or_insert_with(|| TraceView {
                 id: trace_id(id, &page.trace_ids),
                 spans: Vec::new(),
+                sent: Vec::new(),
                 warnings: Vec::new(),
             });
             if page.completeness.state == CompletenessState::Partial && view.warnings.is_empty() {
                 view.warnings = page.completeness.reasons;
             }
+            let first = page.trace_ids.iter().min().copied().unwrap_or(view.id);
             // The logs of a node may go on over several pages.
             for mut node in page.nodes.into_iter().filter(|it| !it.missing || it.logs_total > 0) {
                 records += 1 + node.logs.len();
                 let place = *places.entry(node.node_id.clone()).or_insert(view.spans.len());
                 if place == view.spans.len() {
-                    view.spans.push(span_of(&mut node, view.id));
+                    let sent = node.span.iter().filter(|it| it.common.trace_id == Some(view.id));
+                    view.sent.extend(sent.map(|it| (place, it.parent_span_id.is_none())));
+                    view.spans.push(span_of(&mut node, view.id, first));
                 }
                 view.spans[place].events.extend(node.logs.iter().map(|log| event_of(&log.record)));
             }
@@ -88,7 +94,8 @@ fn span_id(node_id: &str, trace: TraceId) -> SpanId {
     own.unwrap_or_else(|| SpanId(made().to_be_bytes()))
 }
 
-fn span_of(node: &mut Node, trace: TraceId) -> Span {
+/// Ids are made of the `first` trace, which is the same for each id of the journey.
+fn span_of(node: &mut Node, trace: TraceId, first: TraceId) -> Span {
     let text = |key: &str, text: &str| (key.to_owned(), Value::String(text.to_owned()));
     let mut span = node.span.take().map_or_else(|| inferred_span(node), |span| *span);
     let common = &mut span.common;
@@ -101,8 +108,8 @@ fn span_of(node: &mut Node, trace: TraceId) -> Span {
     if common.resource.iter().all(|(key, _)| key != "service.name") {
         Arc::make_mut(&mut common.resource).insert(0, text("service.name", &common.service));
     }
-    common.span_id = Some(span_id(&node.node_id, trace));
-    span.parent_span_id = node.parent_node_id.as_ref().map(|parent| span_id(parent, trace));
+    common.span_id = Some(span_id(&node.node_id, first));
+    span.parent_span_id = node.parent_node_id.as_ref().map(|parent| span_id(parent, first));
     span
 }
 

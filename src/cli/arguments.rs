@@ -233,17 +233,6 @@ pub(crate) struct SelectionArguments {
 }
 
 impl SelectionArguments {
-    /// The query that the arguments and these flags make.
-    pub(crate) fn query(&self, words: &[String], is_quiet: bool) -> anyhow::Result<String> {
-        let typed = Query::text_of_arguments(words);
-        match parse_typed(&typed, is_quiet) {
-            Ok(query) => Ok(query.text_with(&self.conditions())),
-            // A newer server may know the syntax.
-            Err(_) if self.conditions().is_empty() => Ok(typed),
-            Err(error) => Err(error),
-        }
-    }
-
     /// The flags as conditions.
     pub(crate) fn conditions(&self) -> Vec<String> {
         let services: Vec<String> =
@@ -260,14 +249,6 @@ pub(crate) fn parse_query(text: &str) -> anyhow::Result<Query> {
         QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
         error => anyhow!(error),
     })
-}
-
-/// Parses what the user typed, and shows the translation if the parser made one. Commands send the
-/// translation, which released servers understand, too.
-pub(crate) fn parse_typed(typed: &str, is_quiet: bool) -> anyhow::Result<Query> {
-    let query = parse_query(typed)?;
-    query.translation_note().iter().filter(|_| !is_quiet).for_each(|note| terminal::note(note));
-    Ok(query)
 }
 
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {

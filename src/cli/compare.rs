@@ -49,12 +49,15 @@ const VALUES_SHOWN: usize = 3;
 pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     let now = Zoned::now().with_time_zone(command.output.timezone.clone());
     let range = command.time.range(&now)?;
-    let query = command.selection.query(&command.query, command.output.quiet)?;
+    let query =
+        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?;
     let client = Client::new(&command.server)?;
     let baseline = match &command.baseline {
-        Some(baseline) => {
-            Some(command.selection.query(std::slice::from_ref(baseline), command.output.quiet)?)
-        }
+        Some(baseline) => Some(command.selection.query(
+            std::slice::from_ref(baseline),
+            Some(&command.server),
+            command.output.quiet,
+        )?),
         None => others_of_kind(&client, &query, range)?,
     };
     let mut parameters = range.parameters();

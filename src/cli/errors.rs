@@ -76,7 +76,8 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
     let now = Zoned::now().with_time_zone(output.timezone.clone());
     let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
-    parameters.push(("q", command.selection.query(&command.query, output.quiet)?));
+    parameters
+        .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     let answer: Answer = Client::new(&command.server)?.ask("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, Group>], paint: TextStyler| {

@@ -41,6 +41,7 @@ mod tail;
 mod time;
 mod token;
 mod trace;
+mod typed_query;
 mod why;
 
 use std::process::ExitCode;

@@ -53,7 +53,10 @@ pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
         .transpose()?;
     parameters.extend(new.map(|time| ("since", time.to_string())));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    parameters.push(("q", command.selection.query(&command.query, command.output.quiet)?));
+    parameters.push((
+        "q",
+        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?,
+    ));
     print(&Client::new(&command.server)?, &parameters, &command.output, command.allow_partial)
 }
 

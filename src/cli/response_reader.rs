@@ -48,6 +48,7 @@ pub(crate) struct IdList {
 #[serde(default)]
 pub(crate) struct QueryDescription {
     pub(crate) ids: Vec<FoundId>,
+    pub(crate) translated: Option<String>,
 }
 
 /// An id that begins with the requested prefix, or that a query asks for.

@@ -99,7 +99,8 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
     let now = Zoned::now().with_time_zone(output.timezone.clone());
     let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
-    parameters.push(("q", command.selection.query(&command.query, output.quiet)?));
+    parameters
+        .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
     for (name, flag, text) in [
         ("baseline_start", "--baseline-since", &command.baseline_since),
         ("baseline_end", "--baseline-until", &command.baseline_until),

@@ -33,6 +33,7 @@ mod tests;
 
 pub use describe::{
     Clause, ColumnRole, Completion, Description, Outcome, ResultKind, Suggestion, Term, describe,
+    describe_with,
 };
 pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};

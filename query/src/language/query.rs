@@ -51,7 +51,7 @@ impl Default for Query {
 impl Query {
     /// Parses a query. An empty one matches everything.
     pub fn parse(text: &str) -> Result<Query, QueryError> {
-        Query::parse_with(text, &KnownKeys::default())
+        Query::read(text).map_err(|error| in_query(error, text))
     }
 
     /// The same, where the names of another language mean these keys.
@@ -74,7 +74,7 @@ impl Query {
         self.translation.is_whole
     }
 
-    fn read_with(typed: &str, keys: &KnownKeys) -> Result<Query, LanguageError> {
+    pub(super) fn read_with(typed: &str, keys: &KnownKeys) -> Result<Query, LanguageError> {
         let translation = translated(typed, keys)?;
         let read = |it: &Translation| Query::of(it).map_err(|error| it.typed_error(error));
         read(&translation).map_err(|error| {
@@ -138,11 +138,6 @@ impl Query {
     /// The query as it runs: in needle's syntax, also if it was written in that of another tool.
     pub fn translated_text(&self) -> &str {
         &self.translation.translated
-    }
-
-    /// The note that names the query that runs, if it was translated.
-    pub fn translation_note(&self) -> Option<String> {
-        self.translation.note()
     }
 
     /// The translated text before the first pipe, and from there on.

@@ -97,7 +97,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     if output.terminal && command.output == ExportFormat::Parquet {
         bail!("Parquet is binary: write it to a file with > records.parquet");
     }
-    let query = command.selection.query(&command.query, command.quiet)?;
+    let query = command.selection.query(&command.query, Some(&command.server), command.quiet)?;
     let range = command.time.range(&Zoned::now())?;
     let client = Client::new(&command.server)?;
     let search = Search { query, range, newest_first: false };

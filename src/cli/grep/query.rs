@@ -4,18 +4,21 @@ use anyhow::bail;
 use needle_query::{Query, certain_ids, regex_text};
 use needle_storage::predicate::Predicate;
 
-use super::super::arguments::{parse_query, parse_typed};
+use super::super::arguments::parse_query;
 use super::super::client::Client;
 use super::super::response_reader::QueryDescription;
+use super::super::typed_query::parse_typed;
 use super::GrepCommand;
 
 /// `-v` inverts the query and `-e`. `--service` and `--level` choose the records that are searched,
 /// as the names of files do for grep; only without a query does `-v` invert them.
 pub(super) fn whole(command: &GrepCommand) -> anyhow::Result<String> {
+    let server = (!command.stdin).then_some(&command.server);
     if command.expressions.is_empty() && !command.invert_match {
-        return command.selection.query(&command.query, command.output.quiet);
+        return command.selection.query(&command.query, server, command.output.quiet);
     }
-    let typed = parse_typed(&Query::text_of_arguments(&command.query), command.output.quiet)?;
+    let typed =
+        parse_typed(&Query::text_of_arguments(&command.query), server, command.output.quiet)?;
     let case = if command.ignore_case { "(?i)" } else { "" };
     let expressions = command.expressions.iter().map(|one| regex_text(&format!("{case}{one}")));
     let expressions = expressions.collect::<Vec<_>>().join(" OR ");

@@ -68,7 +68,7 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
     let mut parameters = range.parameters();
     let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
-    parameters.extend(query_parameter(&words, command.output.quiet)?);
+    parameters.extend(query_parameter(&words, &command.server, command.output.quiet)?);
     // Only a table for people marks the percentiles that are not exact.
     if !command.exact
         && command.output.format() == Format::Human
@@ -108,12 +108,13 @@ fn ask<T: DeserializeOwned>(
 /// The parameter for a query. A released server knows none, so an empty query is left out.
 fn query_parameter(
     words: &[String],
+    server: &ServerArguments,
     quiet: bool,
 ) -> anyhow::Result<Option<(&'static str, String)>> {
     if words.is_empty() {
         return Ok(None);
     }
-    Ok(Some(("q", SelectionArguments::default().query(words, quiet)?)))
+    Ok(Some(("q", SelectionArguments::default().query(words, Some(server), quiet)?)))
 }
 
 /// What a table shows of a service: its requests, or without any, its records.

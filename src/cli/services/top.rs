@@ -57,7 +57,7 @@ enum SortKey {
 pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
     let window = SignedDuration::try_from(command.window).context("--window is too long")?;
-    let query = query_parameter(&command.query, false)?;
+    let query = query_parameter(&command.query, &command.server, false)?;
     let mut has_shown = false;
     loop {
         let end = Timestamp::now();

@@ -64,7 +64,8 @@ const RECONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// Runs the command.
 pub(crate) fn run(command: TailCommand) -> anyhow::Result<ExitStatus> {
-    let query = command.selection.query(&command.query, command.output.quiet)?;
+    let query =
+        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?;
     let time = TimeArguments { since: command.since, ..TimeArguments::default() };
     follow(query, command.lines, time, command.output, &command.server)
 }

@@ -42,7 +42,7 @@ impl Within {
 
     /// Calls `visit` with every key and value of a scope, of events or of links, given as typed
     /// JSON.
-    pub(crate) fn for_each_entry(self, json: &str, visit: &mut dyn FnMut(&str, &Value)) {
+    pub fn for_each_entry(self, json: &str, visit: &mut dyn FnMut(&str, &Value)) {
         let objects = match Value::from_json(json) {
             Ok(Value::Array(objects)) => objects,
             Ok(object) => vec![object],

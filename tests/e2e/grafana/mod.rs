@@ -1,6 +1,7 @@
 //! Tests the APIs of Loki, Tempo and Jaeger. `clients` compares them with the real programs.
 
 mod clients;
+mod mixed;
 mod tail;
 
 use needle_test_support::grafana::{

@@ -36,6 +36,8 @@ TEMPLATES = [
     '{{printf "%s-%s" .user .took}} {{- " x" }}',
     '{{ replace "a" "A" .verb | trunc 2 }}',
     '{{if and (contains "n" .user) (ne .verb "GET")}}1{{end}}',
+    "{{or .user .verb}}:{{and .n .took}}{{if or .size .nowhere}}!{{end}}",
+    '{{alignLeft 3 .user}}|{{alignRight 2 .verb}}|{{printf "%-3s|%4v" .user .n}}',
 ]
 PARSERS = {
     "json": ["json", "json", 'json user, verb, n, took, size, made="inner.list[1]"'],
@@ -97,10 +99,15 @@ def pipeline(form: str, rng: random.Random) -> str:
         one, other = rng.sample(LABELS, 2)
         choice = rng.choice([one, f'{one}=~"[a-z]+"', f'{one}="12", {other}'])
         template = rng.choice(TEMPLATES)
+        # Loki also runs a single test in the parser, on the value that a later stage replaces.
+        is_changed = any(it.startswith(("| label_format", "| drop", "| keep")) for it in stages)
+        label_filter = "| " + " and ".join([test(rng)] * (2 if is_changed else 1))
+        # After a name, `!=` would begin a test of that label.
+        is_after_name = stages[-1].startswith(("| drop", "| keep"))
         stage = [
-            line_filter(rng),
-            f"| {test(rng)}",
-            f"| {test(rng)}",
+            label_filter if is_after_name else line_filter(rng),
+            label_filter,
+            label_filter,
             f'| __error__{rng.choice(["=", "!="])}""',
             f"| line_format `{template}`",
             f"| label_format {one}={other}",

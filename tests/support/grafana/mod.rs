@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-pub use self::records::{REQUEST, START, send, span, spans_of, trace_id};
+pub use self::records::{REQUEST, START, attributes, nanos, send, span, spans_of, trace_id};
 use crate::harness::{Answer, repository, try_get};
 
 /// The answer to a path with a query string, in which `@5` is the fifth second of the records.
@@ -27,16 +27,21 @@ fn get(url: &str, path: &str, parameters: &[(&str, &str)]) -> Answer {
 /// Fails with all cases whose answer is not the expected one.
 #[track_caller]
 pub fn check_cases(url: &str) {
-    let file = repository().join("tests/support/grafana/cases.txt");
-    let (text, mut cases) =
-        (std::fs::read_to_string(file).unwrap(), Vec::<(&str, Vec<&str>)>::new());
+    check_cases_in("tests/support/grafana/cases.txt", url);
+}
+
+/// The same for another file of the repository.
+#[track_caller]
+pub fn check_cases_in(file: &str, url: &str) {
+    let text = std::fs::read_to_string(repository().join(file)).unwrap();
+    let mut cases = Vec::<(&str, Vec<&str>)>::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         match line.strip_prefix("  ") {
             Some(expected) => cases.last_mut().unwrap().1.push(expected),
             None => cases.push((line, Vec::new())),
         }
     }
-    assert!(cases.len() > 100);
+    assert!(!cases.is_empty());
     let wrong = String::from_iter(cases.iter().filter_map(|(question, expected)| {
         let (kind, query) = question.split_once(' ').unwrap();
         let (found, expected) = (answered(url, kind, query), expected.join("\n"));

@@ -27,7 +27,8 @@ const LINES: [(u64, &str, &str, &str); 9] = [
     (11, "proxy", "c4", "10.0.0.1 user ann ok"),
 ];
 
-fn nanos(millis: u64) -> String {
+/// The time so long after the start.
+pub fn nanos(millis: u64) -> String {
     format!("{}000000", START * 1_000 + millis)
 }
 
@@ -59,8 +60,12 @@ pub fn spans_of(services: &[(&str, Vec<Value>)]) -> String {
     json!({"resourceSpans": Value::from_iter(all)}).to_string()
 }
 
-fn attributes(object: &Value) -> Value {
+/// The members of an object as the attributes of OTLP.
+pub fn attributes(object: &Value) -> Value {
     let pair = |(key, value): (&String, &Value)| {
+        if value.is_object() {
+            return json!({"key": key, "value": {"kvlistValue": {"values": attributes(value)}}});
+        }
         let kind = match value {
             Value::String(_) => "stringValue",
             Value::Bool(_) => "boolValue",

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use needle_storage::model::Scalar;
+use needle_storage::model::{Scalar, Within};
 use needle_storage::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
 use needle_storage::{RecordColumn, TableColumn};
 use serde::{Deserialize, Serialize};
@@ -97,10 +97,23 @@ impl StoredField {
         StoredField { name: "timestamp".to_owned(), values, numbers: vec![Field::Time] }
     }
 
+    /// A column of texts that no name refers to, such as the resource in JSON.
+    pub fn of_column(name: &str, column: RecordColumn) -> StoredField {
+        StoredField {
+            name: name.to_owned(),
+            values: TableColumn::Record(column),
+            numbers: Vec::new(),
+        }
+    }
+
     /// The resource of a record, as JSON.
     pub fn resource() -> StoredField {
-        let values = TableColumn::Record(RecordColumn::Resource);
-        StoredField { name: "resource".to_owned(), values, numbers: Vec::new() }
+        StoredField::of_column("resource", RecordColumn::Resource)
+    }
+
+    /// The level of a log as its sender wrote it.
+    pub fn severity_text() -> StoredField {
+        StoredField::of_column("level", RecordColumn::Severity)
     }
 
     /// Whether its numbers are nanoseconds of a duration.
@@ -223,6 +236,10 @@ pub enum Function {
     StreamLabels,
     /// Ends the query with this message, unless it is null.
     Fail,
+    /// The list of the values of a key in some events or links.
+    ValuesWithin(Within),
+    /// The first text in a list that matches this regular expression, or that does not.
+    Find(String),
 }
 
 /// How `parse` reads a text.
@@ -382,6 +399,8 @@ pub enum Relation {
 pub enum Kinship {
     /// All, the current one included.
     All,
+    /// Those with its trace id, the current one included.
+    Trace,
     /// Those with a smaller time.
     Earlier,
     /// Those with a larger time.
@@ -403,7 +422,7 @@ pub enum Kinship {
 impl Kinship {
     /// Whether it is defined by the nodes of a journey.
     pub(crate) fn needs_tree(self) -> bool {
-        !matches!(self, Kinship::All | Kinship::Earlier | Kinship::Later)
+        !matches!(self, Kinship::All | Kinship::Trace | Kinship::Earlier | Kinship::Later)
     }
 }
 

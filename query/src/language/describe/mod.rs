@@ -15,6 +15,7 @@ pub use outcome::{ColumnRole, Outcome, ResultKind};
 
 use std::collections::HashMap;
 
+use super::foreign::KnownKeys;
 use super::marks::Mark;
 use super::query::Query;
 
@@ -42,7 +43,12 @@ pub struct Description {
 
 /// Describes a query. `caret` is a byte offset, at which the query is being typed.
 pub fn describe(typed: &str, caret: Option<usize>) -> Description {
-    let query = Query::read(typed);
+    describe_with(typed, caret, &KnownKeys::default())
+}
+
+/// The same, where the names of another language mean these keys.
+pub fn describe_with(typed: &str, caret: Option<usize>, keys: &KnownKeys) -> Description {
+    let query = Query::read_with(typed, keys);
     let text = query.as_ref().map_or(typed, Query::translated_text);
     let marks = read::marks(text);
     let records_end = query.as_ref().map_or(text.len(), Query::records_end);

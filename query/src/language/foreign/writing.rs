@@ -104,6 +104,11 @@ pub(in crate::language) struct Matcher {
 }
 
 impl Matcher {
+    /// Whether it asks for one text that is not empty.
+    pub(in crate::language) fn is_equality(&self) -> bool {
+        !self.operator.is_regex && !self.operator.is_negated && !self.value.is_empty()
+    }
+
     /// Whether the empty text is among those that it names, before its negation.
     fn names_empty(&self) -> Translated<bool> {
         if !self.operator.is_regex {
@@ -112,8 +117,10 @@ impl Matcher {
         Ok(compile(&self.anchored(), false, self.position)?.is_match(""))
     }
 
-    fn anchored(&self) -> String {
-        format!("^(?s:{})$", go_regex(&self.value))
+    /// The regular expression for the texts that it names.
+    pub(in crate::language) fn anchored(&self) -> String {
+        let read = if self.operator.is_regex { go_regex } else { regex::escape };
+        format!("^(?s:{})$", read(&self.value))
     }
 
     /// The term for a value that is present and among those that it names, before its negation.

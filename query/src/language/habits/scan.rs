@@ -12,7 +12,8 @@ use super::super::token::{Operator, SearchText, Token, is_blank};
 use super::translation::Edit;
 use super::{lists, logql};
 
-const RELATIONS: [&str; 10] = [
+const RELATIONS: [&str; 11] = [
+    "trace",
     "journey",
     "earlier",
     "later",

@@ -4,7 +4,7 @@
 //! are its attributes, its ids and its level. Each stage that changes labels adds a *layer*. From
 //! the layers follow the expression for one label, that for all, and the labels of a found record.
 
-use needle_sql::steps::{ERROR_LABEL, Labels, SERVICE_LABEL, labels_of, stream_labels};
+use needle_sql::steps::{ERROR_LABEL, Labels, SERVICE_LABEL, label_name, stream_labels};
 use needle_storage::model::{Log, ORIGINAL_KEY, Value};
 
 use crate::language::fields::LINE;
@@ -12,6 +12,21 @@ use crate::language::foreign::{KnownKeys, Place, name_text, single_quoted};
 
 pub(super) const LEVEL_LABEL: &str = "detected_level";
 pub(super) const LEVEL: &str = "coalesce(level, 'unknown')";
+/// Its value is the request id of a line. A test for equality selects the whole journey of any id.
+pub(super) const JOURNEY_LABEL: &str = "needle_journey";
+/// The metadata that is no attribute, each with its value. Loki gives the last five to the logs of
+/// OTLP (`pkg/loghttp/push/otlp.go`).
+const OWN_METADATA: [(&str, &str); 9] = [
+    (LEVEL_LABEL, LEVEL),
+    (JOURNEY_LABEL, "concat(request_id)"),
+    ("trace_id", "concat(trace_id)"),
+    ("span_id", "concat(span_id)"),
+    ("severity_text", "severity_text()"),
+    ("severity_number", "floor(level)"),
+    ("scope_name", "scope.name"),
+    ("scope_version", "scope.version"),
+    ("event_name", "event.name"),
+];
 const DETAILS_LABEL: &str = "__error_details__";
 
 #[derive(Clone, Debug)]
@@ -65,16 +80,38 @@ pub(super) fn stream_fields(name: &str, keys: &KnownKeys) -> Vec<String> {
 }
 
 fn stored_fields(name: &str, keys: &KnownKeys) -> Vec<String> {
-    let metadata = match name {
-        ERROR_LABEL | DETAILS_LABEL | SERVICE_LABEL | "log_record_original" => Vec::new(),
-        LEVEL_LABEL => return vec![LEVEL.to_owned()],
-        "trace_id" | "span_id" => return vec![name.to_owned()],
-        _ => keys.of_label(name, Place::Record),
-    };
-    let mut fields =
-        if name.starts_with("__error") { Vec::new() } else { stream_fields(name, keys) };
-    fields.extend(metadata.iter().map(|key| name_text(&Place::Record.field(key))));
+    match name {
+        ERROR_LABEL | DETAILS_LABEL | "log_record_original" => return Vec::new(),
+        SERVICE_LABEL => return stream_fields(name, keys),
+        _ => {}
+    }
+    let own = OWN_METADATA.iter().find(|(label, _)| *label == name);
+    let mut fields = Vec::new();
+    for place in [Place::Resource, Place::Record] {
+        let stored = match own {
+            Some(("trace_id" | "span_id", _)) => Vec::new(),
+            None if !keys.has_label(name) => keys.of_label(name, place),
+            _ => keys.stored_as(name, place),
+        };
+        fields.extend(stored.iter().map(|key| name_text(&place.field(key))));
+    }
+    fields.extend(keys.members_of_label(name).iter().map(|path| name_text(path)));
+    fields.extend(own.map(|(_, value)| (*value).to_owned()));
     fields
+}
+
+/// Adds an attribute, or each member of one that is an object. Of two with one name, the first
+/// counts.
+fn add_metadata(metadata: &mut Labels, key: &str, value: &Value) {
+    match value {
+        Value::Empty => {}
+        Value::Map(members) => {
+            members
+                .iter()
+                .for_each(|(own, it)| add_metadata(metadata, &format!("{key}_{own}"), it));
+        }
+        _ => _ = metadata.entry(label_name(key).into_owned()).or_insert_with(|| value.text()),
+    }
 }
 
 /// The first of some values that is not null.
@@ -124,6 +161,7 @@ impl LabelPlan {
         }
         let is_stored = made.is_empty();
         made.extend(if has_stored { stored_fields(name, keys) } else { Vec::new() });
+        let is_stored = is_stored && !made.iter().any(|value| value.ends_with(')'));
         (made, is_stored)
     }
 
@@ -212,12 +250,27 @@ impl LabelPlan {
         };
         let common = &log.common;
         let own = common.attributes.iter().filter(|(key, _)| key != ORIGINAL_KEY && !is_made(key));
-        let mut metadata = labels_of(own);
+        let mut metadata = Labels::new();
+        own.for_each(|(key, value)| add_metadata(&mut metadata, key, value));
         metadata.extend(common.trace_id.map(|id| ("trace_id".to_owned(), id.to_string())));
         metadata.extend(common.span_id.map(|id| ("span_id".to_owned(), id.to_string())));
         let level = Some(log.severity.level()).filter(|level| !level.is_empty());
         let level = level.or(log.severity_text.as_deref()).unwrap_or("unknown");
-        metadata.insert(LEVEL_LABEL.to_owned(), level.to_owned());
+        let named = metadata.get("request_id").filter(|id| common.request_ids.contains(id));
+        let request = named.or(common.request_ids.first()).cloned();
+        let mut add = |label: &str, value: Option<String>| {
+            value.map(|value| metadata.entry(label.to_owned()).or_insert(value));
+        };
+        add(LEVEL_LABEL, Some(level.to_owned()));
+        add(JOURNEY_LABEL, request);
+        add("event_name", log.event_name.clone());
+        if !common.scope.is_empty() {
+            let of_scope = |key| common.scope.iter().find(|it| it.0 == key).map(|it| it.1.text());
+            add("scope_name", of_scope("name"));
+            add("scope_version", of_scope("version"));
+            add("severity_text", log.severity_text.clone());
+            add("severity_number", (log.severity.0 > 0).then(|| log.severity.0.to_string()));
+        }
         metadata
     }
 }

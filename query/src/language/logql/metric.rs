@@ -77,12 +77,9 @@ impl MetricWriter<'_> {
             }
         };
         // Loki runs no parser for a query that needs no label.
-        let error = pipeline.value(ERROR_LABEL);
-        if error != "null" && (pipeline.uses_labels || !keys.is_empty()) {
-            let advice = "': skip such lines with | __error__=\"\"'";
-            pipeline
-                .query
-                .computed(&format!("-fail(concat('pipeline error: ', {error}, {advice}))"));
+        if pipeline.uses_labels || !keys.is_empty() {
+            let is_grouped = labels.iter().flatten().any(|label| label == ERROR_LABEL);
+            fail_at_errors(&mut pipeline, is_grouped);
         }
         let mut vector = Vector { text: pipeline.query.text(), labels, may_be_nan: false };
         // A stored field is grouped faster than a function of it.
@@ -183,8 +180,9 @@ impl MetricWriter<'_> {
                 both.step("where left.rows>0 right.rows>0");
                 if matching.is_some() {
                     let message = "'several series have the same labels in on() or ignoring()'";
-                    both.text +=
-                        &format!(" -fail(if(left.rows>1 OR right.rows>1, {message}, null))");
+                    both.step(&format!(
+                        "where -fail(if(left.rows>1 OR right.rows>1, {message}, null))"
+                    ));
                 }
                 both.step("set value = left.value");
                 (both, ["left.value".into(), "right.value".into()])
@@ -214,6 +212,21 @@ impl MetricWriter<'_> {
         }
         Ok(vector)
     }
+}
+
+/// A line with an error ends the query. That of a parser counts if the query names `__error__`
+/// (`PreserveError` in Loki's `pkg/logql/log`).
+fn fail_at_errors(pipeline: &mut Pipeline<'_>, is_grouped_by_error: bool) {
+    let mut error = pipeline.value(ERROR_LABEL);
+    if error == "null" {
+        return;
+    }
+    if is_grouped_by_error || pipeline.tests_error {
+        error = format!("if({error}:(JSONParserErr OR LogfmtParserErr), null, {error})");
+    }
+    let advice = "': skip such lines with | __error__=\"\"'";
+    // In the step of a filter, it would also see the lines that the filter drops.
+    pipeline.query.step(format!("where -fail(concat('pipeline error: ', {error}, {advice}))"));
 }
 
 /// The aggregation for the lines of one window.

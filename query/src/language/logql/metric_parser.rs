@@ -206,6 +206,10 @@ impl Parser<'_> {
 
     fn duration(&mut self) -> Translated<i64> {
         let written = self.scanner.quantity();
+        if written.starts_with('-') {
+            let (position, instead) = (self.scanner.position(), "move the time range");
+            return Err(unsupported(position, "a negative range or offset", instead));
+        }
         let nanos = duration_ns(written).filter(|nanos| (0..i64::MAX / 4).contains(nanos));
         let nanos = nanos.ok_or(self.scanner.expected("a duration such as 5m"))?;
         self.scanner.take(written.len());

@@ -13,6 +13,7 @@ mod tree;
 mod vector;
 
 use needle_sql::steps::Labels;
+use needle_storage::model::ORIGINAL_KEY;
 
 pub(super) use self::embedded::{Embedded, embedded};
 pub use self::labels::{LabelPlan, LokiEntry};
@@ -21,7 +22,8 @@ use self::parser::Parser;
 use self::pipeline::{Context, Pipeline};
 use self::tree::{Grouping, Logs, Metric, Stage, Tree};
 use super::error::LanguageError;
-use super::foreign::{KnownKeys, SampleTimes, Translated, duration_text, query_of};
+use super::fields::LINE;
+use super::foreign::{KnownKeys, Place, SampleTimes, Translated, duration_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
 use crate::table::{Cell, Table};
@@ -94,7 +96,19 @@ impl LogQl {
         Ok((query_of(Ok(pipeline.query.text()), &self.text)?, pipeline.plan))
     }
 
-    /// The same with the parsers `json` and `logfmt` behind its pipeline, one at a time.
+    /// The queries for the lines whose messages can share a pattern. No pattern of Loki fits both a
+    /// line that ends with its message and one that goes on.
+    pub fn lines_by_ending(&self, keys: &KnownKeys) -> Result<(Vec<Query>, LabelPlan), QueryError> {
+        let (all, plan) = self.lines(keys)?;
+        if plan.is_formatted || keys.kinds(ORIGINAL_KEY, Place::Record) == Some(Vec::new()) {
+            return Ok((vec![all], plan));
+        }
+        let texts = ["", "-"].map(|not| format!("{} | where {not}fits({LINE}, body)", all.text()));
+        let queries = texts.into_iter().map(|text| query_of(Ok(text), &self.text));
+        Ok((queries.collect::<Result<_, _>>()?, plan))
+    }
+
+    /// The query with each of the parsers `json` and `logfmt` behind its pipeline.
     pub fn with_parsers(&self) -> [LogQl; 2] {
         let logfmt = Stage::Logfmt { is_strict: false, keeps_empty: false, picks: Vec::new() };
         [Stage::Json(Vec::new()), logfmt].map(|stage| {
@@ -194,13 +208,24 @@ impl LogQl {
 pub(super) fn pasted(text: &str, keys: &KnownKeys) -> Option<Translated<String>> {
     let (mut parser, context) = (Parser::new(text), Context { keys, is_pasted: true });
     Some(match parser.query() {
-        Ok(Tree::Logs(logs)) if logs.selector.is_empty() => return None,
+        Ok(Tree::Logs(logs)) if logs.selector.is_empty() || is_traceql(&logs, keys) => return None,
         Ok(Tree::Logs(logs)) => Pipeline::of(&logs, context, false).map(|it| it.query.text()),
         Ok(Tree::Metric(metric)) => {
             let step_ns = metric.range_ns().unwrap_or(PLAIN_STEP_NS);
             let every = format!("every {}", duration_text(step_ns));
-            MetricWriter { context, every, step_ns }.vector(&metric, &[]).map(|it| it.text)
+            let vector = MetricWriter { context, every, step_ns }.vector(&metric, &[]);
+            // Only the aggregation of a range returns its rows by time.
+            vector.map(
+                |it| if it.text.contains("by time") { it.text + " | sort time" } else { it.text },
+            )
         }
         Err(error) => Err(parser.is_certain.then_some(error)?),
     })
+}
+
+/// `{rootName="a"}` is valid in both languages. It is TraceQL, unless that key is stored.
+fn is_traceql(logs: &Logs, keys: &KnownKeys) -> bool {
+    let ([only], []) = (&logs.selector[..], &logs.stages[..]) else { return false };
+    ["rootName", "rootServiceName", "statusMessage"].contains(&only.name.as_str())
+        && !keys.has_label(&only.name)
 }

@@ -3,17 +3,18 @@
 use needle_sql::steps::{ERROR_LABEL, SERVICE_LABEL};
 use needle_storage::model::TraceId;
 
-use super::labels::{LEVEL, LabelPlan, Layer, first_of, stream_fields};
+use super::labels::{JOURNEY_LABEL, LEVEL, LabelPlan, Layer, first_of, stream_fields};
 use super::template;
 use super::tree::{LabelChoice, LabelFilter, LabelSource, Logs, Stage};
 use crate::language::error::LanguageError;
+use crate::language::fields;
 use crate::language::foreign::{
     Filter, KnownKeys, Matcher, Place, Translated, all_of, any_of, go_regex, name_text, negated,
     number_text, single_quoted, unsupported, within_limit,
 };
 use crate::language::steps::pattern;
 use crate::language::values::{LEVELS, compile};
-use crate::language::writing::regex_text;
+use crate::language::writing::{quoted_text, regex_text};
 
 /// The column with the number that `unwrap` has read.
 pub(super) const SAMPLE: &str = "unwrapped.value";
@@ -36,19 +37,26 @@ pub(super) struct Pipeline<'k> {
     pub(super) unwrapped: Option<String>,
     /// Whether a stage reads or sets a label.
     pub(super) uses_labels: bool,
+    /// Whether a filter names `__error__`.
+    pub(super) tests_error: bool,
 }
 
 /// The term for a matcher of a selector that was typed into needle itself.
 pub(super) fn pasted_matcher(matcher: &Matcher, keys: &KnownKeys) -> Translated<String> {
     let name = matcher.name.as_str();
+    let stored = |place| keys.stored_as(name, place);
+    let (of_streams, of_records) = (stored(Place::Resource), stored(Place::Record));
     let mut names = match name {
-        "app" | SERVICE_LABEL => vec!["service".to_owned()],
-        _ => [Place::Resource, Place::Record].map(|place| keys.of_label(name, place)).concat(),
+        SERVICE_LABEL => return matcher.on_first_of(&["service".to_owned()]),
+        "app" => vec!["service".to_owned()],
+        _ if fields::is_known(name) || name.contains('.') => vec![name.to_owned()],
+        _ if of_streams.is_empty() || !of_records.is_empty() => keys.of_label(name, Place::Record),
+        _ => Vec::new(),
     };
-    if names.is_empty() || names.iter().any(|key| key == name) {
-        names = vec![name.to_owned()];
-    }
-    matcher.on_first_of(&[name_text(&names[0])])
+    // As in Loki, the label of a stream counts before the fields of its lines.
+    names.splice(..0, of_streams.iter().map(|key| Place::Resource.field(key)));
+    names.extend(names.is_empty().then(|| name.to_owned()));
+    matcher.on_first_of(&Vec::from_iter(names.iter().map(|name| name_text(name))))
 }
 
 /// The term for a line filter on the field `line`.
@@ -71,7 +79,8 @@ impl<'k> Pipeline<'k> {
         is_counted: bool,
     ) -> Translated<Pipeline<'k>> {
         let (query, plan, keys) = (Filter::default(), LabelPlan::default(), context.keys);
-        let mut pipeline = Pipeline { query, plan, keys, unwrapped: None, uses_labels: false };
+        let mut pipeline =
+            Pipeline { query, plan, keys, unwrapped: None, uses_labels: false, tests_error: false };
         let is_search = logs.stages.iter().all(|(_, stage)| matches!(stage, Stage::Lines(..)));
         if !context.is_pasted || is_counted || !is_search {
             pipeline.query.stored("kind:log".to_owned());
@@ -267,14 +276,19 @@ impl<'k> Pipeline<'k> {
     /// The term for a matcher on a label, and whether it tests only the stored record.
     pub(super) fn test(&self, matcher: &Matcher) -> Translated<(String, bool)> {
         let (places, is_stored) = self.plan.places(&matcher.name, self.keys);
+        // A trace id is stored with 32 digits in lower case, however it was sent.
+        if let Some(id) = trace_id(matcher).filter(|id| *id != matcher.value) {
+            let mut both = Matcher { value: format!("{}|{id}", matcher.value), ..matcher.clone() };
+            both.operator.is_regex = true;
+            return Ok((both.on_first_of(&[first_of(&places)])?, false));
+        }
         let is_level = LEVELS.contains(&matcher.value.as_str()) && !matcher.operator.is_regex;
         match places.as_slice() {
             [only] if only == LEVEL && is_level => {
                 Ok((matcher.on_first_of(&["level".to_owned()])?, true))
             }
-            // needle's own test of an id finds each of its spellings.
-            [only] if only == LEVEL || only == "trace_id" || only == "span_id" => {
-                Ok((matcher.on_first_of(&[format!("concat({only})")])?, false))
+            _ if matcher.name == JOURNEY_LABEL && matcher.is_equality() => {
+                Ok((format!("journey(id:{})", quoted_text(&matcher.value)), false))
             }
             [_, _, ..] if !is_stored => Ok((matcher.on_first_of(&[first_of(&places)])?, false)),
             _ => Ok((matcher.on_first_of(&places)?, is_stored)),
@@ -285,13 +299,13 @@ impl<'k> Pipeline<'k> {
         if let LabelFilter::And(all) = filter {
             return all.iter().try_for_each(|inner| self.filter(inner, position));
         }
-        if let LabelFilter::Text(Matcher { name, operator, value, .. }) = filter
-            && (self.value(name), operator.is_negated, operator.is_regex)
-                == ("trace_id".into(), false, false)
-            && TraceId::from_hex(value).is_some()
+        if let LabelFilter::Text(matcher) = filter
+            && let Some(id) = trace_id(matcher).filter(|_| matcher.is_equality())
+            && self.value(&matcher.name) == LabelPlan::default().value(&matcher.name, self.keys)
         {
-            self.query.stored(format!("trace_id:{value}"));
+            self.query.stored(format!("trace_id:{id}"));
         }
+        self.tests_error |= names_error(filter);
         let Tested { passes, fails, is_stored } = self.tested(filter)?;
         if fails.is_some() && names_error(filter) {
             let what = "a test of `__error__` beside a number with `or`";
@@ -396,6 +410,12 @@ struct Tested {
     /// For the lines that get an error.
     fails: Option<String>,
     is_stored: bool,
+}
+
+/// The id that a matcher on the label `trace_id` names, as it is stored.
+fn trace_id(Matcher { name, operator, value, .. }: &Matcher) -> Option<String> {
+    let is_id = name == "trace_id" && !operator.is_regex && [16, 32].contains(&value.len());
+    TraceId::from_hex(&format!("{value:0>32}")).filter(|_| is_id).map(|id| id.to_string())
 }
 
 fn names_error(filter: &LabelFilter) -> bool {

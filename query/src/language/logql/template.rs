@@ -23,6 +23,10 @@ enum Value {
 }
 
 impl Value {
+    fn is_text(&self) -> bool {
+        matches!(self, Value::Text(_) | Value::Literal(_))
+    }
+
     fn text(&self) -> String {
         match self {
             Value::Literal(text) | Value::Number(text) => single_quoted(text),
@@ -208,6 +212,17 @@ impl<'t> Reader<'t, '_> {
             ("default", [fallback, of]) => {
                 format!("if({}, {}, {})", of.truth(), of.text(), fallback.text())
             }
+            ("or" | "and", [first @ .., last]) if arguments.iter().all(Value::is_text) => {
+                first.iter().rfold(last.text(), |rest, value| match name {
+                    "or" => format!("if({}, {}, {rest})", value.truth(), value.text()),
+                    _ => format!("if({}, {rest}, '')", value.truth()),
+                })
+            }
+            ("alignLeft" | "alignRight", [Number(width), of]) => {
+                let width =
+                    width.parse().map_err(|_| format!("`{name}` needs a width up to 255"))?;
+                aligned(&of.text(), width, name == "alignLeft")
+            }
             ("printf", [Literal(format), values @ ..]) => printed(format, values)?,
             _ => return test(name, arguments).map(Value::Truth),
         }))
@@ -218,11 +233,10 @@ impl<'t> Reader<'t, '_> {
 fn test(name: &str, arguments: &[Value]) -> Written<String> {
     let search =
         |of: &Value, pattern: String| format!("concat({}):{}", of.text(), regex_text(&pattern));
-    let is_text = |value: &Value| matches!(value, Value::Text(_) | Value::Literal(_));
     let are_truths = arguments.iter().all(|value| matches!(value, Value::Truth(_)));
     let truths = Vec::from_iter(arguments.iter().map(Value::truth));
     Ok(match (name, arguments) {
-        ("eq" | "ne", [left, right]) if is_text(left) && is_text(right) => {
+        ("eq" | "ne", [left, right]) if left.is_text() && right.is_text() => {
             let equal = format!("concat({}):concat({})", left.text(), right.text());
             if name == "eq" { equal } else { negated(&equal) }
         }
@@ -242,18 +256,34 @@ fn test(name: &str, arguments: &[Value]) -> Written<String> {
     })
 }
 
-/// `printf` with the verbs `%s` and `%v`.
-fn printed(format: &str, values: &[Value]) -> Written<String> {
-    let format = format.replace("%v", "%s");
-    let texts = Vec::from_iter(format.split("%s"));
-    if texts.len() != values.len() + 1 || texts.iter().any(|text| text.contains('%')) {
-        return Err(
-            "`printf` in a template is only supported with one %s for each value".to_owned()
-        );
+/// A text that is cut, or filled with blanks, to a number of characters.
+fn aligned(text: &str, width: u8, is_left: bool) -> String {
+    let blanks = " ".repeat(width.into());
+    match is_left {
+        true => format!("replace(concat({text}, '{blanks}'), /(?s)^(.{{{width}}}).*/, '$1')"),
+        false => format!("replace(concat('{blanks}', {text}), /(?s)^.*(.{{{width}}})$/, '$1')"),
     }
-    let parts = values
-        .iter()
-        .zip(&texts[1..])
-        .map(|(value, text)| format!(", {}, {}", value.text(), single_quoted(text)));
-    Ok(format!("concat({}{})", single_quoted(texts[0]), String::from_iter(parts)))
+}
+
+/// `printf` with the verbs `%s` and `%v`, which may have a width.
+fn printed(format: &str, values: &[Value]) -> Written<String> {
+    const REFUSED: &str = "`printf` in a template is only supported with %s or %-9s for each value";
+    let texts = Vec::from_iter(format.split('%'));
+    if texts.len() != values.len() + 1 {
+        return Err(REFUSED.to_owned());
+    }
+    let mut parts = vec![single_quoted(texts[0])];
+    for (value, text) in values.iter().map(Value::text).zip(&texts[1..]) {
+        let (flags, behind) = text.split_once(['s', 'v']).ok_or(REFUSED)?;
+        parts.push(match flags.trim_start_matches('-').parse() {
+            _ if flags.is_empty() => value,
+            Ok(width) if !flags.starts_with(['0', '+']) => {
+                let filled = aligned(&value, width, flags.starts_with('-'));
+                format!("if(concat({value}):/(?s).{{{width}}}/, {value}, {filled})")
+            }
+            _ => return Err(REFUSED.to_owned()),
+        });
+        parts.push(single_quoted(behind));
+    }
+    Ok(format!("concat({})", parts.join(", ")))
 }

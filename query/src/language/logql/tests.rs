@@ -48,3 +48,9 @@ fn a_query_beyond_a_limit_is_refused() {
         assert!(error.contains(limit), "{text}: {error}");
     }
 }
+
+#[test]
+fn the_key_of_a_label_that_is_not_stored_yet_is_guessed() {
+    let keys = KnownKeys::default().of_label("http_status_code", Place::Record);
+    assert_eq!(keys, ["http_status_code", "http.status_code", "http.status.code"]);
+}

@@ -9,7 +9,7 @@ use needle_sql::steps::{
 use needle_storage::model::{Number, Scalar};
 use needle_storage::predicate::{Predicate, duration_ns, number};
 
-use super::names::{self, AGGREGATES, FUNCTIONS, FunctionKind, RELATIONS, STEPS};
+use super::names::{self, AGGREGATES, FUNCTIONS, RELATIONS, STEPS};
 use super::scanner::Scanner;
 use super::scope::{Scope, value_test};
 use crate::language::error::{LanguageError, nearest, shown, suggestion};
@@ -42,7 +42,7 @@ pub(super) enum CallTarget {
     Relation(Box<(Relation, Condition)>, usize),
 }
 
-type Parsed<T> = Result<T, LanguageError>;
+pub(super) type Parsed<T> = Result<T, LanguageError>;
 
 impl<'a> StepParser<'a> {
     pub(super) fn new(scanner: Scanner<'a>) -> StepParser<'a> {
@@ -211,77 +211,6 @@ impl<'a> StepParser<'a> {
             true => Ok(()),
             false => Err(self.scanner.error(format!("`,` is expected here, as in `{form}`"))),
         }
-    }
-
-    /// The arguments of a function of one row.
-    fn function(
-        &mut self,
-        kind: &FunctionKind,
-        form: &'a str,
-        position: usize,
-    ) -> Parsed<Expression> {
-        Ok(match kind {
-            FunctionKind::Plain(function, min, max) => {
-                let mut arguments = vec![self.expression()?];
-                while arguments.len() < *min
-                    || (arguments.len() < *max && self.scanner.rest().starts_with(','))
-                {
-                    self.comma(form)?;
-                    arguments.push(self.expression()?);
-                }
-                Expression::Call(function.clone(), arguments)
-            }
-            FunctionKind::If => {
-                let condition = self.condition(ConditionEnd::Comma, form)?;
-                self.comma(form)?;
-                let then = self.expression()?;
-                self.comma(form)?;
-                Expression::If(Box::new((condition, then, self.expression()?)))
-            }
-            FunctionKind::Replace => {
-                let text = self.expression()?;
-                self.comma(form)?;
-                let position = self.scanner.position();
-                let pattern = match self.scanner.text()? {
-                    Some(text) => Some(self.compiled(&regex::escape(&text), false, position)?),
-                    None => self.regex()?,
-                };
-                let missing =
-                    || self.scanner.error(format!("/regex/ is expected here, as in `{form}`"));
-                let function = Function::Replace(pattern.ok_or_else(missing)?.as_str().to_owned());
-                self.comma(form)?;
-                Expression::Call(function, vec![text, self.expression()?])
-            }
-            FunctionKind::Total => {
-                self.first_dependent.get_or_insert(("total", position));
-                self.count_relations(1, position)?;
-                Expression::Total(Box::new(self.expression()?))
-            }
-            FunctionKind::SelfTime => {
-                self.depends_on_records("self_time", position)?;
-                self.count_relations(1, position)?;
-                Expression::SelfTime
-            }
-            FunctionKind::SampleWeight => {
-                self.expect_records("sample_weight", position)?;
-                Expression::SampleWeight
-            }
-            FunctionKind::StreamLabels => {
-                self.expect_records("stream_labels", position)?;
-                let service = self.scope.value("service", position)?;
-                let resource = Expression::Stored(StoredField::resource());
-                Expression::Call(Function::StreamLabels, vec![service, resource])
-            }
-            FunctionKind::ErrorGroup => {
-                self.expect_records("error_group", position)?;
-                let first_of = |names: &[&str]| -> Parsed<Expression> {
-                    let values = names.iter().map(|name| self.scope.value(name, position));
-                    Ok(Expression::Call(Function::Coalesce, values.collect::<Parsed<_>>()?))
-                };
-                let parts = needle_sql::ErrorText::FIELDS.into_iter().map(first_of);
-                Expression::Call(Function::ErrorGroup, parts.collect::<Parsed<_>>()?)
-            }
-        })
     }
 
     /// Reads `/.../` or `/.../i`, if it is next.
@@ -477,7 +406,7 @@ impl<'a> StepParser<'a> {
         Err(LanguageError::new(position, message))
     }
 
-    fn depends_on_records(&mut self, name: &'a str, position: usize) -> Parsed<()> {
+    pub(super) fn depends_on_records(&mut self, name: &'a str, position: usize) -> Parsed<()> {
         self.first_dependent.get_or_insert((name, position));
         self.expect_records(name, position)
     }

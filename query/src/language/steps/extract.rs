@@ -25,7 +25,8 @@ impl StepParser<'_> {
             false if format != LabelFormat::Json => (self.scope.value(LINE, position)?, null),
             false => {
                 let empty = Expression::Literal(Scalar::Text("".into()));
-                let level = vec![self.scope.value("level", position)?, empty];
+                let written = Expression::Stored(StoredField::severity_text());
+                let level = vec![self.scope.value("attr.level", position)?, written, empty];
                 let level = Expression::Call(Function::Coalesce, level);
                 let level = Expression::If(Box::new((came_as_object(), level, null)));
                 (self.scope.value(LINE, position)?, level)

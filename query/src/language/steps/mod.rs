@@ -3,6 +3,7 @@
 mod aggregation;
 mod expression;
 mod extract;
+mod functions;
 pub(crate) mod names;
 pub(super) mod pattern;
 mod scanner;

@@ -97,15 +97,19 @@ pub(crate) enum FunctionKind {
     /// Its arguments are expressions: at least so many, and at most so many.
     Plain(Function, usize, usize),
     If,
-    Replace,
+    /// A value, a regular expression, and another value.
+    WithRegex(fn(String) -> Function),
     Total,
     SelfTime,
     SampleWeight,
     ErrorGroup,
     StreamLabels,
+    SeverityText,
+    Events,
+    Links,
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 26] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 30] = {
     use FunctionKind::*;
     [
         entry("if(status:error, 1, 0)", If, "one of two values"),
@@ -114,7 +118,11 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 26] = {
         entry("lower(user)", Plain(Function::Lower, 1, 1), "a text in lower case"),
         entry("upper(user)", Plain(Function::Upper, 1, 1), "a text in upper case"),
         entry("length(body)", Plain(Function::Length, 1, 1), "the bytes of a text"),
-        entry(r"replace(path, /\d+/, 'N')", Replace, "a text with all matches replaced"),
+        entry(
+            r"replace(path, /\d+/, 'N')",
+            WithRegex(Function::Replace),
+            "a text with all matches replaced",
+        ),
         entry("abs(offset)", Plain(Function::Abs, 1, 1), "a number without its sign"),
         entry("round(share, 2)", Plain(Function::Round, 1, 2), "a rounded number"),
         entry("floor(size)", Plain(Function::Floor, 1, 1), "the next lower integer"),
@@ -129,6 +137,10 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 26] = {
         entry("error_group()", ErrorGroup, "the type and stack of an error, or its pattern"),
         entry("type(code)", Plain(Function::Type, 1, 1), "text, number, bool, list or object"),
         entry("member(card, 'brand')", Plain(Function::MemberNamed, 2, 2), "a value of an object"),
+        entry("find(tags, /^a/, true)", WithRegex(Function::Find), "the first match in a list"),
+        entry("events('exception.type')", Events, "the values of a key in all events of a span"),
+        entry("links('link.trace_id')", Links, "the values of a key in all links of a span"),
+        entry("severity_text()", SeverityText, "the level as its sender wrote it"),
         entry("labels('a', user)", Plain(Function::Labels, 1, 256), "an object of named texts"),
         entry("stream_labels()", StreamLabels, "the service and the resource as labels"),
         entry("convert(took, 'seconds')", Plain(Function::Convert, 2, 2), "a number, as in Loki"),
@@ -138,8 +150,9 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 26] = {
 };
 
 /// The meaning is none for `same`.
-pub(crate) static RELATIONS: [Entry<Option<Kinship>>; 10] = [
+pub(crate) static RELATIONS: [Entry<Option<Kinship>>; 11] = [
     entry("journey(level:error)", Some(Kinship::All), "a record of its journey"),
+    entry("trace(status:error)", Some(Kinship::Trace), "a record with its trace id"),
     entry("earlier(paid)", Some(Kinship::Earlier), "an earlier record of its journey"),
     entry("later(paid)", Some(Kinship::Later), "a later record of its journey"),
     entry("node(level:error)", Some(Kinship::Node), "the span or a log of its node"),

@@ -1,8 +1,8 @@
 //! Names the values of a span: its attributes, and the *intrinsics* that every span has.
 
-use needle_storage::model::{Attributes, Span, Value};
+use needle_storage::model::{Attributes, Span, Value, ValueKind};
 
-use crate::language::foreign::{KnownKeys, Place, name_text};
+use crate::language::foreign::{KnownKeys, Place, name_text, single_quoted};
 
 /// Where a value of a span is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,12 +43,12 @@ pub(super) const INTRINSICS: [(&str, &str, &str); 21] = [
     ("trace:id", "", "trace_id"),
     ("span:parentID", "", "parent(kind:span | first(span_id))"),
     ("span:childCount", "childCount", "child(kind:span | count())"),
-    ("rootName", "trace:rootName", "journey(is:root | first(span.name))"),
-    ("rootServiceName", "trace:rootService", "journey(is:root | first(service))"),
+    ("rootName", "trace:rootName", "trace(is:root | first(span.name))"),
+    ("rootServiceName", "trace:rootService", "trace(is:root | first(service))"),
     (
         "traceDuration",
         "trace:duration",
-        "journey(kind:span | max(timestamp + needle.duration) - min(timestamp))",
+        "trace(kind:span | max(timestamp + needle.duration) - min(timestamp))",
     ),
     ("event:name", "", "event.name"),
     ("link:traceID", "", "link.trace_id"),
@@ -112,14 +112,17 @@ impl SpanAttribute {
             && self.key == "service.name"
     }
 
-    /// The places among the attributes of span and resource that may have it.
+    /// The places that may have it.
     pub(super) fn places(&self, keys: &KnownKeys) -> Vec<Place> {
         let all: &[Place] = match self.scope {
             _ if self.is_service() => &[],
             AttributeScope::Any => &[Place::Record, Place::Resource],
             AttributeScope::Span => &[Place::Record],
             AttributeScope::Resource => &[Place::Resource],
-            _ => &[],
+            AttributeScope::Event => &[Place::Events],
+            AttributeScope::Link => &[Place::Links],
+            AttributeScope::Instrumentation => &[Place::Scope],
+            AttributeScope::Intrinsic => &[],
         };
         let may_exist = |it: &Place| keys.kinds(&self.key, *it).is_none_or(|it| !it.is_empty());
         let existing = Vec::from_iter(all.iter().copied().filter(may_exist));
@@ -129,14 +132,10 @@ impl SpanAttribute {
     /// Its value in needle's language; none if that has no form for it.
     pub(super) fn value(&self, keys: &KnownKeys) -> Option<String> {
         let own = |place: Place| name_text(&place.field(&self.key));
-        let within = |prefix: &str| name_text(&format!("{prefix}.{}", self.key));
         Some(match (self.scope, self.places(keys).as_slice()) {
             _ if self.key.contains(['"', '\\']) => return None,
             (_, [only]) => own(*only),
             (_, [first, second]) => format!("coalesce({}, {})", own(*first), own(*second)),
-            (AttributeScope::Event, _) => within("event"),
-            (AttributeScope::Link, _) => within("link"),
-            (AttributeScope::Instrumentation, _) => within("scope"),
             (AttributeScope::Intrinsic, _) => {
                 let (.., value) =
                     INTRINSICS.iter().find(|it| it.0 == self.key && !it.2.is_empty())?;
@@ -146,6 +145,25 @@ impl SpanAttribute {
         })
     }
 
+    /// The types of its values; none if they are not known.
+    pub(super) fn kinds(&self, keys: &KnownKeys) -> Option<Vec<ValueKind>> {
+        let kinds = self.places(keys).into_iter().map(|place| keys.kinds(&self.key, place));
+        Some(kinds.collect::<Option<Vec<_>>>()?.concat())
+    }
+
+    /// The list of its values in needle's language, if each event or link has its own.
+    pub(super) fn list(&self, keys: &KnownKeys) -> Option<String> {
+        let name = self.name();
+        let part = name.split(['.', ':']).next().filter(|it| ["event", "link"].contains(it))?;
+        let own = self.value(keys).filter(|_| self.scope == AttributeScope::Intrinsic);
+        Some(format!("{part}s({})", single_quoted(own.as_ref().unwrap_or(&self.key))))
+    }
+
+    /// The field in which a search returns a value that it has computed.
+    pub(super) fn shown_key(&self) -> String {
+        format!("needle.shown.{}", self.name())
+    }
+
     /// Its value in a span, unless that depends on other spans.
     pub fn of(&self, span: &Span) -> Option<Value> {
         let find = |attributes: &Attributes| {
@@ -153,7 +171,10 @@ impl SpanAttribute {
         };
         let (common, text) = (&span.common, |text: &str| Some(Value::String(text.to_owned())));
         let of_scope = |name: &str| common.scope.iter().find(|it| it.0 == name).map(|it| &it.1);
+        let shown_key = self.shown_key();
+        let computed = common.attributes.iter().find(|(key, _)| *key == shown_key);
         match (self.scope, self.key.as_str()) {
+            _ if computed.is_some() => computed.map(|(_, value)| value.clone()),
             _ if self.is_service() => text(&common.service),
             (AttributeScope::Any, _) => find(&common.attributes).or_else(|| find(&common.resource)),
             (AttributeScope::Span, _) => find(&common.attributes),

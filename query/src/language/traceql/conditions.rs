@@ -1,18 +1,19 @@
 //! Translates a selection of spans into one condition on a span.
 //!
-//! TraceQL compares only values of the same type, and an absent value passes no comparison. The
-//! *trace* of a span is its journey, and parents are those of the journey's tree.
+//! TraceQL compares only values of the same type, and an absent value passes no comparison.
+//! Parents are those of the journey's tree.
 
 use needle_storage::model::ValueKind;
 
 use super::attribute::{AttributeScope, SpanAttribute};
 use super::parser::{COMPARISONS, KINDS, STATUSES};
-use super::tree::{Constant, Field, Spans};
+use super::tree::{Constant, Field, Spans, Test};
 use crate::language::error::LanguageError;
 use crate::language::foreign::{
     KnownKeys, MatchOperator, Matcher, Place, Translated, all_of, any_of, duration_text, name_text,
     negated, single_quoted, unsupported, within_limit,
 };
+use crate::language::writing::regex_text;
 
 const IDS: [&str; 3] = ["trace:id", "span:id", "span:parentID"];
 
@@ -46,6 +47,16 @@ impl Conditions<'_> {
             Spans::Filter(field) => [within.clone(), self.holds(field, None)?].concat(),
             Spans::Then(first, second) => self.spans(second, &self.spans(first, within)?)?,
             Spans::Having(field) => [within.clone(), self.holds(field, Some(within))?].concat(),
+            Spans::Operation(_, "&&", _) => {
+                let (mut sides, mut rest) = (Vec::new(), spans);
+                while let Spans::Operation(left, "&&", right) = rest {
+                    sides.insert(0, self.spans(right, within)?);
+                    rest = left;
+                }
+                sides.insert(0, self.spans(rest, within)?);
+                let all = sides.iter().map(|side| (format!("trace({})", of_spans(side)), false));
+                either(&sides).into_iter().chain(all).collect()
+            }
             Spans::Operation(left, operator, right) => {
                 operation(self.spans(left, within)?, operator, self.spans(right, within)?)
             }
@@ -126,12 +137,12 @@ impl Conditions<'_> {
             }
             Field::Attribute(attribute) => self.value_of(attribute, at)?,
             Field::Aggregate(name, of) => {
-                let of = of.as_ref().map(|of| self.value(of, None, at)).transpose()?;
+                let of = of.as_ref().map(|of| self.number(of, None, at)).transpose()?;
                 let set = of_spans(set.unwrap_or(&Terms::new()));
-                format!("journey({set} | {name}({}))", of.unwrap_or_default())
+                format!("trace({set} | {name}({}))", of.unwrap_or_default())
             }
             Field::Binary(left, operator @ ("+" | "-" | "*" | "/" | "%" | "^"), right, _) => {
-                let (left, right) = (self.value(left, set, at)?, self.value(right, set, at)?);
+                let (left, right) = (self.number(left, set, at)?, self.number(right, set, at)?);
                 if *operator == "^" {
                     format!("pow({left}, {right})")
                 } else {
@@ -140,6 +151,43 @@ impl Conditions<'_> {
             }
             condition => format!("if({}, true, false)", joined(&self.holds(condition, set)?)),
         })
+    }
+
+    fn number(self, field: &Field, set: Option<&Terms>, at: usize) -> Translated<String> {
+        match field {
+            Field::Attribute(it) if !it.is_duration() => self.number_of(it, at),
+            other => self.value(other, set, at),
+        }
+    }
+
+    /// The value of an attribute if it is a number. needle would also compute with the text `5`.
+    pub(super) fn number_of(self, attribute: &SpanAttribute, at: usize) -> Translated<String> {
+        let value = self.value_of(attribute, at)?;
+        let has_texts = attribute.kinds(self.0).is_none_or(|it| it.contains(&ValueKind::String));
+        Ok(if has_texts { format!("if(type({value}):number, {value}, null)") } else { value })
+    }
+
+    /// The value of an attribute in the first event or link that passes a test of its text.
+    fn found(
+        self,
+        attribute: &SpanAttribute,
+        operator: &str,
+        constant: &Constant,
+    ) -> Option<String> {
+        let Constant::Text(value) = constant else { return None };
+        let operator =
+            MatchOperator::SIGNS.contains(&operator).then(|| MatchOperator::of(operator))?;
+        let matcher = Matcher { name: String::new(), operator, value: value.clone(), position: 0 };
+        let (list, regex) = (attribute.list(self.0)?, regex_text(&matcher.anchored()));
+        Some(format!("find({list}, {regex}, {})", !operator.is_negated))
+    }
+
+    /// The value of an attribute in the event or link that one of some tests has selected.
+    pub(super) fn selected(self, attribute: &SpanAttribute, tests: &[Test]) -> Option<String> {
+        let own = tests.iter().filter(|(tested, ..)| tested == attribute);
+        let found = Vec::from_iter(own.filter_map(|(_, sign, it)| self.found(attribute, sign, it)));
+        let first = attribute.value(self.0).filter(|_| !found.is_empty())?;
+        Some(format!("coalesce({}, {first})", found.join(", ")))
     }
 
     pub(super) fn value_of(self, attribute: &SpanAttribute, position: usize) -> Translated<String> {
@@ -158,6 +206,16 @@ impl Conditions<'_> {
             return Ok(vec![(term.to_owned(), true)]);
         }
         let value = self.value_of(attribute, at)?;
+        // One event or link that differs is enough.
+        if let Some(found) =
+            self.found(attribute, operator, constant).filter(|_| operator.starts_with('!'))
+        {
+            return Ok(vec![(format!("{value}:*"), true), (format!("{found}:*"), false)]);
+        }
+        if let ("!=", Constant::Number(_), Some(_)) = (operator, constant, attribute.list(self.0)) {
+            let side = |operator| self.compared(attribute, operator, constant, at);
+            return Ok(either(&[side("<")?, side(">")?]));
+        }
         let places = attribute.places(self.0);
         if places.is_empty() {
             return intrinsic(attribute, &value, operator, constant, at);
@@ -208,10 +266,6 @@ fn operation(left: Terms, operator: &str, right: Terms) -> Terms {
         |relation: &str, other: &Terms| (format!("{relation}({})", of_spans(other)), false);
     let (up, down) = match operator.trim_start_matches(['!', '&']) {
         "||" => return either(&[left, right]),
-        "" => {
-            let both = vec![related("journey", &left), related("journey", &right)];
-            return [either(&[left, right]), both].concat();
-        }
         ">" => ("parent", "child"),
         ">>" => ("ancestor", "descendant"),
         "<" => ("child", "parent"),
@@ -273,16 +327,18 @@ fn test(subject: &str, operator: &str, constant: &Constant, position: usize) -> 
 /// The terms for an id, which may be written without its leading zeros.
 fn of_id(value: &str, operator: &str, id: &str, at: usize) -> Translated<Terms> {
     let width = if value == "trace_id" { 32 } else { 16 };
-    let id = Constant::Text(format!("{:0>width$}", id.to_ascii_lowercase()));
+    let id = format!("{:0>width$}", id.to_ascii_lowercase());
+    let is_valid = id.len() == width && u128::from_str_radix(&id, 16).is_ok_and(|it| it > 0);
+    let (indexed, id) = (is_valid.then(|| id.clone()), Constant::Text(id));
     let mut terms = vec![(test(&format!("concat({value})"), operator, &id, at)?, false)];
     if operator == "=" && !value.contains('(') {
         // This term uses the index.
-        terms.push((test(value, "=", &id, at)?, true));
+        terms.extend(indexed.map(|id| (format!("{value}:{id}"), true)));
     }
     Ok(terms)
 }
 
-/// The terms for a value that has one type, or is within an event, a link or a scope.
+/// The terms for a value that has one type.
 fn intrinsic(
     attribute: &SpanAttribute,
     value: &str,
@@ -292,7 +348,6 @@ fn intrinsic(
 ) -> Translated<Terms> {
     let (is_stored, sign) = (!value.contains('('), if operator == "=" { ":" } else { operator });
     let is_equality = ["=", "!="].contains(&operator);
-    let is_typed = attribute.scope == AttributeScope::Intrinsic || attribute.is_service();
     let is_word = attribute.is("status") || attribute.is("kind");
     let is_number = attribute.is_duration() || attribute.is("span:childCount");
     let term = match constant {
@@ -312,7 +367,7 @@ fn intrinsic(
             return of_id(value, operator, id, at);
         }
         Constant::Text(text)
-            if !is_word && !is_number && is_typed && MatchOperator::SIGNS.contains(&operator) =>
+            if !is_word && !is_number && MatchOperator::SIGNS.contains(&operator) =>
         {
             let subject = if value.ends_with("_id") && is_stored && !value.starts_with("link") {
                 format!("concat({value})")
@@ -334,7 +389,6 @@ fn intrinsic(
         }
         Constant::Nil => test(value, operator, constant, at)?,
         Constant::Number(_) if is_number => test(value, operator, constant, at)?,
-        _ if !is_typed => test(value, operator, constant, at)?,
         _ => {
             return Err(LanguageError::new(
                 at,

@@ -5,7 +5,7 @@ use needle_storage::model::{Value, ValueKind};
 
 use super::attribute::SpanAttribute;
 use super::conditions::{Conditions, joined};
-use super::tree::{Field, Function, Metrics};
+use super::tree::{Field, Function, Metrics, Test};
 use crate::language::foreign::{
     Filter, KnownKeys, SampleTimes, Translated, name_text, negated, unsupported,
 };
@@ -29,17 +29,18 @@ impl Metrics {
     pub(super) fn write(
         &self,
         query: &mut Filter,
-        keys: &KnownKeys,
+        (keys, tests): (&KnownKeys, &[Test]),
         (every, step_ns): (&str, i64),
     ) -> Translated<()> {
-        let value_of = |attribute| Conditions(keys).value_of(attribute, 0);
+        let value_of = |attribute| Conditions(keys).number_of(attribute, 0);
         let unit = |attribute: &SpanAttribute| if attribute.is_duration() { " / 1s" } else { "" };
         let mut groups = Vec::new();
         for (place, attribute) in
             self.by.iter().enumerate().filter(|(at, it)| !self.by[..*at].contains(it))
         {
-            let value = attribute
-                .value(keys)
+            let value = Conditions(keys)
+                .selected(attribute, tests)
+                .or(attribute.value(keys))
                 .ok_or_else(|| unsupported(0, &format!("group {}", place + 1), ""))?;
             groups.push(format!("{value} as {}", name_text(&column_of(attribute))));
         }
@@ -225,10 +226,12 @@ fn quantile_column(share: f64) -> String {
 
 /// The value of a group, which is a text, in the type that its attribute has.
 pub(super) fn typed(attribute: &SpanAttribute, group: &Cell<'_>, keys: &KnownKeys) -> Value {
-    let Some(text) = group.text() else { return Value::String(ABSENT.to_owned()) };
-    let places = attribute.places(keys).into_iter();
-    let kinds =
-        Vec::from_iter(places.flat_map(|it| keys.kinds(&attribute.key, it).unwrap_or_default()));
+    let Some(text) = group.text() else {
+        let is_empty =
+            attribute.is("statusMessage") || attribute.name().starts_with("instrumentation:");
+        return Value::String(if is_empty { "" } else { ABSENT }.to_owned());
+    };
+    let kinds = attribute.kinds(keys).unwrap_or_default();
     let are_all =
         |wanted: &[ValueKind]| !kinds.is_empty() && kinds.iter().all(|it| wanted.contains(it));
     let typed = match group {

@@ -8,7 +8,7 @@ mod parser;
 mod tests;
 mod tree;
 
-use needle_storage::model::{TraceId, Value};
+use needle_storage::model::{TraceId, Value, ValueKind};
 
 pub use self::attribute::{AttributeScope, SpanAttribute};
 use self::conditions::{Conditions, Terms};
@@ -16,7 +16,7 @@ pub use self::metrics::TempoSeries;
 use self::parser::Parser;
 use self::tree::{Function, Metrics, Tree};
 use super::error::LanguageError;
-use super::foreign::{Filter, KnownKeys, SampleTimes, Translated, query_of};
+use super::foreign::{Filter, KnownKeys, SampleTimes, Translated, name_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
 use crate::table::{Cell, Table};
@@ -54,6 +54,30 @@ impl TraceQl {
         Ok(TraceQl { text: text.to_owned(), tree })
     }
 
+    /// Parses a query that is still being typed. Its unfinished conditions are left out.
+    pub fn parse_unfinished(text: &str) -> Result<TraceQl, QueryError> {
+        TraceQl::parse(text).or_else(|_| {
+            let inner = text.trim().trim_start_matches('{').trim_end_matches('}');
+            let is_whole =
+                |it: &&str| !it.trim().is_empty() && TraceQl::parse(&format!("{{{it}}}")).is_ok();
+            let whole = Vec::from_iter(inner.split("&&").filter(is_whole)).join("&&");
+            TraceQl::parse(&format!("{{{whole}}}")).or_else(|_| TraceQl::parse(""))
+        })
+    }
+
+    /// The query for the table of the traces with a span that began before a time and had not ended
+    /// yet. The earlier a span began, the longer it must be, which the indexes of durations answer.
+    pub fn traces_running_at(time_ns: i64) -> Result<Query, QueryError> {
+        let ages = [0, 1, 10, 100, 1_000].map(|seconds: i64| seconds * 1_000_000_000);
+        let mut terms = Vec::from_iter(ages.windows(2).map(|ages| {
+            format!("(timestamp>={} needle.duration>={}ns)", time_text(time_ns - ages[1]), ages[0])
+        }));
+        terms.push(format!("needle.duration>={}ns", ages[ages.len() - 1]));
+        let (terms, time) = (terms.join(" OR "), time_text(time_ns));
+        let ends = format!("set timestamp = timestamp + needle.duration | where timestamp>={time}");
+        Query::parse(&format!("kind:span ({terms}) | {ends} | count() by trace_id"))
+    }
+
     /// Whether it returns samples instead of spans.
     pub fn is_metrics(&self) -> bool {
         self.tree.metrics.is_some()
@@ -79,11 +103,19 @@ impl TraceQl {
         query_of(text, &self.text)
     }
 
-    /// The query for its spans, of all traces or of some.
+    /// The query for its spans, of all traces or of some. Only the latter have computed values.
     pub fn spans(&self, keys: &KnownKeys, traces: &[TraceId]) -> Result<Query, QueryError> {
         self.query(keys, |query| {
             let ids = Vec::from_iter(traces.iter().map(TraceId::to_string)).join(" OR ");
             query.stored(if ids.is_empty() { "*".to_owned() } else { format!("trace_id:({ids})") });
+            for attribute in self.shown().iter().filter(|_| !traces.is_empty()) {
+                let children = attribute.value(keys).filter(|_| attribute.is("span:childCount"));
+                if let Some(value) =
+                    Conditions(keys).selected(attribute, &self.tree.tests).or(children)
+                {
+                    query.step(format!("set {} = {value}", name_text(&attribute.shown_key())));
+                }
+            }
             Ok(())
         })
     }
@@ -102,7 +134,18 @@ impl TraceQl {
                 }
                 _ => Conditions(keys).value_of(attribute, 0)?,
             };
-            query.step(format!("count() by {value} as value"));
+            let is_plain = |kinds: Vec<ValueKind>| {
+                kinds.iter().all(|kind| *kind == kinds[0] && *kind != ValueKind::Array)
+            };
+            query.step(match attribute.list(keys) {
+                None if attribute.kinds(keys).is_some_and(is_plain) => {
+                    format!("count() by {value} as value")
+                }
+                list => format!(
+                    "set v = {} | expand v | count() by concat(v), type(v)",
+                    list.unwrap_or(value)
+                ),
+            });
             Ok(())
         })
     }
@@ -110,7 +153,14 @@ impl TraceQl {
     /// The values in such a table, the most frequent first.
     pub fn values(table: &Table, keys: &KnownKeys, attribute: &SpanAttribute) -> Vec<Value> {
         let present = table.rows().filter(|row| row[0] != Cell::Null);
-        present.map(|row| metrics::typed(attribute, &row[0], keys)).collect()
+        let value = |row: Vec<Cell<'_>>| match (&row[..], row[0].text()) {
+            ([_, kind, _], Some(text)) if kind.text().is_some_and(|kind| kind != "text") => {
+                Value::from_json(&text).unwrap_or(Value::String(text))
+            }
+            ([_, _, _], Some(text)) => Value::String(text),
+            _ => metrics::typed(attribute, &row[0], keys),
+        };
+        present.map(value).collect()
     }
 
     /// The query for the table of its samples, which [`TraceQl::series`] reads. A comparison has
@@ -130,7 +180,9 @@ impl TraceQl {
                 query.step(format!("{step} {}", times.clause()));
                 Ok(())
             }
-            (Some(metrics), _) => metrics.write(query, keys, (&times.clause(), times.step_ns)),
+            (Some(metrics), _) => {
+                metrics.write(query, (keys, &self.tree.tests), (&times.clause(), times.step_ns))
+            }
             (None, _) => Err(LanguageError::new(0, "a function is expected, as in `{} | rate()`")),
         })
     }
@@ -154,13 +206,22 @@ impl TraceQl {
     }
 }
 
+fn time_text(time_ns: i64) -> String {
+    format!(
+        "\"{}\"",
+        jiff::Timestamp::UNIX_EPOCH + jiff::SignedDuration::from_nanos(time_ns.max(0))
+    )
+}
+
 /// The translation of a text that was typed into needle; none if it is no TraceQL.
 pub(super) fn pasted(text: &str, keys: &KnownKeys) -> Option<Translated<String>> {
     let mut parser = Parser::new(text);
     Some(match parser.query() {
         Ok(tree) => tree.filter(keys).and_then(|mut query| {
-            let written =
-                tree.metrics.iter().try_for_each(|it| it.write(&mut query, keys, PASTED_BUCKETS));
+            let written = tree
+                .metrics
+                .iter()
+                .try_for_each(|it| it.write(&mut query, (keys, &tree.tests), PASTED_BUCKETS));
             written.map(|()| query.text())
         }),
         Err(error) => Err(parser.is_certain.then_some(error)?),

@@ -1,7 +1,7 @@
 //! Parses TraceQL (grafana/tempo, `pkg/traceql/expr.y`). As there, `&&` is no stronger than `||`.
 
 use super::attribute::{SCOPES, SpanAttribute};
-use super::tree::{Constant, Field, Function, Metrics, Spans, Tree};
+use super::tree::{Constant, Field, Function, Metrics, Spans, Test, Tree};
 use crate::language::LogQl;
 use crate::language::error::LanguageError;
 use crate::language::foreign::{Scanner, Translated, number_text, unsupported, within_limit};
@@ -25,13 +25,20 @@ pub(super) struct Parser<'a> {
     /// Whether it has read something that only TraceQL has.
     pub(super) is_certain: bool,
     shown: Vec<SpanAttribute>,
+    tests: Vec<Test>,
     is_in_braces: bool,
 }
 
 impl<'a> Parser<'a> {
     pub(super) fn new(query: &'a str) -> Parser<'a> {
         let scanner = Scanner::new(query, &[("//", "\n"), ("/*", "*/")]);
-        Parser { scanner, is_certain: false, shown: Vec::new(), is_in_braces: false }
+        Parser {
+            scanner,
+            is_certain: false,
+            shown: Vec::new(),
+            tests: Vec::new(),
+            is_in_braces: false,
+        }
     }
 
     pub(super) fn query(&mut self) -> Translated<Tree> {
@@ -42,7 +49,8 @@ impl<'a> Parser<'a> {
             self.hints()?;
         }
         self.scanner.expect_end()?;
-        Ok(Tree { spans, shown: std::mem::take(&mut self.shown), metrics })
+        let (shown, tests) = (std::mem::take(&mut self.shown), std::mem::take(&mut self.tests));
+        Ok(Tree { spans, shown, tests, metrics })
     }
 
     /// Reads `(a, b)`.
@@ -121,6 +129,10 @@ impl<'a> Parser<'a> {
         }
         self.scanner.descend()?;
         let inner = self.pipeline()?;
+        if self.scanner.rest().starts_with('|') {
+            let instead = "in needle's language, write `count(where a) / count()`";
+            return Err(unsupported(self.scanner.position(), "arithmetic on metrics", instead));
+        }
         self.scanner.return_to(self.scanner.depth() - 1);
         self.scanner.expect(")").map(|()| inner)
     }
@@ -147,7 +159,11 @@ impl<'a> Parser<'a> {
             let next = strengths.find_map(|at| Some((at, self.scanner.sign(OPERATORS[at])?)));
             let Some((strength, operator)) = next else { break };
             self.scanner.descend()?;
+            self.is_certain |= strength == 0 && !self.tests.is_empty();
             let right = self.field(if operator == "^" { strength } else { strength + 1 })?;
+            if let (Field::Attribute(attribute), Field::Constant(constant)) = (&left, &right) {
+                self.tests.push((attribute.clone(), operator, constant.clone()));
+            }
             left = Field::Binary(Box::new(left), operator, Box::new(right), position);
         }
         self.scanner.return_to(depth);
@@ -198,6 +214,8 @@ impl<'a> Parser<'a> {
                 constant.ok_or(self.scanner.expected("a number or a duration"))?
             }
             "true" | "false" => Constant::Bool(word == "true"),
+            "minInt" => Constant::Number(i64::MIN.to_string()),
+            "maxInt" => Constant::Number(i64::MAX.to_string()),
             "nil" => Constant::Nil,
             _ => match STATUSES.iter().chain(&KINDS).find(|it| **it == word) {
                 Some(word) => Constant::Word(word),
@@ -210,6 +228,13 @@ impl<'a> Parser<'a> {
 
     fn attribute(&mut self) -> Translated<SpanAttribute> {
         let rest = self.scanner.rest();
+        if rest.starts_with("parent.") {
+            return Err(unsupported(
+                self.scanner.position(),
+                "the scope `parent`",
+                "write `{} > {}`",
+            ));
+        }
         let (attribute, length) = match SCOPES.iter().find(|(prefix, _)| rest.starts_with(prefix)) {
             Some((prefix, scope)) => {
                 self.is_certain |= *prefix != "resource.";

@@ -39,3 +39,12 @@ fn a_query_that_nests_too_deeply_is_refused() {
         assert!(error.contains("64 levels"), "{text}: {error}");
     }
 }
+
+#[test]
+fn an_unfinished_query_keeps_its_whole_conditions() {
+    let query = TraceQl::parse_unfinished("{kind=server && name= }").unwrap();
+    assert_eq!(
+        query.spans(&KnownKeys::default(), &[]).unwrap().text(),
+        "kind:span span.kind:server"
+    );
+}

@@ -27,6 +27,9 @@ pub(super) enum Field {
     Aggregate(&'static str, Option<Box<Field>>),
 }
 
+/// An attribute that is compared with a constant.
+pub(super) type Test = (SpanAttribute, &'static str, Constant);
+
 /// Selects some spans of each trace.
 #[derive(Clone, Debug)]
 pub(super) enum Spans {
@@ -64,5 +67,6 @@ pub(super) struct Tree {
     pub(super) spans: Spans,
     /// The attributes that the query names, each once.
     pub(super) shown: Vec<SpanAttribute>,
+    pub(super) tests: Vec<Test>,
     pub(super) metrics: Option<Metrics>,
 }

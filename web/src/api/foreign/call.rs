@@ -19,6 +19,9 @@ use crate::state::Web;
 /// The spans on the first page of a search for traces, for each trace that is wanted.
 const SPANS_PER_TRACE: usize = 16;
 
+/// The spans in the answer of a search for traces. With more, it is partial.
+pub(in crate::api) const ANSWER_SPANS_MAX: usize = 200_000;
+
 /// From a time on, inclusive, up to another, exclusive.
 pub(in crate::api) type Range = (Option<UnixNanos>, Option<UnixNanos>);
 
@@ -65,9 +68,17 @@ impl Call {
         Ok(call)
     }
 
+    /// The names and the values of all parameters.
+    pub(in crate::api) fn parameters(&self) -> &[(String, String)] {
+        &self.parameters
+    }
+
     /// The values of a parameter that are not empty.
     pub(in crate::api) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
-        let own = self.parameters.iter().filter(move |(it, value)| it == name && !value.is_empty());
+        let own = self
+            .parameters
+            .iter()
+            .filter(move |(it, value)| is_same(it, name) && !value.is_empty());
         own.map(|(_, value)| value.as_str())
     }
 
@@ -186,4 +197,12 @@ impl Call {
         traces.truncate(limit);
         Ok((traces, warnings))
     }
+}
+
+/// A field of protobuf has two names, such as `query.serviceName` and `query.service_name`.
+fn is_same(sent: &str, name: &str) -> bool {
+    let with_underscores = sent.chars().flat_map(|letter| {
+        letter.is_ascii_uppercase().then_some('_').into_iter().chain([letter.to_ascii_lowercase()])
+    });
+    sent == name || with_underscores.eq(name.chars())
 }

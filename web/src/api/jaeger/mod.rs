@@ -103,7 +103,7 @@ async fn names(call: Call) -> Answer {
 async fn operations(call: Call, is_v3: bool) -> Answer {
     let service = format!("service:{}", quoted_text(call.required("service")?));
     let (mut groups, warnings) = groups(&call, &service, "span.name, span.kind").await?;
-    let kind = call.get("spanKind").or(call.get("span_kind"));
+    let kind = call.get("span_kind");
     groups.retain(|group| kind.is_none_or(|kind| kind == group[1]));
     let all = Value::from_iter(groups.iter().map(|it| json!({"name": it[0], "spanKind": it[1]})));
     if is_v3 {

@@ -5,7 +5,7 @@ use needle_query::model::UnixNanos;
 use needle_query::{LogQl, Query, TraceView, attribute_condition, now, quoted_text};
 use serde_json::{Map, Value};
 
-use crate::api::foreign::Call;
+use crate::api::foreign::{ANSWER_SPANS_MAX, Call};
 use crate::api::v1::time;
 use crate::error::ApiError;
 
@@ -62,11 +62,22 @@ pub(super) async fn traces(
         ids.extend(found.iter().map(ToString::to_string));
     }
     let views = Vec::from_iter(ids.iter().map(|id| call.engine.trace_view(&call.tenant, id)));
-    let views: Vec<_> =
-        futures::stream::iter(views).buffered(JOURNEYS_AT_ONCE).try_collect().await?;
-    let absent = ids.iter().zip(&views).filter(|(_, view)| view.is_none());
-    warnings.extend(absent.map(|(id, _)| format!("trace not found: {id}")));
-    Ok((views.into_iter().flatten().collect(), warnings))
+    let mut views = futures::stream::iter(views).buffered(JOURNEYS_AT_ONCE);
+    let (mut found, mut spans) = (Vec::new(), 0);
+    for id in &ids {
+        if spans >= ANSWER_SPANS_MAX {
+            warnings.push(format!("these are the first {spans} spans: ask for fewer traces"));
+            break;
+        }
+        match views.try_next().await?.flatten() {
+            Some(view) => {
+                spans += view.spans.len();
+                found.push(view);
+            }
+            None => warnings.push(format!("trace not found: {id}")),
+        }
+    }
+    Ok((found, warnings))
 }
 
 /// Microseconds since 1970, or RFC 3339.
@@ -96,6 +107,10 @@ fn condition(call: &Call, names: &Names) -> Result<String, ApiError> {
         let (key, value) =
             pair.split_once(':').ok_or_else(|| call.invalid("tag", "write key:value"))?;
         terms.push(tag(key, value));
+    }
+    for (name, value) in call.parameters() {
+        let key = name.strip_prefix("query.attributes[").and_then(|it| it.strip_suffix(']'));
+        terms.extend(key.map(|key| tag(key, value)));
     }
     for object in call.all(names.tags) {
         let tags: Map<String, Value> = serde_json::from_str(object).map_err(|_| {

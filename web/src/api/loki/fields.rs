@@ -105,16 +105,22 @@ pub(super) async fn values(call: Call) -> Answer {
 
 pub(super) async fn patterns(call: Call) -> Answer {
     let (query, keys) = (parsed(&call, call.get("query")).await?, call.keys().await?);
-    let (query, plan) = call.translate(move || query.lines(&keys)).await?;
+    let (queries, plan) = call.translate(move || query.lines_by_ending(&keys)).await?;
     let buckets = Some(call.sample_times()?.count.min(PATTERN_SAMPLES_MAX) as usize);
-    let (start, end) = call.range(1)?;
-    let request =
-        PatternsRequest { query, start, end, buckets, limit: Some(PATTERNS), since: None };
-    let found = call.engine.patterns(&call.tenant, request).await?;
-    let warnings = reasons(&found.completeness);
+    let ((start, end), mut answers) = (call.range(1)?, Vec::new());
+    for query in queries {
+        let request =
+            PatternsRequest { query, start, end, buckets, limit: Some(PATTERNS), since: None };
+        answers.push(call.engine.patterns(&call.tenant, request).await?);
+    }
+    let warnings = BTreeSet::from_iter(answers.iter().flat_map(|it| reasons(&it.completeness)));
     let data = move || {
+        let patterns =
+            answers.iter().flat_map(|found| found.patterns.iter().map(move |it| (it, found)));
+        let mut patterns = Vec::from_iter(patterns);
+        patterns.sort_by_key(|(pattern, _)| std::cmp::Reverse(pattern.count));
         let mut all: Vec<(String, BTreeMap<u64, u64>)> = Vec::new();
-        for pattern in &found.patterns {
+        for (pattern, found) in patterns.into_iter().take(PATTERNS) {
             let text = filter_of(pattern, &plan);
             let place = all.iter().position(|(other, _)| *other == text).unwrap_or(all.len());
             all.extend((place == all.len()).then(|| (text, BTreeMap::new())));
@@ -127,7 +133,7 @@ pub(super) async fn patterns(call: Call) -> Answer {
             |(text, samples)| json!({"pattern": text, "samples": Vec::from_iter(samples)});
         all.into_iter().map(|it: (String, BTreeMap<u64, u64>)| describe(it)).collect::<Vec<Value>>()
     };
-    Ok(success(warnings, data).await)
+    Ok(success(warnings.into_iter().collect(), data).await)
 }
 
 /// A pattern is that of a message, which a line may have within other text or with escapes. This is

@@ -103,9 +103,13 @@ pub(super) async fn lines(
     let (query, plan) = call.translate(move || query.lines(&keys)).await?;
     let take = |page| {
         records.extend(page);
-        limit - records.len()
+        0
     };
-    let (warnings, _) = call.search((query, range, order), limit, take).await?;
+    let (mut warnings, has_all) = call.search((query, range, order), limit, take).await?;
+    if !has_all && records.len() < limit {
+        let count = records.len();
+        warnings.push(format!("{count} lines fill storage.page_bytes_max: shorten the time range"));
+    }
     Ok((records, plan, warnings))
 }
 

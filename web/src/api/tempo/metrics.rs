@@ -94,7 +94,12 @@ fn with_samples(series: TempoSeries) -> Series {
 }
 
 pub(super) async fn range(call: Call) -> Answer {
-    let (all, warnings) = series(&call, call.sample_times()?).await?;
+    let ((start, end), mut times) = (call.range_ns(1)?, call.sample_times()?);
+    // Traces Drilldown asks so for one sample (`IsInstant` in Tempo's `pkg/traceql`).
+    if end - start == times.step_ns {
+        (times.first_ns, times.count) = (end, 1);
+    }
+    let (all, warnings) = series(&call, times).await?;
     let answer = move || RangeAnswer {
         series: all.into_iter().map(with_samples).collect(),
         metrics: jobs(&warnings),

@@ -3,6 +3,7 @@
 
 mod metrics;
 mod search;
+mod span_sets;
 mod tags;
 mod traces;
 

@@ -5,25 +5,20 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use needle_query::model::{Record, Span, SpanId, StatusCode, TraceId, Value};
-use needle_query::{AttributeScope, Order, SpanAttribute, TraceView};
+use needle_query::model::{Span, SpanId, StatusCode, TraceId, Value};
+use needle_query::{AttributeScope, SpanAttribute, TraceView};
 use serde_json::{Value as Json, json};
 
-use super::{jobs, key_value, parsed, range};
+use super::span_sets::{Matches, SpanSets};
+use super::{jobs, key_value, parsed};
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
 
 /// The traces of an answer and the spans of each, by default.
 const TRACES: usize = 20;
 const SPANS_PER_SET: usize = 3;
-/// The traces whose spans one query reads, and the spans on a page of it.
-const TRACES_AT_ONCE: usize = 500;
-const PAGE_SPANS: usize = 10_000;
 /// Journeys that are stitched at the same time.
 const JOURNEYS_AT_ONCE: usize = 4;
-
-/// The number of the matching spans of a trace, and the first of them.
-type Matches = (usize, Vec<Span>);
 
 pub(super) async fn search(call: Call) -> Answer {
     call.refuse(&["tags", "minDuration", "maxDuration"], "write the condition in `q`")?;
@@ -33,36 +28,14 @@ pub(super) async fn search(call: Call) -> Answer {
             call.invalid("q", "it is a query for metrics: use /tempo/api/metrics/query_range")
         );
     }
-    let spans_of = |traces: &[TraceId]| {
-        let (query, keys, traces) = (query.clone(), keys.clone(), traces.to_vec());
-        call.translate(move || query.spans(&keys, &traces))
-    };
     let (limit, per_set) = (call.limit("limit", TRACES)?, call.limit("spss", SPANS_PER_SET)?);
-    let (traces, mut warnings) =
-        call.newest_traces(spans_of(&[]).await?, range(&call)?, limit).await?;
-    let mut matches: HashMap<TraceId, Matches> = HashMap::new();
-    for some in traces.chunks(TRACES_AT_ONCE) {
-        let take = |records: Vec<Record>| {
-            for record in records {
-                let (Some(id), Record::Span(span)) = (record.common().trace_id, record) else {
-                    continue;
-                };
-                let (count, spans) = matches.entry(id).or_default();
-                *count += 1;
-                spans.extend((spans.len() < per_set).then_some(*span));
-            }
-            PAGE_SPANS
-        };
-        let wanted = (spans_of(some).await?, (None, None), Order::Ascending);
-        warnings.extend(call.search(wanted, PAGE_SPANS, take).await?.0);
-    }
-    let shown = |id: TraceId| {
-        let (call, query, (count, spans)) =
-            (&call, &query, matches.remove(&id).unwrap_or_default());
+    let (traces, warnings) = SpanSets::of(&call, (&query, &keys), per_set).newest(limit).await?;
+    let shown = |(id, matches): (TraceId, Matches)| {
+        let (call, query) = (&call, &query);
         async move {
             let view = call.engine.trace_view(&call.tenant, &id.to_string()).await?;
             Ok::<_, needle_query::QueryError>(
-                view.map(|view| Found::of(&view, (count, spans), query.shown())),
+                view.map(|view| Found::of(&view, matches, query.shown())),
             )
         }
     };
@@ -85,9 +58,11 @@ struct Found {
 
 impl Found {
     fn of(view: &TraceView, (matched, spans): Matches, shown: &[SpanAttribute]) -> Found {
-        let start_ns = view.spans.iter().map(|span| span.common.time.0).min().unwrap_or(0);
-        let end_ns = view.spans.iter().map(|span| span.end().0).max().unwrap_or(0);
-        let root = view.spans.iter().find(|span| span.parent_span_id.is_none());
+        let sent = || view.sent.iter().map(|(place, _)| &view.spans[*place]);
+        let start_ns = sent().map(|span| span.common.time.0).min().unwrap_or(0);
+        let end_ns = sent().map(|span| span.end().0).max().unwrap_or(0);
+        let roots = sent().zip(&view.sent).filter(|(_, (_, is_root))| *is_root);
+        let root = roots.map(|(span, _)| span).min_by_key(|span| span.common.time);
         let mut services: BTreeMap<&str, [usize; 2]> = BTreeMap::new();
         for span in &view.spans {
             let counts = services.entry(&span.common.service).or_default();
@@ -152,6 +127,7 @@ fn values_of(
             .iter()
             .position(|it| attribute.is(it));
         let value = match place.filter(|_| attribute.scope == AttributeScope::Intrinsic) {
+            Some(0) if span.parent_span_id.is_none() => Some(Value::Int(-1)),
             Some(place) => numbers.map(|numbers| Value::Int(numbers[place])),
             None => attribute.of(span),
         };

@@ -6,7 +6,7 @@ use needle_query::model::Value;
 use needle_query::{AttributeScope, FieldsRequest, Query, SpanAttribute, TraceQl};
 use serde_json::json;
 
-use super::{parsed, range};
+use super::range;
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
 use crate::error::ApiError;
@@ -28,9 +28,10 @@ const OWN_FIELDS: [&str; 6] = [
     "scope.version",
 ];
 
-/// As in Tempo, a query that is still being typed selects all spans.
+/// Grafana's editor asks while the query is being typed.
 async fn filter(call: &Call) -> Result<TraceQl, ApiError> {
-    Ok(parsed(call).await.or_else(|_| TraceQl::parse(""))?)
+    let text = call.get("q").or(call.get("query")).unwrap_or_default().to_owned();
+    call.translate(move || TraceQl::parse_unfinished(&text)).await
 }
 
 /// The attributes of the spans of a query.

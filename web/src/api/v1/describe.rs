@@ -220,8 +220,13 @@ pub(crate) async fn describe(
         carried: is_carried,
     };
     let ids = ids.map(|ids| ids.into_iter().map(id).collect());
-    Ok(response::json(move || QueryDescription { ids, ..query::describe(&text, caret).into() })
-        .await)
+    // LogQL and TraceQL have braces. A client may keep their translation, or start a tail with it.
+    let keys = match caret.is_none() && text.contains('{') {
+        true => web.within(None, web.engine().known_keys(&tenant, true)).await?,
+        false => query::KnownKeys::default(),
+    };
+    let described = move || query::describe_with(&text, caret, &keys);
+    Ok(response::json(move || QueryDescription { ids, ..described().into() }).await)
 }
 
 impl From<query::Description> for QueryDescription {

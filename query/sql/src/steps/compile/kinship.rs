@@ -16,10 +16,15 @@ use crate::steps::tree::{AggregateFunction, Kinship};
 /// The records that match the condition of a relation, each with its value.
 pub(super) type Matches = HashMap<RecordId, Scalar<'static>, ahash::RandomState>;
 
+/// A number for the trace id of each record that has one.
+pub(super) type Traces = HashMap<RecordId, usize, ahash::RandomState>;
+
 /// One relation in one journey.
 pub(super) struct Kin<'a> {
     pub(super) tree: &'a JourneyTree,
     pub(super) matches: &'a Matches,
+    /// Only for [`Kinship::Trace`].
+    pub(super) traces: &'a Traces,
     pub(super) function: AggregateFunction,
     /// Whether a node with an inferred parent has that parent.
     pub(super) follows_inferred: bool,
@@ -41,6 +46,7 @@ impl Kin<'_> {
                 tree.members.iter().for_each(|member| self.add(&mut fold, member));
                 return Ok(vec![fold.result(); seeds.count()]);
             }
+            Kinship::Trace => return Ok(self.by_trace()),
             Kinship::Earlier | Kinship::Later => return self.by_time(kinship == Kinship::Later),
             Kinship::Node => self.own().iter_mut().map(Fold::result).collect(),
             Kinship::Parent => {
@@ -103,6 +109,19 @@ impl Kin<'_> {
              or max in it, or select fewer records",
             RELATION_WORK_BYTES_MAX >> 20
         )))
+    }
+
+    fn by_trace(&self) -> Results {
+        let (members, mut folds) = (&self.tree.members, HashMap::new());
+        let trace = |member: &JourneyMember| self.traces.get(&member.record_id);
+        for member in members {
+            let fold = folds.entry(trace(member)).or_insert_with(|| self.empty());
+            trace(member).inspect(|_| self.add(fold, member));
+        }
+        let results: HashMap<_, _> =
+            folds.into_iter().map(|(trace, mut fold)| (trace, fold.result())).collect();
+        let seeds = members.iter().filter(|member| member.is_seed);
+        seeds.map(|seed| results[&trace(seed)].clone()).collect()
     }
 
     fn by_time(&mut self, is_later: bool) -> Result<Results, SqlError> {

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use datafusion::logical_expr::Expr;
 use needle_storage::model::{Number, RecordId, Scalar};
 use needle_storage::predicate::{Predicate, RecordSet};
+use needle_storage::{RecordColumn, TableColumn};
 
 use super::expression::{SELF_TIME, address};
-use super::kinship::{Kin, Matches};
+use super::kinship::{Kin, Matches, Traces};
 use super::plan::{Plan, TimeRange};
 use super::planner::{Planned, Planner};
 use crate::steps::compute::{Fold, Operation, RelatedValues, Values, holds};
@@ -100,6 +101,7 @@ impl Planner<'_> {
                 let members = trees.iter().flat_map(|tree| &tree.members);
                 let members: Arc<RecordSet> =
                     Arc::new(members.map(|member| (member.record_id, member.time)).collect());
+                let traces = self.traces(relations, &members)?;
                 for ((related, kinship), values) in relations.iter().zip(&mut values) {
                     let matches = self.matches(related, &members, plan.range)?;
                     for tree in trees {
@@ -107,7 +109,7 @@ impl Planner<'_> {
                             tree,
                             related,
                             *kinship,
-                            &matches,
+                            (&matches, &traces),
                             !plan.is_within_relation,
                         )?;
                         let seeds = tree.members.iter().filter(|member| member.is_seed);
@@ -192,17 +194,42 @@ impl Planner<'_> {
         Ok(matches)
     }
 
+    /// The traces of the members of some journeys, if a relation needs them.
+    fn traces(
+        &self,
+        relations: &[(&Related, Kinship)],
+        members: &Arc<RecordSet>,
+    ) -> Planned<Traces> {
+        let (mut traces, mut numbers) = (Traces::default(), HashMap::new());
+        if relations.iter().all(|(_, kinship)| *kinship != Kinship::Trace) {
+            return Ok(traces);
+        }
+        let mut plan = Plan::of_records(Predicate::Among(members.clone()), TimeRange::default());
+        let columns = vec![plan.record_id(), plan.read(TableColumn::Record(RecordColumn::TraceId))];
+        self.scan(&plan, columns, &mut |batch| {
+            for row in 0..batch.num_rows() {
+                let Scalar::Text(id) = Values(batch.column(1)).get(row) else { continue };
+                let record_id = Values(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
+                let next = numbers.len();
+                traces.insert(RecordId(record_id), *numbers.entry(id.into_owned()).or_insert(next));
+            }
+            Ok(true)
+        })?;
+        Ok(traces)
+    }
+
     /// The value of a relation for each seed of a journey; none if no member matches.
     fn in_journey(
         &self,
         tree: &JourneyTree,
         related: &Related,
         kinship: Kinship,
-        matches: &Matches,
+        (matches, traces): (&Matches, &Traces),
         is_noted: bool,
     ) -> Planned<Vec<Scalar<'static>>> {
         let results = |function, follows_inferred| {
-            Kin { tree, matches, function, follows_inferred, work_bytes: 0 }.results(kinship)
+            Kin { tree, matches, traces, function, follows_inferred, work_bytes: 0 }
+                .results(kinship)
         };
         let found = |follows_inferred| -> Planned<Vec<bool>> {
             Ok(results(AggregateFunction::Count, follows_inferred)?.iter().map(holds).collect())

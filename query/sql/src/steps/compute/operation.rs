@@ -12,7 +12,7 @@ use arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{Expr, lit};
-use needle_storage::model::{Number, Scalar, ScalarBuilder};
+use needle_storage::model::{Number, Scalar, ScalarBuilder, Value};
 use needle_storage::predicate::{Comparison, Predicate};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -308,6 +308,11 @@ impl Compiled {
                 made.add(group.len())?;
                 Some(text(group))
             }
+            Find(pattern) => {
+                let (regex, wanted) = (self.regex(pattern)?, second.as_ref().is_some_and(holds));
+                let is_found = |it: &Scalar<'_>| matches!(it, Scalar::Text(it) if regex.is_match(it) == wanted);
+                members(first).into_iter().find(is_found)
+            }
             _ => return of_labels(function, arguments, row, made),
         })
     }
@@ -366,6 +371,14 @@ fn of_labels<'a>(
             let members = labels::members(&json);
             members.iter().find(|(key, _)| *key == name).map(|(_, value)| Scalar::of_value(value))
         }),
+        Function::ValuesWithin(within) => {
+            let (Some((json, key)), mut values) = (texts, Vec::new()) else { return Ok(None) };
+            made.add(json.len())?;
+            within.for_each_entry(&json, &mut |name, value| {
+                values.extend((name == key).then(|| value.clone()));
+            });
+            (!values.is_empty()).then(|| Scalar::of_value(&Value::Array(values)))
+        }
         Function::Type => type_name(&first).map(|name| Scalar::Text(name.into())),
         Function::Convert => {
             texts.and_then(|(text, unit)| labels::convert(&text, &unit)).map(Scalar::double)

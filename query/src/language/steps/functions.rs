@@ -1,0 +1,105 @@
+//! Parses the arguments of the functions of one row.
+
+use needle_sql::steps::{Expression, Function, StoredField};
+use needle_storage::RecordColumn;
+use needle_storage::model::Within;
+
+use super::expression::{Parsed, StepParser};
+use super::names::FunctionKind;
+use crate::language::lexer::ConditionEnd;
+
+impl<'a> StepParser<'a> {
+    /// The arguments of a function of one row.
+    pub(super) fn function(
+        &mut self,
+        kind: &FunctionKind,
+        form: &'a str,
+        position: usize,
+    ) -> Parsed<Expression> {
+        Ok(match kind {
+            FunctionKind::Plain(function, min, max) => {
+                let mut arguments = vec![self.expression()?];
+                while arguments.len() < *min
+                    || (arguments.len() < *max && self.scanner.rest().starts_with(','))
+                {
+                    self.comma(form)?;
+                    arguments.push(self.expression()?);
+                }
+                Expression::Call(function.clone(), arguments)
+            }
+            FunctionKind::If => {
+                let condition = self.condition(ConditionEnd::Comma, form)?;
+                self.comma(form)?;
+                let then = self.expression()?;
+                self.comma(form)?;
+                Expression::If(Box::new((condition, then, self.expression()?)))
+            }
+            FunctionKind::WithRegex(function) => self.with_regex(*function, form)?,
+            FunctionKind::Events => {
+                self.values_within("events", Within::Events, RecordColumn::Events, position)?
+            }
+            FunctionKind::Links => {
+                self.values_within("links", Within::Links, RecordColumn::Links, position)?
+            }
+            FunctionKind::SeverityText => {
+                self.expect_records("severity_text", position)?;
+                Expression::Stored(StoredField::severity_text())
+            }
+            FunctionKind::Total => {
+                self.first_dependent.get_or_insert(("total", position));
+                self.count_relations(1, position)?;
+                Expression::Total(Box::new(self.expression()?))
+            }
+            FunctionKind::SelfTime => {
+                self.depends_on_records("self_time", position)?;
+                self.count_relations(1, position)?;
+                Expression::SelfTime
+            }
+            FunctionKind::SampleWeight => {
+                self.expect_records("sample_weight", position)?;
+                Expression::SampleWeight
+            }
+            FunctionKind::StreamLabels => {
+                self.expect_records("stream_labels", position)?;
+                let service = self.scope.value("service", position)?;
+                let resource = Expression::Stored(StoredField::resource());
+                Expression::Call(Function::StreamLabels, vec![service, resource])
+            }
+            FunctionKind::ErrorGroup => {
+                self.expect_records("error_group", position)?;
+                let first_of = |names: &[&str]| -> Parsed<Expression> {
+                    let values = names.iter().map(|name| self.scope.value(name, position));
+                    Ok(Expression::Call(Function::Coalesce, values.collect::<Parsed<_>>()?))
+                };
+                let parts = needle_sql::ErrorText::FIELDS.into_iter().map(first_of);
+                Expression::Call(Function::ErrorGroup, parts.collect::<Parsed<_>>()?)
+            }
+        })
+    }
+
+    fn with_regex(&mut self, function: fn(String) -> Function, form: &str) -> Parsed<Expression> {
+        let text = self.expression()?;
+        self.comma(form)?;
+        let position = self.scanner.position();
+        let pattern = match self.scanner.text()? {
+            Some(text) => Some(self.compiled(&regex::escape(&text), false, position)?),
+            None => self.regex()?,
+        };
+        let missing = || self.scanner.error(format!("/regex/ is expected here, as in `{form}`"));
+        let function = function(pattern.ok_or_else(missing)?.as_str().to_owned());
+        self.comma(form)?;
+        Ok(Expression::Call(function, vec![text, self.expression()?]))
+    }
+
+    fn values_within(
+        &mut self,
+        name: &str,
+        within: Within,
+        column: RecordColumn,
+        position: usize,
+    ) -> Parsed<Expression> {
+        self.expect_records(name, position)?;
+        let json = Expression::Stored(StoredField::of_column(name, column));
+        Ok(Expression::Call(Function::ValuesWithin(within), vec![json, self.expression()?]))
+    }
+}
