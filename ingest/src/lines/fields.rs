@@ -30,9 +30,12 @@ pub(crate) fn rename_conflicts(fields: &mut [Field<'_>], kept: &[Field<'_>], suf
     }
     let mut kept = Vec::from_iter(kept);
     kept.sort_unstable_by_key(|field| &field.key);
-    for field in fields {
+    let conflicts = |field: &Field<'_>| {
         let same = kept.binary_search_by(|other| (*other.key).cmp(&*field.key));
-        if same.is_ok_and(|at| kept[at].value.to_text() != field.value.to_text()) {
+        same.is_ok_and(|at| kept[at].value.to_text() != field.value.to_text())
+    };
+    for field in fields {
+        while conflicts(field) {
             field.key.to_mut().push_str(suffix);
         }
     }

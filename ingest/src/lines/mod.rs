@@ -52,7 +52,7 @@ pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
 pub(crate) use evidence::Evidence;
-pub(crate) use fields::{Field, FieldValue};
+pub(crate) use fields::{Field, FieldValue, rename_conflicts};
 pub(crate) use json::{Object, object};
 pub(crate) use messages::{Message, MessageReader};
 pub(crate) use options::options_of;

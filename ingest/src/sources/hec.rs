@@ -16,7 +16,7 @@ use super::json;
 use super::source::{HttpSource, Source};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Field, Message, MessageReader};
+use crate::lines::{Evidence, Field, Message, MessageReader, rename_conflicts};
 use crate::request::{Reading, json_response, parameters};
 use crate::service::{ExportResult, Ingest};
 
@@ -155,11 +155,16 @@ fn append(
     };
     source.inspect(|source| message.offer_service(source, Evidence::Default));
     if !event.get().starts_with('{') {
-        fields.push(Field::text("message", json::string(event).unwrap_or(event.get().into())));
+        let text = [Field::text("message", json::string(event).unwrap_or(event.get().into()))];
+        rename_conflicts(&mut fields, &text, "_envelope");
+        fields.extend(text);
         return reader.carrier(message, fields);
     }
     match reader.parse(event.get())? {
-        Ok(own) => fields.extend(own),
+        Ok(own) => {
+            rename_conflicts(&mut fields, &own, "_envelope");
+            fields.extend(own);
+        }
         Err(reason) => return reader.reject(reason),
     }
     let mut container = None;
