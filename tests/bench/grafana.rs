@@ -11,7 +11,7 @@ use crate::workload::{Signal, Workload};
 const LOKI: &str = "/loki/api/v1/query_range";
 const TEMPO_SEARCH: &str = "/tempo/api/search";
 const TEMPO_METRICS: &str = "/tempo/api/metrics/query_range";
-/// Grafana's default is an hour. This one has the first million records of each workload.
+/// Grafana's default is an hour. The workloads begin with this one.
 const RANGE: [&str; 2] = ["2026-06-01T12:00:00Z", "2026-06-01T13:00:00Z"];
 
 /// The name, and the route and the query of each language. `ID` is a request id.
