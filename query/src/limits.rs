@@ -152,6 +152,8 @@ pub(crate) const PIPE_COLUMNS_MAX: usize = 64;
 pub(crate) const PIPE_STEPS_MAX: usize = 64;
 /// Fields, constants, calls and tests in the steps of a query.
 pub(crate) const PIPE_PARTS_MAX: usize = 1_024;
+/// Parts of values that tests repeat: a list for each of its members, and `!=` once.
+pub(crate) const PIPE_COPIED_PARTS_MAX: usize = 8_192;
 /// Relations and totals in a query. Each reads the records once more.
 pub(crate) const PIPE_RELATIONS_MAX: usize = 32;
 /// Time ranges that one aggregation reads with `ago`, the present one included.

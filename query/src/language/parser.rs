@@ -312,6 +312,11 @@ impl<'a> Parser<'a> {
                 }
                 Subject::Value(value) => value.clone(),
             };
+            if operator == Operator::NotEqual {
+                [&value, &other]
+                    .iter()
+                    .try_for_each(|it| self.progress.count_copy(it, position))?;
+            }
             return compared(value, operator, other, position);
         }
         if let Some(opens) = self.lexer.opens_list() {

@@ -4,9 +4,13 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use needle_sql::steps::Expression;
+
 use super::error::LanguageError;
 use super::marks::{Expected, Mark, MarkKind};
-use crate::limits::{PIPE_PARTS_MAX, QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX};
+use crate::limits::{
+    PIPE_COPIED_PARTS_MAX, PIPE_PARTS_MAX, QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX,
+};
 
 /// What has been read of a query. The parsers of conditions and of steps call each other, and
 /// share it.
@@ -18,6 +22,7 @@ pub(super) struct Progress {
     terms: Cell<usize>,
     patterns: Cell<usize>,
     parts: Cell<usize>,
+    copied_parts: Cell<usize>,
     marks: RefCell<Vec<Mark>>,
     /// Fields of steps that a relation names, and does not see.
     unseen: RefCell<BTreeSet<String>>,
@@ -73,6 +78,26 @@ impl Progress {
         count(&self.parts, PIPE_PARTS_MAX, position, || {
             format!("the steps compute more than {PIPE_PARTS_MAX} values and tests: remove some")
         })
+    }
+
+    /// Counts a value that a test needs once more. Nested tests multiply such copies.
+    pub(super) fn count_copy(
+        &self,
+        value: &Expression,
+        position: usize,
+    ) -> Result<(), LanguageError> {
+        let mut parts = 0;
+        value.visit(&mut |_| {
+            parts += 1;
+            true
+        });
+        let message = || {
+            format!(
+                "the tests repeat more than {PIPE_COPIED_PARTS_MAX} values: name some with `set`"
+            )
+        };
+        (0..parts)
+            .try_for_each(|_| count(&self.copied_parts, PIPE_COPIED_PARTS_MAX, position, message))
     }
 
     /// Notes what a part of the text is. A part that is read again loses its earlier marks.

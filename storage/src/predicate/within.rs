@@ -2,7 +2,7 @@
 //! matching value is enough.
 
 use super::value_test::{is_plain, owned_value_holds};
-use super::{Field, FieldTest};
+use super::{Field, FieldTest, Predicate};
 use crate::model::{
     DictionaryView, RecordsView, Value, Within, for_each_member_at, for_each_value_at, has_members,
     is_object_of,
@@ -138,6 +138,23 @@ impl<'q, 'v> WithinReader<'q, 'v> {
 
     fn is_in_some(&self, texts: DictionaryView<'_>) -> bool {
         texts.values().iter().flatten().any(|json| may_name(self.within, self.keys, json))
+    }
+}
+
+impl Predicate {
+    /// Whether one event or link, given as typed JSON, matches. It has only its own fields.
+    pub fn matches_part(&self, within: Within, json: &str) -> bool {
+        match self {
+            Predicate::All => true,
+            Predicate::And(all) => all.iter().all(|inner| inner.matches_part(within, json)),
+            Predicate::Or(any) => any.iter().any(|inner| inner.matches_part(within, json)),
+            Predicate::Not(inner) => !inner.matches_part(within, json),
+            Predicate::Field { field: Field::Within(other, _), .. } if *other != within => false,
+            Predicate::Field { field: Field::Within(_, keys) | Field::Anywhere(keys), test } => {
+                json_holds(within, keys, &[test], json)
+            }
+            _ => false,
+        }
     }
 }
 

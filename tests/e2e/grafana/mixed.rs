@@ -97,16 +97,26 @@ fn the_command_line_translates_with_the_stored_keys() {
     ] {
         let output = server.cli(&["grep", "-c", query, "--since", "2026-01-01T00:00:00Z"]);
         assert_eq!(stdout_of(&output).trim(), count, "{query}");
+        // So does the browser.
+        let described = server.get("/api/v1/query", &[("q", query), ("position", "0")]).json();
+        assert_eq!(
+            server.search(described["translated"].as_str().unwrap()).len().to_string(),
+            count
+        );
     }
 }
 
 #[test]
-fn a_message_at_the_end_of_its_line_has_a_pattern_of_its_own() {
+fn each_pattern_finds_its_lines_however_they_hold_the_message() {
     let server = mixed();
+    let values =
+        [r#"{"msg":"\u00fcber 5 kg"}"#, "l\tb   c 5"].map(|line| json!([nanos(3_000), line]));
+    let more = json!({"streams": [{"stream": {"app": "shop"}, "values": values}]});
+    assert_eq!(server.post("/loki/api/v1/push", "application/json", more.to_string()).status, 204);
     let found = ask(&server.url(), r#"/loki/api/v1/patterns?start=@0&end=@9&query={app="shop"}"#);
     let patterns = found.json()["data"].as_array().unwrap().clone();
     let of = |it: &Value| lines(&server, &format!(r#"{{app="shop"}} |> {}"#, it["pattern"]));
-    assert_eq!(Vec::from_iter(patterns.iter().map(of)), [1, 1], "{patterns:?}");
+    assert_eq!(Vec::from_iter(patterns.iter().map(of)), [1; 4], "{patterns:?}");
 }
 
 #[test]
@@ -136,5 +146,11 @@ fn a_field_of_a_protocol_is_kept_beside_that_of_its_line() {
     let server = Server::start();
     let body = json!([{"message": "level=info msg=paid zone=a", "ddtags": "zone:b"}]);
     server.post("/api/v2/logs", "application/json", body.to_string()).expect(202);
-    assert_eq!(server.search("zone:a zone_envelope:b").len(), 1);
+    let event =
+        json!({"host": "h", "event": {"msg": "paid", "zone": "a"}, "fields": {"zone": "b"}});
+    server.post("/services/collector/event", "application/json", event.to_string()).expect(200);
+    assert_eq!(server.search("zone:a zone_envelope:b").len(), 2);
+    let bulk = "{\"create\":{}}\n{\"message\":\"paid\"}\n";
+    server.post("/elasticsearch/logs/_bulk", "application/x-ndjson", bulk).expect(200);
+    assert_eq!(lines(&server, r#"{} | json | __error__="""#), 2, "both objects pass");
 }

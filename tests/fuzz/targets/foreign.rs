@@ -153,7 +153,8 @@ fn check(text: &str, translated: Result<Query, QueryError>) {
     let Err(error) = translated else { return };
     placed(text, &error);
     // A value that no record can have is only noticed there.
-    let (message, reasons) = (error.to_string(), ["more than", "regular expression", "is not a"]);
+    let (message, reasons) =
+        (error.to_string(), ["more than", "deeper than", "regular expression", "is not a"]);
     let is_explained = reasons.iter().any(|reason| message.contains(reason));
     assert!(is_explained || !message.contains("(in needle's language: "), "{text}: {message}");
 }

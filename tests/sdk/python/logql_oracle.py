@@ -36,6 +36,7 @@ TEMPLATES = [
     '{{printf "%s-%s" .user .took}} {{- " x" }}',
     '{{ replace "a" "A" .verb | trunc 2 }}',
     '{{if and (contains "n" .user) (ne .verb "GET")}}1{{end}}',
+    '{{if and .n (eq .user "ann" "Bob")}}1{{end}}{{or (eq .n "5") .verb}}',
     "{{or .user .verb}}:{{and .n .took}}{{if or .size .nowhere}}!{{end}}",
     '{{alignLeft 3 .user}}|{{alignRight 2 .verb}}|{{printf "%-3s|%4v" .user .n}}',
 ]

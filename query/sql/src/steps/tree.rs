@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 use needle_storage::model::{Scalar, Within};
 use needle_storage::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
-use needle_storage::{RecordColumn, TableColumn};
+use needle_storage::{ColumnPredicate, RecordColumn, TableColumn};
 use serde::{Deserialize, Serialize};
 
 /// One step. It takes the rows of the step before it.
@@ -178,7 +178,7 @@ pub enum Expression {
 }
 
 /// A function of the values of one row.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Function {
     /// `a + b`
     Add,
@@ -238,8 +238,8 @@ pub enum Function {
     Fail,
     /// The list of the values of a key in some events or links.
     ValuesWithin(Within),
-    /// The first text in a list that matches this regular expression, or that does not.
-    Find(String),
+    /// The first value of a key in the events or links that match.
+    FirstWithin(Within, ColumnPredicate),
 }
 
 /// How `parse` reads a text.
@@ -551,7 +551,8 @@ impl Condition {
 }
 
 impl Expression {
-    pub(crate) fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
+    /// Calls a visitor with itself and with its parts.
+    pub fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
         if !visit(Part::Value(self)) {
             return;
         }

@@ -62,7 +62,10 @@ impl KnownKeys {
     /// The stored keys whose label has this name.
     pub(in crate::language) fn stored_as(&self, label: &str, place: Place) -> Vec<String> {
         let known = self.of_place(place).keys().filter(|key| label_name(key) == label);
-        known.filter(|key| !key.contains(['"', '\\'])).cloned().collect()
+        let mut keys = Vec::from_iter(known.filter(|key| !key.contains(['"', '\\'])).cloned());
+        // Pushed metadata has the label itself as its key.
+        keys.sort_by_key(|key| place == Place::Record && key != label);
+        keys
     }
 
     /// Whether some stored key has this label, and all stored keys are known.

@@ -117,10 +117,8 @@ impl Matcher {
         Ok(compile(&self.anchored(), false, self.position)?.is_match(""))
     }
 
-    /// The regular expression for the texts that it names.
-    pub(in crate::language) fn anchored(&self) -> String {
-        let read = if self.operator.is_regex { go_regex } else { regex::escape };
-        format!("^(?s:{})$", read(&self.value))
+    fn anchored(&self) -> String {
+        format!("^(?s:{})$", go_regex(&self.value))
     }
 
     /// The term for a value that is present and among those that it names, before its negation.

@@ -4,7 +4,7 @@
 //! are its attributes, its ids and its level. Each stage that changes labels adds a *layer*. From
 //! the layers follow the expression for one label, that for all, and the labels of a found record.
 
-use needle_sql::steps::{ERROR_LABEL, Labels, SERVICE_LABEL, label_name, stream_labels};
+use needle_sql::steps::{ERROR_LABEL, Labels, SERVICE_LABEL, label_name, labels_of, stream_labels};
 use needle_storage::model::{Log, ORIGINAL_KEY, Value};
 
 use crate::language::fields::LINE;
@@ -96,12 +96,14 @@ fn stored_fields(name: &str, keys: &KnownKeys) -> Vec<String> {
         fields.extend(stored.iter().map(|key| name_text(&place.field(key))));
     }
     fields.extend(keys.members_of_label(name).iter().map(|path| name_text(path)));
+    let of_scope = keys.stored_as(name, Place::Scope).into_iter().filter(|_| own.is_none());
+    fields.extend(of_scope.map(|key| name_text(&Place::Scope.field(&key))));
     fields.extend(own.map(|(_, value)| (*value).to_owned()));
     fields
 }
 
-/// Adds an attribute, or each member of one that is an object. Of two with one name, the first
-/// counts.
+/// Adds an attribute, or each member of one that is an object. Of two with one label, that
+/// with the label as its key counts.
 fn add_metadata(metadata: &mut Labels, key: &str, value: &Value) {
     match value {
         Value::Empty => {}
@@ -110,6 +112,7 @@ fn add_metadata(metadata: &mut Labels, key: &str, value: &Value) {
                 .iter()
                 .for_each(|(own, it)| add_metadata(metadata, &format!("{key}_{own}"), it));
         }
+        _ if label_name(key) == key => _ = metadata.insert(key.to_owned(), value.text()),
         _ => _ = metadata.entry(label_name(key).into_owned()).or_insert_with(|| value.text()),
     }
 }
@@ -252,6 +255,10 @@ impl LabelPlan {
         let own = common.attributes.iter().filter(|(key, _)| key != ORIGINAL_KEY && !is_made(key));
         let mut metadata = Labels::new();
         own.for_each(|(key, value)| add_metadata(&mut metadata, key, value));
+        if let Some((_, Value::Map(of_scope))) = common.scope.iter().find(|it| it.0 == "attributes")
+        {
+            metadata = labels_of(of_scope).into_iter().chain(metadata).collect();
+        }
         metadata.extend(common.trace_id.map(|id| ("trace_id".to_owned(), id.to_string())));
         metadata.extend(common.span_id.map(|id| ("span_id".to_owned(), id.to_string())));
         let level = Some(log.severity.level()).filter(|level| !level.is_empty());
@@ -268,7 +275,8 @@ impl LabelPlan {
             let of_scope = |key| common.scope.iter().find(|it| it.0 == key).map(|it| it.1.text());
             add("scope_name", of_scope("name"));
             add("scope_version", of_scope("version"));
-            add("severity_text", log.severity_text.clone());
+            let name = Some(log.severity.name().to_owned()).filter(|name| !name.is_empty());
+            add("severity_text", log.severity_text.clone().or(name));
             add("severity_number", (log.severity.0 > 0).then(|| log.severity.0.to_string()));
         }
         metadata

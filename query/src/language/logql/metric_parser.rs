@@ -140,6 +140,10 @@ impl Parser<'_> {
                     self.scanner.expect(",")?;
                     *text = if place == 3 { self.regex()? } else { self.scanner.string()? };
                 }
+                if texts[0].is_empty() || needle_sql::steps::label_name(&texts[0]) != texts[0] {
+                    let message = "`label_replace` needs a label of letters, digits and `_`";
+                    return Err(LanguageError::new(before.position(), message));
+                }
                 Metric::LabelReplace(Box::new(inner), texts)
             }
             "rate_counter" | "approx_topk" | "variants" => {

@@ -3,7 +3,7 @@
 
 use super::labels::LabelPlan;
 use crate::language::foreign::{
-    KnownKeys, Scanner, all_of, go_regex, negated, single_quoted, within_limit,
+    KnownKeys, Scanner, all_of, any_of, go_regex, negated, single_quoted, within_limit,
 };
 use crate::language::writing::regex_text;
 use crate::limits::FOREIGN_DEPTH_MAX;
@@ -20,24 +20,26 @@ enum Value {
     Text(String),
     /// A term.
     Truth(String),
+    /// One of the arguments of `and` or `or`, as a text and as a term.
+    Chosen(String, String),
 }
 
 impl Value {
     fn is_text(&self) -> bool {
-        matches!(self, Value::Text(_) | Value::Literal(_))
+        matches!(self, Value::Text(_) | Value::Literal(_) | Value::Chosen(..))
     }
 
     fn text(&self) -> String {
         match self {
             Value::Literal(text) | Value::Number(text) => single_quoted(text),
-            Value::Text(expression) => expression.clone(),
+            Value::Text(expression) | Value::Chosen(expression, _) => expression.clone(),
             Value::Truth(term) => format!("if({term}, 'true', 'false')"),
         }
     }
 
     fn truth(&self) -> String {
         match self {
-            Value::Truth(term) => term.clone(),
+            Value::Truth(term) | Value::Chosen(_, term) => term.clone(),
             Value::Number(number) if number == "0" => "-*".to_owned(),
             other => format!("length({})", other.text()),
         }
@@ -212,12 +214,7 @@ impl<'t> Reader<'t, '_> {
             ("default", [fallback, of]) => {
                 format!("if({}, {}, {})", of.truth(), of.text(), fallback.text())
             }
-            ("or" | "and", [first @ .., last]) if arguments.iter().all(Value::is_text) => {
-                first.iter().rfold(last.text(), |rest, value| match name {
-                    "or" => format!("if({}, {}, {rest})", value.truth(), value.text()),
-                    _ => format!("if({}, {rest}, '')", value.truth()),
-                })
-            }
+            ("or" | "and", [first @ .., last]) => return Ok(chosen(name == "or", first, last)),
             ("alignLeft" | "alignRight", [Number(width), of]) => {
                 let width =
                     width.parse().map_err(|_| format!("`{name}` needs a width up to 255"))?;
@@ -229,23 +226,32 @@ impl<'t> Reader<'t, '_> {
     }
 }
 
+/// `or` returns its first argument that is true, and `and` its first that is false, or the last.
+fn chosen(is_or: bool, first: &[Value], last: &Value) -> Value {
+    let text = first.iter().rfold(last.text(), |rest, value| match is_or {
+        true => format!("if({}, {}, {rest})", value.truth(), value.text()),
+        false => format!("if({}, {rest}, {})", value.truth(), value.text()),
+    });
+    let truths = first.iter().chain([last]).map(Value::truth).collect();
+    Value::Chosen(text, if is_or { any_of(truths) } else { all_of(truths) })
+}
+
 /// The term of a function that returns true or false.
 fn test(name: &str, arguments: &[Value]) -> Written<String> {
     let search =
         |of: &Value, pattern: String| format!("concat({}):{}", of.text(), regex_text(&pattern));
-    let are_truths = arguments.iter().all(|value| matches!(value, Value::Truth(_)));
-    let truths = Vec::from_iter(arguments.iter().map(Value::truth));
+    let equal =
+        |left: &Value, right: &Value| format!("concat({}):concat({})", left.text(), right.text());
+    let are_texts = arguments.iter().all(Value::is_text);
     Ok(match (name, arguments) {
-        ("eq" | "ne", [left, right]) if left.is_text() && right.is_text() => {
-            let equal = format!("concat({}):concat({})", left.text(), right.text());
-            if name == "eq" { equal } else { negated(&equal) }
+        ("eq", [left, _, ..]) if are_texts => {
+            any_of(arguments[1..].iter().map(|it| equal(left, it)).collect())
         }
+        ("ne", [left, right]) if are_texts => negated(&equal(left, right)),
         ("contains", [Value::Literal(it), of]) => search(of, regex::escape(it)),
         ("hasPrefix", [Value::Literal(it), of]) => search(of, format!("^{}", regex::escape(it))),
         ("hasSuffix", [Value::Literal(it), of]) => search(of, format!("{}$", regex::escape(it))),
         ("not", [of]) => negated(&of.truth()),
-        ("and", [_, ..]) if are_truths => all_of(truths),
-        ("or", [_, ..]) if are_truths => format!("({})", truths.join(" OR ")),
         ("", _) => return Err("an action of the template needs one value".to_owned()),
         _ => {
             return Err(format!(

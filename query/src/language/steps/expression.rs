@@ -465,7 +465,10 @@ impl StepContext for StepParser<'_> {
     fn test(&self, subject: Subject<'_>, operand: &Operand, position: usize) -> Parsed<Condition> {
         let condition = match subject {
             Subject::Name(name) => self.scope.test(name, operand, position)?,
-            Subject::Value(value) => Condition::Test(value.clone(), value_test("", operand)?),
+            Subject::Value(value) => {
+                self.scanner.progress.count_copy(value, position)?;
+                Condition::Test(value.clone(), value_test("", operand)?)
+            }
         };
         if !matches!(condition, Condition::Stored(_)) {
             self.scanner.progress.count_part(position)?;

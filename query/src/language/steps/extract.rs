@@ -11,8 +11,16 @@ use super::pattern;
 use crate::language::error::LanguageError;
 use crate::language::fields::LINE;
 
-/// The resource of an object that came by the forward protocol or from Kafka has only such a key.
-const CARRIER_KEYS: [&str; 2] = ["fluent.tag", "messaging.destination.name"];
+/// The keys that the protocols for objects give a resource.
+const CARRIER_KEYS: [&str; 7] = [
+    "fluent.tag",
+    "messaging.destination.name",
+    "elasticsearch.index",
+    "com.splunk.source",
+    "com.splunk.sourcetype",
+    "com.splunk.index",
+    "ddsource",
+];
 
 impl StepParser<'_> {
     /// `json from body as parsed with first = '/items/0'`
@@ -85,6 +93,10 @@ fn came_as_object() -> Condition {
     let has = |field| Predicate::Field { field, test: FieldTest::Exists };
     let not = |predicate| Predicate::Not(Box::new(predicate));
     let carrier = has(Field::Resource(CARRIER_KEYS.map(str::to_owned).to_vec()));
+    // HEC may name only a host. With OTLP, a resource also names its service.
+    let [host, service] =
+        ["host.name", "service.name"].map(|key| has(Field::Resource(vec![key.to_owned()])));
+    let carrier = Predicate::Or(vec![carrier, Predicate::And(vec![host, not(service)])]);
     Condition::Stored(Predicate::And(vec![
         Predicate::Signal(Signal::Logs),
         not(has(Field::Attribute(vec![ORIGINAL_KEY.to_owned()]))),

@@ -1,11 +1,12 @@
 //! Parses the arguments of the functions of one row.
 
 use needle_sql::steps::{Expression, Function, StoredField};
-use needle_storage::RecordColumn;
 use needle_storage::model::Within;
+use needle_storage::{ColumnPredicate, RecordColumn};
 
 use super::expression::{Parsed, StepParser};
 use super::names::FunctionKind;
+use crate::language::error::LanguageError;
 use crate::language::lexer::ConditionEnd;
 
 impl<'a> StepParser<'a> {
@@ -34,13 +35,11 @@ impl<'a> StepParser<'a> {
                 self.comma(form)?;
                 Expression::If(Box::new((condition, then, self.expression()?)))
             }
-            FunctionKind::WithRegex(function) => self.with_regex(*function, form)?,
-            FunctionKind::Events => {
-                self.values_within("events", Within::Events, RecordColumn::Events, position)?
+            FunctionKind::Replace => self.replace(form)?,
+            FunctionKind::Values(within) => {
+                self.of_key(Function::ValuesWithin(*within), *within, position)?
             }
-            FunctionKind::Links => {
-                self.values_within("links", Within::Links, RecordColumn::Links, position)?
-            }
+            FunctionKind::First(within) => self.first_within(*within, form, position)?,
             FunctionKind::SeverityText => {
                 self.expect_records("severity_text", position)?;
                 Expression::Stored(StoredField::severity_text())
@@ -77,7 +76,7 @@ impl<'a> StepParser<'a> {
         })
     }
 
-    fn with_regex(&mut self, function: fn(String) -> Function, form: &str) -> Parsed<Expression> {
+    fn replace(&mut self, form: &str) -> Parsed<Expression> {
         let text = self.expression()?;
         self.comma(form)?;
         let position = self.scanner.position();
@@ -86,20 +85,38 @@ impl<'a> StepParser<'a> {
             None => self.regex()?,
         };
         let missing = || self.scanner.error(format!("/regex/ is expected here, as in `{form}`"));
-        let function = function(pattern.ok_or_else(missing)?.as_str().to_owned());
+        let function = Function::Replace(pattern.ok_or_else(missing)?.as_str().to_owned());
         self.comma(form)?;
         Ok(Expression::Call(function, vec![text, self.expression()?]))
     }
 
-    fn values_within(
+    fn first_within(
         &mut self,
-        name: &str,
         within: Within,
-        column: RecordColumn,
+        form: &'a str,
         position: usize,
     ) -> Parsed<Expression> {
+        let predicate = self.condition(ConditionEnd::Comma, form)?.into_stored();
+        let message = || format!("only stored fields can be tested here, as in `{form}`");
+        let predicate = predicate.ok_or_else(|| LanguageError::new(position, message()))?;
+        self.comma(form)?;
+        let function = Function::FirstWithin(within, ColumnPredicate(predicate.into()));
+        self.of_key(function, within, position)
+    }
+
+    /// Reads the key of a function of events or links.
+    fn of_key(
+        &mut self,
+        function: Function,
+        within: Within,
+        position: usize,
+    ) -> Parsed<Expression> {
+        let (name, column) = match within {
+            Within::Links => ("links", RecordColumn::Links),
+            _ => ("events", RecordColumn::Events),
+        };
         self.expect_records(name, position)?;
         let json = Expression::Stored(StoredField::of_column(name, column));
-        Ok(Expression::Call(Function::ValuesWithin(within), vec![json, self.expression()?]))
+        Ok(Expression::Call(function, vec![json, self.expression()?]))
     }
 }

@@ -1,6 +1,7 @@
 //! Lists the steps, functions and relations, each with an example of its form and a line of help.
 
 use needle_sql::steps::{AggregateFunction, Function, Kinship};
+use needle_storage::model::Within;
 
 /// A name of the language.
 #[derive(Clone, Copy, Debug)]
@@ -97,20 +98,20 @@ pub(crate) enum FunctionKind {
     /// Its arguments are expressions: at least so many, and at most so many.
     Plain(Function, usize, usize),
     If,
-    /// A value, a regular expression, and another value.
-    WithRegex(fn(String) -> Function),
+    Replace,
     Total,
     SelfTime,
     SampleWeight,
     ErrorGroup,
     StreamLabels,
     SeverityText,
-    Events,
-    Links,
+    Values(Within),
+    First(Within),
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 30] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 31] = {
     use FunctionKind::*;
+    use Within::{Events, Links};
     [
         entry("if(status:error, 1, 0)", If, "one of two values"),
         entry("coalesce(a, b)", Plain(Function::Coalesce, 1, 64), "the first value that exists"),
@@ -118,11 +119,7 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 30] = {
         entry("lower(user)", Plain(Function::Lower, 1, 1), "a text in lower case"),
         entry("upper(user)", Plain(Function::Upper, 1, 1), "a text in upper case"),
         entry("length(body)", Plain(Function::Length, 1, 1), "the bytes of a text"),
-        entry(
-            r"replace(path, /\d+/, 'N')",
-            WithRegex(Function::Replace),
-            "a text with all matches replaced",
-        ),
+        entry(r"replace(path, /\d+/, 'N')", Replace, "a text with all matches replaced"),
         entry("abs(offset)", Plain(Function::Abs, 1, 1), "a number without its sign"),
         entry("round(share, 2)", Plain(Function::Round, 1, 2), "a rounded number"),
         entry("floor(size)", Plain(Function::Floor, 1, 1), "the next lower integer"),
@@ -137,9 +134,10 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 30] = {
         entry("error_group()", ErrorGroup, "the type and stack of an error, or its pattern"),
         entry("type(code)", Plain(Function::Type, 1, 1), "text, number, bool, list or object"),
         entry("member(card, 'brand')", Plain(Function::MemberNamed, 2, 2), "a value of an object"),
-        entry("find(tags, /^a/, true)", WithRegex(Function::Find), "the first match in a list"),
-        entry("events('exception.type')", Events, "the values of a key in all events of a span"),
-        entry("links('link.trace_id')", Links, "the values of a key in all links of a span"),
+        entry("event(attempt>1, 'cause')", First(Events), "a value of the first matching event"),
+        entry("link(order:7, 'cause')", First(Links), "a value of the first matching link"),
+        entry("events('cause')", Values(Events), "the values of a key in all events of a span"),
+        entry("links('cause')", Values(Links), "the values of a key in all links of a span"),
         entry("severity_text()", SeverityText, "the level as its sender wrote it"),
         entry("labels('a', user)", Plain(Function::Labels, 1, 256), "an object of named texts"),
         entry("stream_labels()", StreamLabels, "the service and the resource as labels"),

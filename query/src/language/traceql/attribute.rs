@@ -151,12 +151,11 @@ impl SpanAttribute {
         Some(kinds.collect::<Option<Vec<_>>>()?.concat())
     }
 
-    /// The list of its values in needle's language, if each event or link has its own.
-    pub(super) fn list(&self, keys: &KnownKeys) -> Option<String> {
-        let name = self.name();
-        let part = name.split(['.', ':']).next().filter(|it| ["event", "link"].contains(it))?;
+    /// `event` or `link`, if each of these has its own value, and its key there in quotes.
+    pub(super) fn part(&self, keys: &KnownKeys) -> Option<(&'static str, String)> {
+        let part = ["event", "link"].into_iter().find(|part| self.name().starts_with(part))?;
         let own = self.value(keys).filter(|_| self.scope == AttributeScope::Intrinsic);
-        Some(format!("{part}s({})", single_quoted(own.as_ref().unwrap_or(&self.key))))
+        Some((part, single_quoted(own.as_ref().unwrap_or(&self.key))))
     }
 
     /// The field in which a search returns a value that it has computed.

@@ -13,7 +13,6 @@ use crate::language::foreign::{
     KnownKeys, MatchOperator, Matcher, Place, Translated, all_of, any_of, duration_text, name_text,
     negated, single_quoted, unsupported, within_limit,
 };
-use crate::language::writing::regex_text;
 
 const IDS: [&str; 3] = ["trace:id", "span:id", "span:parentID"];
 
@@ -78,8 +77,14 @@ impl Conditions<'_> {
                 let inner = self.holds(inner, set)?;
                 vec![(negated(&joined(&inner)), is_stored(&inner))]
             }
-            Field::Binary(left, "&&", right, _) => {
-                [self.holds(left, set)?, self.holds(right, set)?].concat()
+            Field::Binary(_, "&&", ..) => {
+                let all = field.conjuncts();
+                let tests = Vec::from_iter(all.iter().filter_map(|it| it.as_test()));
+                let terms = all
+                    .iter()
+                    .map(|it| self.holds(it, set))
+                    .chain([Ok(self.in_one_part(&tests, 2))]);
+                terms.collect::<Translated<Vec<_>>>()?.concat()
             }
             Field::Binary(left, "||", right, _) => {
                 either(&[self.holds(left, set)?, self.holds(right, set)?])
@@ -135,6 +140,10 @@ impl Conditions<'_> {
             Field::Attribute(it) if it.is_duration() => {
                 format!("({} / 1ns)", self.value_of(it, at)?)
             }
+            Field::Attribute(it) if it.part(self.0).is_some() => {
+                let what = "a computation with a value of an event or link";
+                return Err(unsupported(at, what, "compare the value with a constant"));
+            }
             Field::Attribute(attribute) => self.value_of(attribute, at)?,
             Field::Aggregate(name, of) => {
                 let of = of.as_ref().map(|of| self.number(of, None, at)).transpose()?;
@@ -155,39 +164,54 @@ impl Conditions<'_> {
 
     fn number(self, field: &Field, set: Option<&Terms>, at: usize) -> Translated<String> {
         match field {
-            Field::Attribute(it) if !it.is_duration() => self.number_of(it, at),
+            Field::Attribute(it) if !it.is_duration() && it.part(self.0).is_none() => {
+                self.number_of(it, &[], at)
+            }
             other => self.value(other, set, at),
         }
     }
 
     /// The value of an attribute if it is a number. needle would also compute with the text `5`.
-    pub(super) fn number_of(self, attribute: &SpanAttribute, at: usize) -> Translated<String> {
-        let value = self.value_of(attribute, at)?;
+    pub(super) fn number_of(
+        self,
+        attribute: &SpanAttribute,
+        tests: &[Test],
+        at: usize,
+    ) -> Translated<String> {
+        let value = self.selected(attribute, tests).unwrap_or(self.value_of(attribute, at)?);
         let has_texts = attribute.kinds(self.0).is_none_or(|it| it.contains(&ValueKind::String));
         Ok(if has_texts { format!("if(type({value}):number, {value}, null)") } else { value })
     }
 
-    /// The value of an attribute in the first event or link that passes a test of its text.
-    fn found(
-        self,
-        attribute: &SpanAttribute,
-        operator: &str,
-        constant: &Constant,
-    ) -> Option<String> {
-        let Constant::Text(value) = constant else { return None };
-        let operator =
-            MatchOperator::SIGNS.contains(&operator).then(|| MatchOperator::of(operator))?;
-        let matcher = Matcher { name: String::new(), operator, value: value.clone(), position: 0 };
-        let (list, regex) = (attribute.list(self.0)?, regex_text(&matcher.anchored()));
-        Some(format!("find({list}, {regex}, {})", !operator.is_negated))
+    /// The terms of the tests on events or on links, each with the key that it needs.
+    fn part_terms(self, part: &str, tests: &[Test]) -> Vec<(String, String)> {
+        let term = |(attribute, operator, constant): &Test| {
+            let (_, key) =
+                attribute.part(self.0).filter(|it| it.0 == part && *constant != Constant::Nil)?;
+            Some((test(&attribute.value(self.0)?, operator, constant, 0).ok()?, key))
+        };
+        tests.iter().filter_map(term).collect()
     }
 
-    /// The value of an attribute in the event or link that one of some tests has selected.
+    /// The terms for one event, and for one link, that passes all of at least so many tests.
+    fn in_one_part(self, tests: &[Test], tests_min: usize) -> Terms {
+        let of_part = |part| {
+            let (terms, keys): (Vec<_>, Vec<_>) = self.part_terms(part, tests).into_iter().unzip();
+            (terms.len() >= tests_min)
+                .then(|| (format!("{part}({}, {}):*", all_of(terms), keys[0]), false))
+        };
+        ["event", "link"].into_iter().filter_map(of_part).collect()
+    }
+
+    /// The value of an attribute in the event or link that passes all tests, or else one of them.
     pub(super) fn selected(self, attribute: &SpanAttribute, tests: &[Test]) -> Option<String> {
-        let own = tests.iter().filter(|(tested, ..)| tested == attribute);
-        let found = Vec::from_iter(own.filter_map(|(_, sign, it)| self.found(attribute, sign, it)));
-        let first = attribute.value(self.0).filter(|_| !found.is_empty())?;
-        Some(format!("coalesce({}, {first})", found.join(", ")))
+        let (part, key) = attribute.part(self.0)?;
+        let terms = Vec::from_iter(self.part_terms(part, tests).into_iter().map(|(term, _)| term));
+        let first = attribute.value(self.0).filter(|_| !terms.is_empty())?;
+        let mut conditions = vec![all_of(terms.clone()), any_of(terms)];
+        conditions.dedup();
+        let values = conditions.iter().map(|condition| format!("{part}({condition}, {key}), "));
+        Some(format!("coalesce({}{first})", String::from_iter(values)))
     }
 
     pub(super) fn value_of(self, attribute: &SpanAttribute, position: usize) -> Translated<String> {
@@ -198,7 +222,7 @@ impl Conditions<'_> {
     fn compared(
         self,
         attribute: &SpanAttribute,
-        operator: &str,
+        operator: &'static str,
         constant: &Constant,
         at: usize,
     ) -> Translated<Terms> {
@@ -206,15 +230,10 @@ impl Conditions<'_> {
             return Ok(vec![(term.to_owned(), true)]);
         }
         let value = self.value_of(attribute, at)?;
-        // One event or link that differs is enough.
-        if let Some(found) =
-            self.found(attribute, operator, constant).filter(|_| operator.starts_with('!'))
+        let own = [(attribute.clone(), operator, constant.clone())];
+        if let Some(differs) = self.in_one_part(&own, 1).pop().filter(|_| operator.starts_with('!'))
         {
-            return Ok(vec![(format!("{value}:*"), true), (format!("{found}:*"), false)]);
-        }
-        if let ("!=", Constant::Number(_), Some(_)) = (operator, constant, attribute.list(self.0)) {
-            let side = |operator| self.compared(attribute, operator, constant, at);
-            return Ok(either(&[side("<")?, side(">")?]));
+            return Ok(vec![(format!("{value}:*"), true), differs]);
         }
         let places = attribute.places(self.0);
         if places.is_empty() {

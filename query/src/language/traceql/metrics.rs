@@ -32,7 +32,7 @@ impl Metrics {
         (keys, tests): (&KnownKeys, &[Test]),
         (every, step_ns): (&str, i64),
     ) -> Translated<()> {
-        let value_of = |attribute| Conditions(keys).number_of(attribute, 0);
+        let value_of = |attribute| Conditions(keys).number_of(attribute, tests, 0);
         let unit = |attribute: &SpanAttribute| if attribute.is_duration() { " / 1s" } else { "" };
         let mut groups = Vec::new();
         for (place, attribute) in

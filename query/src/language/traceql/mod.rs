@@ -137,7 +137,7 @@ impl TraceQl {
             let is_plain = |kinds: Vec<ValueKind>| {
                 kinds.iter().all(|kind| *kind == kinds[0] && *kind != ValueKind::Array)
             };
-            query.step(match attribute.list(keys) {
+            query.step(match attribute.part(keys).map(|(part, key)| format!("{part}s({key})")) {
                 None if attribute.kinds(keys).is_some_and(is_plain) => {
                     format!("count() by {value} as value")
                 }

@@ -161,10 +161,8 @@ impl<'a> Parser<'a> {
             self.scanner.descend()?;
             self.is_certain |= strength == 0 && !self.tests.is_empty();
             let right = self.field(if operator == "^" { strength } else { strength + 1 })?;
-            if let (Field::Attribute(attribute), Field::Constant(constant)) = (&left, &right) {
-                self.tests.push((attribute.clone(), operator, constant.clone()));
-            }
             left = Field::Binary(Box::new(left), operator, Box::new(right), position);
+            self.tests.extend(left.as_test());
         }
         self.scanner.return_to(depth);
         Ok(left)

@@ -48,3 +48,12 @@ fn an_unfinished_query_keeps_its_whole_conditions() {
         "kind:span span.kind:server"
     );
 }
+
+#[test]
+fn nested_tests_do_not_double_a_query_at_each_level() {
+    let lists = format!("| where {}a{}", "if(".repeat(25), ":(1 OR 2), 1, 2)".repeat(25));
+    for text in [format!("{{span.k{}}}", " != nil".repeat(25)), lists] {
+        let error = Query::parse(&text).unwrap_err().to_string();
+        assert!(error.contains("repeat more than 8192 values"), "{text}: {error}");
+    }
+}

@@ -30,6 +30,24 @@ pub(super) enum Field {
 /// An attribute that is compared with a constant.
 pub(super) type Test = (SpanAttribute, &'static str, Constant);
 
+impl Field {
+    /// The conditions that have `&&` between them.
+    pub(super) fn conjuncts(&self) -> Vec<&Field> {
+        match self {
+            Field::Binary(left, "&&", right, _) => [left.conjuncts(), right.conjuncts()].concat(),
+            other => vec![other],
+        }
+    }
+
+    pub(super) fn as_test(&self) -> Option<Test> {
+        let Field::Binary(left, operator, right, _) = self else { return None };
+        let (Field::Attribute(attribute), Field::Constant(constant)) = (&**left, &**right) else {
+            return None;
+        };
+        Some((attribute.clone(), *operator, constant.clone()))
+    }
+}
+
 /// Selects some spans of each trace.
 #[derive(Clone, Debug)]
 pub(super) enum Spans {

@@ -141,18 +141,29 @@ pub(super) async fn patterns(call: Call) -> Answer {
 fn filter_of(pattern: &Pattern, plan: &LabelPlan) -> String {
     let masked = MASKS.iter().fold(pattern.pattern.clone(), |text, mask| text.replace(mask, "\0"));
     // Other names in angle brackets are not valid in a filter. A line may escape the rest.
+    let masked = masked.replace(['<', '"', '\\'], "\0");
+    let lines = Vec::from_iter(logs(&pattern.samples).map(|log| plan.entry(log).line));
+    // JSON may escape all that is not ASCII, and a blank of a pattern may be a tab or several.
+    let escaped = masked.encode_utf16().map(|unit| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    });
+    let spellings = [masked.replace(' ', "\0"), escaped.collect(), masked.clone()];
+    let fitting = spellings.iter().filter_map(|spelling| fitting_start(spelling, &lines));
+    fitting.max_by_key(|filter| filter.replace(ANY, "").len()).unwrap_or_else(|| ANY.to_owned())
+}
+
+/// The longest start of a text that all lines pass. Its control characters stand for any text.
+fn fitting_start(masked: &str, lines: &[String]) -> Option<String> {
     let mut text = String::new();
     for character in masked.chars() {
-        let is_variable = character.is_control() || "<\"\\".contains(character);
-        match is_variable {
+        match character.is_control() {
             true if text.ends_with(ANY) => {}
             true => text += ANY,
             false => text.push(character),
         }
     }
-    let lines = Vec::from_iter(logs(&pattern.samples).map(|log| plan.entry(log).line));
     let ends = text.match_indices([' ', '<']).map(|(at, _)| at).chain([text.len()]).rev();
     let shorter = ends.map(|end| format!("{}{ANY}", text[..end].trim_end_matches(ANY)));
-    let mut candidates = std::iter::once(text.clone()).chain(shorter);
-    candidates.find(|it| lines.iter().all(|line| fits(line, it))).unwrap_or_else(|| ANY.to_owned())
+    std::iter::once(text.clone()).chain(shorter).find(|it| lines.iter().all(|line| fits(line, it)))
 }

@@ -221,7 +221,7 @@ pub(crate) async fn describe(
     };
     let ids = ids.map(|ids| ids.into_iter().map(id).collect());
     // LogQL and TraceQL have braces. A client may keep their translation, or start a tail with it.
-    let keys = match caret.is_none() && text.contains('{') {
+    let keys = match text.contains('{') {
         true => web.within(None, web.engine().known_keys(&tenant, true)).await?,
         false => query::KnownKeys::default(),
     };

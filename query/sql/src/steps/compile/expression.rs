@@ -258,7 +258,9 @@ pub(super) fn kind_of_call(function: &Function, last_argument: Option<Kind>) -> 
     match function {
         Coalesce => last_argument.unwrap_or(Kind::Text),
         Concat | Lower | Upper | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
-        MemberNamed | Type | Labels | StreamLabels | Fail | ValuesWithin(_) | Find(_) => Kind::Text,
+        MemberNamed | Type | Labels | StreamLabels | Fail | ValuesWithin(_) | FirstWithin(..) => {
+            Kind::Text
+        }
         Duration => Kind::Duration,
         Length | Bytes => Kind::Int,
         _ => Kind::Double,

@@ -28,8 +28,10 @@ impl LabelWriter<'_> {
     /// `level` is that of a record whose attributes are the rest of its JSON object.
     pub(super) fn read(&mut self, line: &str, level: Option<&str>, regex: Option<&Regex>) {
         let error = match (&self.parser.format, level) {
-            (LabelFormat::Json, Some(level)) => return self.object_without_text(line, level),
-            (LabelFormat::Json, None) => (!self.json(line)).then_some("JSONParserErr"),
+            (LabelFormat::Json, Some(level)) if !line.starts_with("{\"") => {
+                return self.object_without_text(line, level);
+            }
+            (LabelFormat::Json, _) => (!self.json(line)).then_some("JSONParserErr"),
             (LabelFormat::Logfmt { is_strict, keeps_empty }, _) => {
                 (!self.logfmt(line, *is_strict, *keeps_empty)).then_some("LogfmtParserErr")
             }

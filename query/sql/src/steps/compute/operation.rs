@@ -12,10 +12,11 @@ use arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{Expr, lit};
-use needle_storage::model::{Number, Scalar, ScalarBuilder, Value};
+use needle_storage::model::{Number, Scalar, ScalarBuilder, Value, Within};
 use needle_storage::predicate::{Comparison, Predicate};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use super::arithmetic::{Unit, calculate, compare, holds, identity, of_number, sort_key};
 use super::calendar::{Calendar, Windows};
@@ -308,11 +309,6 @@ impl Compiled {
                 made.add(group.len())?;
                 Some(text(group))
             }
-            Find(pattern) => {
-                let (regex, wanted) = (self.regex(pattern)?, second.as_ref().is_some_and(holds));
-                let is_found = |it: &Scalar<'_>| matches!(it, Scalar::Text(it) if regex.is_match(it) == wanted);
-                members(first).into_iter().find(is_found)
-            }
             _ => return of_labels(function, arguments, row, made),
         })
     }
@@ -372,13 +368,19 @@ fn of_labels<'a>(
             members.iter().find(|(key, _)| *key == name).map(|(_, value)| Scalar::of_value(value))
         }),
         Function::ValuesWithin(within) => {
-            let (Some((json, key)), mut values) = (texts, Vec::new()) else { return Ok(None) };
+            let Some((json, key)) = texts else { return Ok(None) };
             made.add(json.len())?;
-            within.for_each_entry(&json, &mut |name, value| {
-                values.extend((name == key).then(|| value.clone()));
-            });
+            let values = values_within(*within, &json, &key);
             (!values.is_empty()).then(|| Scalar::of_value(&Value::Array(values)))
         }
+        Function::FirstWithin(within, predicate) => texts.and_then(|(json, key)| {
+            let parts: Vec<&RawValue> = serde_json::from_str(&json).ok()?;
+            let mut parts =
+                parts.iter().filter(|part| predicate.0.matches_part(*within, part.get()));
+            parts.find_map(|part| {
+                values_within(*within, part.get(), &key).first().map(Scalar::of_value)
+            })
+        }),
         Function::Type => type_name(&first).map(|name| Scalar::Text(name.into())),
         Function::Convert => {
             texts.and_then(|(text, unit)| labels::convert(&text, &unit)).map(Scalar::double)
@@ -395,6 +397,17 @@ fn of_labels<'a>(
         },
         _ => None,
     })
+}
+
+/// The values of a key in some events or links. A list counts as its members.
+fn values_within(within: Within, json: &str, key: &str) -> Vec<Value> {
+    let mut values = Vec::new();
+    within.for_each_entry(json, &mut |name, value| match value {
+        _ if name != key => {}
+        Value::Array(members) => values.extend(members.iter().cloned()),
+        _ => values.push(value.clone()),
+    });
+    values
 }
 
 /// The rows of a batch have few streams.
