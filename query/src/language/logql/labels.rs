@@ -271,7 +271,7 @@ impl LabelPlan {
         add(LEVEL_LABEL, Some(level.to_owned()));
         add(JOURNEY_LABEL, request);
         add("event_name", log.event_name.clone());
-        if !common.scope.is_empty() {
+        if !common.scope.is_empty() || common.resource.iter().any(|it| it.0 == "service.name") {
             let of_scope = |key| common.scope.iter().find(|it| it.0 == key).map(|it| it.1.text());
             add("scope_name", of_scope("name"));
             add("scope_version", of_scope("version"));

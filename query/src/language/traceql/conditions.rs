@@ -3,6 +3,8 @@
 //! TraceQL compares only values of the same type, and an absent value passes no comparison.
 //! Parents are those of the journey's tree.
 
+use std::collections::BTreeSet;
+
 use needle_storage::model::ValueKind;
 
 use super::attribute::{AttributeScope, SpanAttribute};
@@ -34,6 +36,25 @@ fn either(sides: &[Terms]) -> Terms {
 /// The condition of a relation on other spans.
 fn of_spans(terms: &Terms) -> String {
     format!("kind:span {}", joined(terms)).trim_end_matches(" *").to_owned()
+}
+
+/// A condition on one event or link.
+struct PartTerm {
+    term: String,
+    /// One that passes has some of these keys.
+    keys: BTreeSet<String>,
+}
+
+impl PartTerm {
+    fn joined(all: &[PartTerm], join: fn(Vec<String>) -> String) -> PartTerm {
+        let term = join(all.iter().map(|it| it.term.clone()).collect());
+        PartTerm { term, keys: all.iter().flat_map(|it| it.keys.clone()).collect() }
+    }
+
+    /// The term for a span with an `event` or `link` that passes.
+    fn in_some(&self, part: &str) -> String {
+        any_of(self.keys.iter().map(|key| format!("{part}({}, {key}):*", self.term)).collect())
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -79,11 +100,8 @@ impl Conditions<'_> {
             }
             Field::Binary(_, "&&", ..) => {
                 let all = field.conjuncts();
-                let tests = Vec::from_iter(all.iter().filter_map(|it| it.as_test()));
-                let terms = all
-                    .iter()
-                    .map(|it| self.holds(it, set))
-                    .chain([Ok(self.in_one_part(&tests, 2))]);
+                let terms =
+                    all.iter().map(|it| self.holds(it, set)).chain([Ok(self.in_one_part(&all))]);
                 terms.collect::<Translated<Vec<_>>>()?.concat()
             }
             Field::Binary(left, "||", right, _) => {
@@ -183,22 +201,27 @@ impl Conditions<'_> {
         Ok(if has_texts { format!("if(type({value}):number, {value}, null)") } else { value })
     }
 
-    /// The terms of the tests on events or on links, each with the key that it needs.
-    fn part_terms(self, part: &str, tests: &[Test]) -> Vec<(String, String)> {
-        let term = |(attribute, operator, constant): &Test| {
-            let (_, key) =
-                attribute.part(self.0).filter(|it| it.0 == part && *constant != Constant::Nil)?;
-            Some((test(&attribute.value(self.0)?, operator, constant, 0).ok()?, key))
+    /// The form of a condition for one `event` or `link`; none if it also tests something else.
+    fn of_part(self, part: &str, field: &Field) -> Option<PartTerm> {
+        let Field::Binary(left, operator @ ("&&" | "||"), right, _) = field else {
+            return self.test_of_part(part, &field.as_test()?);
         };
-        tests.iter().filter_map(term).collect()
+        let sides = [self.of_part(part, left)?, self.of_part(part, right)?];
+        Some(PartTerm::joined(&sides, if *operator == "&&" { all_of } else { any_of }))
     }
 
-    /// The terms for one event, and for one link, that passes all of at least so many tests.
-    fn in_one_part(self, tests: &[Test], tests_min: usize) -> Terms {
+    fn test_of_part(self, part: &str, (attribute, operator, constant): &Test) -> Option<PartTerm> {
+        let (_, key) =
+            attribute.part(self.0).filter(|it| it.0 == part && *constant != Constant::Nil)?;
+        let term = test(&attribute.value(self.0)?, operator, constant, 0).ok()?;
+        Some(PartTerm { term, keys: [key].into() })
+    }
+
+    /// The terms for one event, and for one link, that passes all of several conditions.
+    fn in_one_part(self, conditions: &[&Field]) -> Terms {
         let of_part = |part| {
-            let (terms, keys): (Vec<_>, Vec<_>) = self.part_terms(part, tests).into_iter().unzip();
-            (terms.len() >= tests_min)
-                .then(|| (format!("{part}({}, {}):*", all_of(terms), keys[0]), false))
+            let all = Vec::from_iter(conditions.iter().filter_map(|it| self.of_part(part, it)));
+            (all.len() > 1).then(|| (PartTerm::joined(&all, all_of).in_some(part), false))
         };
         ["event", "link"].into_iter().filter_map(of_part).collect()
     }
@@ -206,12 +229,12 @@ impl Conditions<'_> {
     /// The value of an attribute in the event or link that passes all tests, or else one of them.
     pub(super) fn selected(self, attribute: &SpanAttribute, tests: &[Test]) -> Option<String> {
         let (part, key) = attribute.part(self.0)?;
-        let terms = Vec::from_iter(self.part_terms(part, tests).into_iter().map(|(term, _)| term));
+        let terms = Vec::from_iter(tests.iter().filter_map(|it| self.test_of_part(part, it)));
         let first = attribute.value(self.0).filter(|_| !terms.is_empty())?;
-        let mut conditions = vec![all_of(terms.clone()), any_of(terms)];
-        conditions.dedup();
-        let values = conditions.iter().map(|condition| format!("{part}({condition}, {key}), "));
-        Some(format!("coalesce({}{first})", String::from_iter(values)))
+        let choices = [any_of, all_of].map(|join| PartTerm::joined(&terms, join));
+        Some(choices.iter().take(terms.len()).fold(first, |other, it| {
+            format!("if({}, {part}({}, {key}), {other})", it.in_some(part), it.term)
+        }))
     }
 
     pub(super) fn value_of(self, attribute: &SpanAttribute, position: usize) -> Translated<String> {
@@ -230,10 +253,12 @@ impl Conditions<'_> {
             return Ok(vec![(term.to_owned(), true)]);
         }
         let value = self.value_of(attribute, at)?;
-        let own = [(attribute.clone(), operator, constant.clone())];
-        if let Some(differs) = self.in_one_part(&own, 1).pop().filter(|_| operator.starts_with('!'))
+        // One event or link that differs is enough.
+        if let Some((part, _)) = attribute.part(self.0).filter(|_| operator.starts_with('!'))
+            && let Some(differs) =
+                self.test_of_part(part, &(attribute.clone(), operator, constant.clone()))
         {
-            return Ok(vec![(format!("{value}:*"), true), differs]);
+            return Ok(vec![(format!("{value}:*"), true), (differs.in_some(part), false)]);
         }
         let places = attribute.places(self.0);
         if places.is_empty() {
