@@ -23,20 +23,25 @@ pub(crate) enum FieldValue<'t> {
     Other(Value),
 }
 
+/// The new key may be taken, too. Without a bound, a chain of such keys would multiply the size of
+/// a record. Beyond it, the key is a repeated one, of which the last counts.
+const SUFFIXES_MAX: usize = 4;
+
 /// Adds a suffix to each key that has another value in `kept`, so that neither value is lost.
 pub(crate) fn rename_conflicts(fields: &mut [Field<'_>], kept: &[Field<'_>], suffix: &str) {
     if fields.is_empty() || kept.is_empty() {
         return;
     }
-    let mut kept = Vec::from_iter(kept);
-    kept.sort_unstable_by_key(|field| &field.key);
-    let conflicts = |field: &Field<'_>| {
-        let same = kept.binary_search_by(|other| (*other.key).cmp(&*field.key));
-        same.is_ok_and(|at| kept[at].value.to_text() != field.value.to_text())
-    };
+    let mut kept = Vec::from_iter(kept.iter().map(|field| (&*field.key, field.value.to_text())));
+    kept.sort_unstable_by_key(|(key, _)| *key);
     for field in fields {
-        while conflicts(field) {
-            field.key.to_mut().push_str(suffix);
+        for _ in 0..SUFFIXES_MAX {
+            match kept.binary_search_by(|(key, _)| (*key).cmp(&*field.key)) {
+                Ok(at) if kept[at].1 != field.value.to_text() => {
+                    field.key.to_mut().push_str(suffix);
+                }
+                _ => break,
+            }
         }
     }
 }
