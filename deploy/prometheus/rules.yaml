@@ -1,0 +1,1 @@
+../helm/needle/files/rules.yaml
