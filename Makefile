@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test interop test-loggers test-packages docs readme
+.PHONY: help run build install dist lint check test interop test-deploy test-loggers test-packages docs readme
 .PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
 CARGO ?= cargo
 RECORDS ?= 300000
@@ -54,8 +54,12 @@ check: lint ## the same, with the rules of the code and the unit tests
 test: system-tools ## lints and tests; installs what is missing; ONLY=text selects Rust tests by name, SEED=7 other records
 	@$(RUNNER) test $(ONLY)
 
-interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data and the packages; DATA=folder ONLY=text
+interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data, the packages and the deployments; DATA=folder ONLY=text
 	@$(WITH_DATA) $(RUNNER) interop $(ONLY)
+
+test-deploy: $(if $(PROGRAM),,build) ## runs the compose files, the chart, Terraform and the alert rules, with the program of the tests or PROGRAM=file
+	@sh tests/tools.sh interop
+	@sh tests/deploy/run.sh "$(or $(PROGRAM),$(DEV_PROGRAM))"
 
 test-loggers: $(if $(PROGRAM),,build) ## imports what real loggers write, with the program of the tests or PROGRAM=file
 	@sh tests/tools.sh interop

@@ -18,6 +18,8 @@ if [ "$goal" = interop ]; then
     ls /usr/lib/*/rsyslog/lmnsd_gtls.so >/dev/null 2>&1 || need rsyslog-gnutls
     [ -x /lib/systemd/systemd-journal-upload ] || need systemd-journal-remote
     command -v prometheus-alertmanager >/dev/null || need prometheus-alertmanager
+    command -v promtool >/dev/null || need prometheus
+    command -v openssl >/dev/null || need openssl
 fi
 command -v npm >/dev/null || need npm
 command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql
@@ -82,3 +84,5 @@ conda_install() {
 
 command -v minio >/dev/null || conda_install minio minio-server=2025.01.20.14.49.07
 conda_install grafana loki-logcli=3.5.8 jaeger-all-in-one=1.31.0 prometheus=2.34.0
+conda_install deploy docker-compose=5.5.1 etcd=3.4.16 kubernetes-client=1.34.3 \
+    kubernetes-helm=4.2.0 kubernetes-server=1.34.3 opentofu=1.11.5 terraform-provider-aws=6.46.0

@@ -60,7 +60,8 @@ def steps(goal: str, only: list[str], report: Report) -> list[Step]:
         readers = ("readers of Parquet", command("make", "readers"))
         loggers = ("real loggers", command("make", "test-loggers"))
         packages = ("packages", command("make", "test-packages"))
-        return [tools, build, tests, readers, loggers, packages]
+        deployments = ("deployments", command("make", "test-deploy"))
+        return [tools, build, tests, readers, loggers, packages, deployments]
     lint = [
         tools,
         ("Rust format", command(*cargo.CARGO, "fmt", "--all", "--check")),

@@ -1,0 +1,69 @@
+"""Starts what a cluster stands on: PostgreSQL and MinIO."""
+
+import os
+import secrets
+import shutil
+import tempfile
+from pathlib import Path
+
+import boto3  # type: ignore[import-not-found]
+
+from commands import run
+from machine import DEPLOY, Json, Machine
+
+
+def start_postgres(machine: Machine, address: str, database: str, password: str) -> str:
+    """Start PostgreSQL with TLS and the role of deploy/postgres/role.sql. Return its CA."""
+    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+    programs = Path(installed).resolve().parent
+    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
+    data = Path(machine.enter_context(tempfile.TemporaryDirectory()))
+    user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
+    if user:
+        shutil.chown(data, "nobody")
+    methods = ["--auth-local=trust", "--auth-host=scram-sha-256"]
+    run(*user, programs / "initdb", *methods, "--username=postgres", "--no-sync", data)
+    names = ["-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"]
+    files = ["-keyout", f"{data}/server.key", "-out", f"{data}/server.crt"]
+    run(*user, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, *files)
+
+    port = machine.listen(address)
+    control = [*user, str(programs / "pg_ctl"), f"--pgdata={data}", f"--log={data}/log"]
+    run(*control, f"--options=-h 127.0.0.1 -p {port} -k {data} -c ssl=on -c fsync=off", "start")
+    machine.callback(run, *control, "--mode=immediate", "stop")
+
+    # As on RDS, the administrator is no superuser.
+    psql = [str(programs / "psql"), f"--host={data}", f"--port={port}"]
+    setup = f"CREATE ROLE owner LOGIN CREATEROLE; CREATE DATABASE {database} OWNER owner;"
+    run(*psql, "postgres", "postgres", stdin=setup)
+    script = f"--file={DEPLOY}/postgres/role.sql"
+    run("env", f"CATALOG_PASSWORD={password}", *psql, script, database, "owner")
+    return (data / "server.crt").read_text()
+
+
+def start_minio(machine: Machine, bucket: str, policy: str = "") -> dict[str, str]:
+    """Start MinIO as minio:9000. Return the variables of a key that is limited by the policy."""
+    address, key = f"127.0.0.1:{machine.listen('minio:9000')}", secrets.token_hex()
+    variables = ["MINIO_ROOT_USER=test", f"MINIO_ROOT_PASSWORD={key}"]
+    variables += ["MINIO_BROWSER=off", "MINIO_UPDATE=off"]
+    server = ["minio", "server", "--address", address]
+    machine.spawn("minio", "env", *variables, *server, machine.volume("minio"))
+    url = f"http://{address}"
+    machine.poll_url(f"{url}/minio/health/cluster")
+    aws_client("s3", url, key).create_bucket(Bucket=bucket)
+    if not policy:
+        return {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": key}
+    role = {"RoleArn": "arn:aws:iam::123456789012:role/test", "RoleSessionName": "test"}
+    limited = aws_client("sts", url, key).assume_role(**role, Policy=policy)["Credentials"]
+    return {
+        "AWS_ACCESS_KEY_ID": limited["AccessKeyId"],
+        "AWS_SECRET_ACCESS_KEY": limited["SecretAccessKey"],
+        "AWS_SESSION_TOKEN": limited["SessionToken"],
+    }
+
+
+def aws_client(service: str, url: str, key: str = "test") -> Json:
+    """Return a client for a local server."""
+    return boto3.client(
+        service, "us-east-1", endpoint_url=url, aws_access_key_id="test", aws_secret_access_key=key
+    )

@@ -1,0 +1,77 @@
+"""Runs the compose files."""
+
+from pathlib import Path
+from string import Template
+
+import pytest
+import yaml
+
+from commands import attempt, run
+from compose import Project, checkout
+from machine import Machine, fetch
+from prometheus import RULES, ask
+
+each_file = pytest.mark.parametrize("file", ["compose.yaml", "cluster.yaml"])
+DATA_SOURCE_PROBES = {
+    "loki": "/loki/api/v1/labels",
+    "tempo": "/api/echo",
+    "jaeger": "/api/services",
+    "prometheus": "/api/v1/labels",
+}
+
+
+@each_file
+def test_nothing_starts_without_secrets(tmp_path: Path, file: str) -> None:
+    done = attempt("docker-compose", "--file", checkout(tmp_path) / file, "config")
+    assert done.returncode != 0
+    assert "run init.sh" in done.stderr
+
+
+def test_secrets_are_private_distinct_and_kept(tmp_path: Path) -> None:
+    def init(folder: Path) -> set[str]:
+        run("sh", folder / "init.sh")
+        assert [(folder / it).stat().st_mode & 0o077 for it in (".env", "tokens")] == [0, 0]
+        files = [folder / ".env", *(folder / "tokens").iterdir()]
+        return {line.split("=")[-1] for file in files for line in file.read_text().split()}
+
+    folder = checkout(tmp_path / "one")
+    first = init(folder)
+    assert [len(secret) for secret in first] == [64] * 8
+    assert init(folder) == first
+    assert first.isdisjoint(init(checkout(tmp_path / "other")))
+
+
+@each_file
+def test_services_have_no_privileges_and_no_public_port(machine: Machine, file: str) -> None:
+    for name, service in Project(machine, file).services.items():
+        assert (service["read_only"], service["cap_drop"]) == (True, ["ALL"]), name
+        assert {port["host_ip"] for port in service.get("ports", [])} <= {"127.0.0.1"}, name
+
+
+@each_file
+def test_needle_serves_senders_prometheus_and_grafana(machine: Machine, file: str) -> None:
+    project = Project(machine, file)
+    project.up().assert_works()
+
+    url = project.start_prometheus()
+    machine.poll(
+        "a scrape of each target",
+        lambda: {it["health"] for it in ask(url, "targets")["activeTargets"]} == {"up"},
+    )
+    assert {rule["name"] for rule in ask(url, "rules")["groups"][0]["rules"]} == set(RULES)
+    assert [
+        name for name, it in RULES.items() if ask(url, "query", query=it["expr"])["result"]
+    ] == []
+
+    # In the place of Grafana, `env` prints the variables that it would get.
+    grafana = project.container("grafana")
+    grafana.mounts["/run.sh"] = Path("/usr/bin/env")
+    variables = dict(line.split("=", 1) for line in run(*machine.command(grafana)).splitlines())
+    statuses = {}
+    for path in (path for target, path in grafana.mounts.items() if "/datasources/" in target):
+        text = Template(machine.translate(grafana, path.read_text())).safe_substitute(variables)
+        for source in yaml.safe_load(text)["datasources"]:
+            header = source.get("secureJsonData", {}).get("httpHeaderValue1", "")
+            probe = source["url"] + DATA_SOURCE_PROBES[source["type"]]
+            statuses[source["type"]] = fetch(probe, header.removeprefix("Bearer "))[0]
+    assert statuses == dict.fromkeys(DATA_SOURCE_PROBES, 200)
