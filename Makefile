@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test interop test-deploy test-loggers test-packages docs readme
-.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
+.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -104,6 +104,9 @@ bench-peers: ## the same records and questions for needle, DuckDB and ClickHouse
 	@rm -rf $(TARGET_DIR)/peers/requests && mkdir $(TARGET_DIR)/peers/requests
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --write $(TARGET_DIR)/peers/requests
 	@$(TARGET_DIR)/peers/bin/python -B tests/bench/peers/main.py $(TARGET_DIR)/release/needle $(TARGET_DIR)/peers/requests $(RECORDS) $(SEED)
+
+bench-redaction: ## cost of --redact beside the same records without it
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --redaction
 
 bench-replay: ## time until a start with a log of LOG_MB accepts, and until all of it is found
 	@LOG_MB=$(or $(LOG_MB),1000) $(CARGO) test --release --test fault_injection -- --nocapture long_log

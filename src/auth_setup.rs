@@ -58,6 +58,7 @@ impl AuthSetup {
         store: &Store,
         tokens: TokenStore,
         ingest: &Ingest,
+        external_url: &str,
         registry: &mut Registry,
     ) -> anyhow::Result<AuthSetup> {
         let metrics = AuthMetrics::register(registry);
@@ -81,7 +82,8 @@ impl AuthSetup {
             Some(_) => store.metadata(),
             None => Arc::new(MemoryMetadata::default()),
         };
-        let credentials = Credentials::watch(tokens, sessions, &metrics)?;
+        let (tokens, oidc) = ((tokens, settings.given_tokens()?), settings.oidc(external_url)?);
+        let credentials = Credentials::watch(tokens, oidc, sessions, &metrics)?;
         let refusal = Arc::new(credentials.unknown_admission());
         let layer = AuthLayer::new(
             credentials,

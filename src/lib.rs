@@ -9,8 +9,10 @@ mod duration;
 mod exit;
 #[doc(hidden)]
 pub mod fuzzing;
+mod http_client;
 mod jobs;
 mod memory;
+mod oidc;
 mod serve;
 mod server;
 mod settings;

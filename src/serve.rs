@@ -63,6 +63,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
     telemetry::start(&settings.log)?;
     raise_descriptors(&mut settings.server);
     warn_of_few_files();
+    settings.log_policy();
     command.flags.password_warning().inspect(|warning| tracing::warn!("{warning}"));
     if let Some(warning) = settings.memory_warning() {
         tracing::warn!("{warning}");
@@ -376,13 +377,13 @@ impl Server {
             open(settings, &listeners).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
         let (engine, tasks) = query_engine(settings, &store, &peers, &mut registry)?;
-        let auth = AuthSetup::open(settings, &store, tokens, &ingest, &mut registry)?;
+        let url = settings.external_url(address(&addresses, "http")?)?;
+        let auth = AuthSetup::open(settings, &store, tokens, &ingest, &url, &mut registry)?;
         let (web_metrics, metrics) =
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
-        let url = settings.external_url(address(&addresses, "http")?)?;
         let alerts = AlertJob::new(settings, rule_file, &store, &engine, &url, &mut registry)?;
         let roles = settings.roles();
-        let mut further = auth.layer.session_routes();
+        let mut further = auth.layer.session_routes().merge(auth.layer.oidc_routes());
         if roles.ingest {
             further =
                 auth.ingest_routes(ingest.routes()).merge(ingest.open_routes()).merge(further);

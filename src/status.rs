@@ -40,7 +40,7 @@ pub(crate) fn source(
         protocols: protocols.clone(),
         refused: refused.list(),
         disk: disk_space(&data),
-        retention_ms: [retention.logs_ms, retention.spans_ms],
+        retention: retention.clone(),
     })
 }
 

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use needle_web::AUDIT_TARGET;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use tracing_subscriber::EnvFilter;
@@ -11,7 +12,10 @@ use crate::exit::ConfigError;
 
 /// Starts logging to stderr.
 pub(crate) fn start(filter: &str) -> Result<(), ConfigError> {
-    let filter = EnvFilter::try_new(filter).map_err(|error| {
+    // A level for everything does not silence the audit log.
+    let is_decided = filter == "off" || filter.contains(AUDIT_TARGET);
+    let audit = if is_decided { String::new() } else { format!(",{AUDIT_TARGET}=info") };
+    let filter = EnvFilter::try_new(format!("{filter}{audit}")).map_err(|error| {
         ConfigError(format!(
             "log: {filter:?} is not a filter ({error}): use a level like info, or \
                              needle_storage=debug,warn"

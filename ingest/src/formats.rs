@@ -5,6 +5,8 @@ use std::sync::Arc;
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
 use crate::decode::{DecodeError, DecodeResult, Decoder};
+use crate::policy::PolicyOutcome;
+use crate::redaction::redact_messages;
 use crate::settings::IngestSettings;
 use crate::{lines, sources};
 
@@ -59,6 +61,8 @@ impl RequestDecoder for Decoder {
             path_prefix: _,
             elasticsearch_version: _,
             metrics: _,
+            // The log has its result.
+            policy: _,
         } = self.settings.clone();
         let description = ReaderDescription {
             version: READER_VERSION,
@@ -99,7 +103,22 @@ impl RequestDecoder for Decoder {
 
 impl Decoder {
     pub(crate) fn decode(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-        self.read(request, usize::MAX)
+        let (mut read, rules) = (self.read(request, usize::MAX), &self.settings.policy.redaction);
+        // Reasons reach the status and the log of the server.
+        match &mut read {
+            Ok(read) => redact_messages(
+                rules,
+                &self.ids,
+                read.rejections.first.iter_mut().map(|it| &mut it.reason),
+            ),
+            Err(
+                DecodeError::Wire(reason)
+                | DecodeError::Json(reason)
+                | DecodeError::Protocol(reason),
+            ) => redact_messages(rules, &self.ids, [reason]),
+            Err(_) => {}
+        }
+        read
     }
 
     /// Decodes a request to at most `records_max` records.
@@ -115,6 +134,9 @@ impl Decoder {
             // Only the number of records in lines has changed between versions.
             BodyFormat::JsonLogs | BodyFormat::TextLogs => {
                 lines::decode(self, request, records_max)
+            }
+            format if format.is_decoded() => {
+                Err(DecodeError::Protocol("only the log has this format".into()))
             }
             format => sources::decoder_of(format)(self, request),
         }
@@ -132,6 +154,8 @@ pub struct Preview {
     pub rejected: Vec<(usize, String)>,
     /// The envelope (empty without one) and format of the lines, with the number of records.
     pub forms: Vec<((&'static str, &'static str), usize)>,
+    /// What was dropped and redacted. `lines` has all that was read.
+    pub policy: PolicyOutcome,
 }
 
 /// Decodes bodies as a server with these settings does when they arrive.
@@ -147,10 +171,13 @@ impl Previewer {
     /// The records of a request, or why it would be refused.
     pub fn preview(&self, mut request: RawRequest) -> Result<Preview, String> {
         self.0.line_formats.add_to(&mut request);
-        let outcome = self.0.decode(&request).map_err(|error| error.to_string())?;
+        let mut outcome = self.0.decode(&request).map_err(|error| error.to_string())?;
+        let policy =
+            self.0.settings.policy.apply(&request.tenant, &self.0.ids, &mut outcome.decoded);
         let rejected = outcome.rejections.first.into_iter();
         Ok(Preview {
             decoded: outcome.decoded,
+            policy,
             lines: outcome.lines,
             rejected: rejected.map(|rejection| (rejection.place, rejection.reason)).collect(),
             forms: outcome.warnings.line_forms.take(),

@@ -5,6 +5,8 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::{Registry, Unit};
 
+use crate::policy::{PolicyOutcome, StoragePolicy};
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct RequestLabels {
     pub(crate) signal: &'static str,
@@ -32,6 +34,8 @@ pub(crate) struct Metrics {
     pub(crate) discarded_data_points: Counter,
     pub(crate) dead_letters: Counter,
     pub(crate) dropped_datagrams: Family<RejectionLabels, Counter>,
+    dropped_records: Family<[(&'static str, String); 1], Counter>,
+    redacted_values: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
 impl Metrics {
@@ -73,6 +77,27 @@ impl Metrics {
              missing, or the buffer of the kernel was full",
             metrics.dropped_datagrams.clone(),
         );
+        registry.register(
+            "dropped_records",
+            "Records that were accepted and not stored, by the first drop rule that matched",
+            metrics.dropped_records.clone(),
+        );
+        registry.register(
+            "redacted_values",
+            "Values that were replaced, once for each place in a record",
+            metrics.redacted_values.clone(),
+        );
         metrics
+    }
+
+    /// Also creates the counters that stay 0, so that monitoring sees their first increase.
+    pub(crate) fn count_policy(&self, policy: &StoragePolicy, outcome: &PolicyOutcome) {
+        for (at, rule) in policy.drop_rules.iter().enumerate() {
+            let count = outcome.dropped.get(at).map_or(0, |count| *count as u64);
+            self.dropped_records.get_or_create(&[("rule", rule.name.clone())]).inc_by(count);
+        }
+        for (kind, count) in outcome.redacted.by_kind().filter(|_| policy.redaction.is_on()) {
+            self.redacted_values.get_or_create(&[("kind", kind)]).inc_by(count);
+        }
     }
 }

@@ -98,6 +98,9 @@ pub(crate) fn with_counts(mut response: Response, result: &ExportResult) -> Resp
     if result.repeats > 0 {
         response.headers_mut().insert("needle-repeats", result.repeats.into());
     }
+    if result.dropped > 0 {
+        response.headers_mut().insert("needle-dropped", result.dropped.into());
+    }
     if let Some(first) = result.rejections.first.first() {
         response.headers_mut().insert("needle-rejected", result.rejections.count.into());
         response.extensions_mut().insert(RejectedRecords(first.reason.clone()));

@@ -1,4 +1,5 @@
-//! Handles a request: receive, decode (which finds ids and validates), append, acknowledge.
+//! Handles a request: receive, decode (which finds ids and validates), drop and redact, append,
+//! acknowledge.
 
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -20,6 +21,7 @@ use crate::decode::{DecodeResult, Decoder};
 use crate::error::IngestError;
 use crate::metrics::{MalformedInputLabel, Metrics, RejectionLabels, RequestLabels};
 use crate::parse_warnings::ParseWarnings;
+use crate::policy::PolicyOutcome;
 use crate::settings::{IngestSettings, MetricsPolicy};
 use crate::tenant_limits::{ByteReservation, TenantLimits};
 use crate::validate::{Rejections, describe_reasons, records_name};
@@ -68,9 +70,17 @@ impl WriteTarget {
 
     /// Encodes a batch for the store. This takes long for a large batch, so it runs on the CPU
     /// pool.
-    fn prepare(&self, incoming: WriteRequest) -> Result<PreparedBatch, AppendError> {
+    fn prepare(
+        &self,
+        incoming: WriteRequest,
+        keeps_body: bool,
+    ) -> Result<PreparedBatch, AppendError> {
         match self {
-            WriteTarget::Store(_) => Ok(PreparedBatch::Store(Box::new(incoming.prepare()?))),
+            WriteTarget::Store(_) => {
+                let prepared =
+                    if keeps_body { incoming.prepare() } else { incoming.prepare_changed() };
+                Ok(PreparedBatch::Store(Box::new(prepared?)))
+            }
             #[cfg(test)]
             WriteTarget::Memory(_) => Ok(PreparedBatch::Memory(Box::new(incoming))),
         }
@@ -150,6 +160,8 @@ pub(crate) struct ExportResult {
     pub(crate) accepted: usize,
     /// How many of the accepted records an equal request had stored before.
     pub(crate) repeats: usize,
+    /// How many of them a drop rule has matched.
+    pub(crate) dropped: usize,
     pub(crate) rejections: Rejections,
     /// A warning for the client although its records were stored, or an empty string.
     pub(crate) warning: String,
@@ -179,6 +191,7 @@ impl Ingest {
         let decoder = Decoder::new(settings);
         let accounting = target.accounting();
         let (metrics, in_flight_requests) = (Metrics::register(metrics), TaskTracker::new());
+        metrics.count_policy(&decoder.settings.policy, &PolicyOutcome::default());
         Ingest {
             inner: Arc::new(IngestInner {
                 target,
@@ -285,7 +298,7 @@ impl Ingest {
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
         self.inner.target.check_accepting()?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
-        let DecodedBatch { usable, received, rejections, warnings, ready } =
+        let DecodedBatch { usable, received, rejections, warnings, outcome, ready } =
             self.decode(request, idempotency_key).await?;
         metrics.requests.get_or_create(&source).inc();
         let forms: Vec<_> = warnings.forms().into_iter().filter(|(_, count)| *count > 0).collect();
@@ -296,16 +309,20 @@ impl Ingest {
                 .inc_by(*count as u64);
         }
         let account = AccountLabels::new(signal, transport.0);
-        let entry = self.inner.accounting.receive(account, received, rejections.count, usable);
+        let mut entry = self.inner.accounting.receive(account, received, rejections.count, usable);
+        let dropped = outcome.dropped.iter().sum();
+        entry.dropped(dropped);
+        metrics.count_policy(&self.settings().policy, &outcome);
         let WriteResult { stored, deduplicated: repeats } = match ready {
             Some(ready) => self.inner.target.append(ready, entry).await?,
             None => WriteResult { stored: 0, deduplicated: 0 },
         };
-        let accepted = stored + repeats;
+        let accepted = stored + repeats + dropped;
         Ok(ExportResult {
             signal,
             accepted,
             repeats,
+            dropped,
             rejections,
             warning: warnings.warning(),
             forms,
@@ -322,17 +339,26 @@ impl Ingest {
         self.inner.decoder.line_formats.add_to(&mut request);
         let (letter, inner) = (request.clone(), self.inner.clone());
         let decoded = self.spawn_cpu(request.body.len(), move || {
-            let DecodeResult { decoded, rejections, received, warnings, .. } =
+            let DecodeResult { mut decoded, rejections, received, warnings, .. } =
                 inner.decoder.decode(&request)?;
-            let usable = decoded.records.num_rows();
-            let incoming =
-                (usable > 0).then_some(WriteRequest { request, decoded, idempotency_key });
-            let ready = incoming.map(|incoming| inner.target.prepare(incoming)).transpose()?;
-            Ok(DecodedBatch { usable, received, rejections, warnings, ready })
+            let (usable, policy) = (decoded.records.num_rows(), &inner.decoder.settings.policy);
+            let outcome = policy.apply(&request.tenant, &inner.decoder.ids, &mut decoded);
+            let ready = (decoded.records.num_rows() > 0).then(|| {
+                let incoming = WriteRequest { request, decoded, idempotency_key };
+                inner.target.prepare(incoming, policy.may_keep_body(&outcome))
+            });
+            let ready = ready.transpose()?;
+            Ok(DecodedBatch { usable, received, rejections, warnings, outcome, ready })
         });
         let decoded = decoded.await;
         if matches!(decoded, Err(IngestError::Fault)) {
             self.inner.metrics.dead_letters.inc();
+            if self.settings().policy.redaction.is_on() {
+                tracing::error!(
+                    "decoding a request failed: it cannot be redacted, so it is not kept"
+                );
+                return decoded;
+            }
             let inner = self.inner.clone();
             // The letter is written even if the request is aborted.
             let kept = self
@@ -393,7 +419,8 @@ struct DecodedBatch {
     received: usize,
     rejections: Rejections,
     warnings: ParseWarnings,
-    /// `None` if no record is valid.
+    outcome: PolicyOutcome,
+    /// `None` if no record is left.
     ready: Option<PreparedBatch>,
 }
 

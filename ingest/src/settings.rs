@@ -4,9 +4,10 @@ use needle_storage::Retention;
 use serde::{Deserialize, Serialize};
 
 use crate::line_formats::{LineFormat, LineFormats};
+use crate::policy::StoragePolicy;
 
 /// The settings of ingest. Sizes are in bytes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct IngestSettings {
     /// The largest request body, both as received and after decompression (OTLP recommends 64 MiB).
@@ -44,6 +45,9 @@ pub struct IngestSettings {
     /// Records that are older than this on arrival are rejected. Without a retention records of any
     /// age are accepted.
     pub retention: Retention,
+    /// What is dropped and redacted on arrival.
+    #[serde(skip)]
+    pub policy: StoragePolicy,
 }
 
 impl Default for IngestSettings {
@@ -64,6 +68,7 @@ impl Default for IngestSettings {
             elasticsearch_version: "9.99.0".to_owned(),
             metrics: MetricsPolicy::default(),
             retention: Retention::default(),
+            policy: StoragePolicy::default(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Validates records by size and age, and collects the reasons of rejections.
 
+use needle_storage::Retention;
 use needle_storage::model::{Signal, UnixNanos};
 
 use crate::settings::IngestSettings;
@@ -52,6 +53,7 @@ pub(crate) struct RecordToValidate<'a> {
 /// Checks the size and age of a record. Returns the reason if it is rejected.
 pub(crate) fn validate_record(
     settings: &IngestSettings,
+    retention: &Retention,
     candidate: &RecordToValidate<'_>,
 ) -> Result<(), String> {
     let RecordToValidate { signal, service, bytes, time, arrival } = *candidate;
@@ -62,7 +64,7 @@ pub(crate) fn validate_record(
              record_bytes_max"
         ));
     }
-    if let Some(retention_ms) = settings.retention.kept_ms(signal, service) {
+    if let Some(retention_ms) = retention.kept_ms(signal, service) {
         let age_ms = arrival.0.saturating_sub(time.0) / 1_000_000;
         if age_ms > retention_ms {
             let (age, retention) = (format_duration(age_ms), format_duration(retention_ms));
@@ -118,11 +120,15 @@ pub(crate) fn describe_reasons(place: &str, rejections: &Rejections) -> String {
 
 #[cfg(test)]
 mod tests {
-    use needle_storage::{Retention, ServiceRetention};
+    use needle_storage::ServiceRetention;
 
     use super::*;
 
     const DAY_NS: u64 = 86_400_000_000_000;
+
+    fn validate_record(all: &IngestSettings, record: &RecordToValidate<'_>) -> Result<(), String> {
+        super::validate_record(all, &all.retention, record)
+    }
 
     fn candidate(service: &str, time: u64, arrival: u64) -> RecordToValidate<'_> {
         RecordToValidate {

@@ -19,7 +19,9 @@ mod suggestions;
 mod tables;
 mod tails;
 mod unstored;
+mod usage;
 mod views;
+mod visible;
 mod why;
 
 use std::sync::Arc;
@@ -28,7 +30,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use needle_sql::Executor;
 use needle_storage::model::{Tenant, UnixNanos};
-use needle_storage::predicate::{IdKind, IdTest};
+use needle_storage::predicate::{IdKind, IdTest, RecordFilter};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
@@ -52,6 +54,7 @@ use context::QueryContext;
 use report::Answer;
 use tails::TailDispatchers;
 pub use unstored::{StepRows, StepRunner};
+use visible::VisibleRecords;
 
 /// Settings of the query engine.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -99,6 +102,7 @@ pub struct QueryEngine {
     executor: Executor,
     offset_cache: neighbor_clocks::OffsetCache,
     deadline: Option<Instant>,
+    filter: Option<RecordFilter>,
 }
 
 impl QueryEngine {
@@ -127,6 +131,7 @@ impl QueryEngine {
             executor,
             offset_cache: neighbor_clocks::OffsetCache::default(),
             deadline: None,
+            filter: None,
         }
     }
 
@@ -135,6 +140,21 @@ impl QueryEngine {
     pub fn with_timeout(&self, timeout: Duration) -> QueryEngine {
         let deadline = Instant::now().checked_add(timeout - timeout / TIMEOUT_RESERVE_SHARE);
         QueryEngine { deadline, ..self.clone() }
+    }
+
+    /// The same engine for a reader who sees only the records that match a filter.
+    pub fn with_filter(&self, filter: Option<RecordFilter>) -> QueryEngine {
+        QueryEngine { filter, ..self.clone() }
+    }
+
+    /// The filter of its reader.
+    pub fn filter(&self) -> Option<&RecordFilter> {
+        self.filter.as_ref()
+    }
+
+    /// What its reader sees of a tenant.
+    fn records_of(&self, tenant: &Tenant) -> VisibleRecords {
+        VisibleRecords::new(self.store.clone(), tenant.clone(), self.filter.clone())
     }
 
     /// Shares large aggregations with the other query nodes of a cluster. Returns the service that
@@ -395,8 +415,8 @@ impl QueryEngine {
         query: impl FnOnce(QueryContext) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
         let began = Instant::now();
-        let (store, tenant, offset_cache) =
-            (self.store.clone(), tenant.clone(), self.offset_cache.clone());
+        let (records, tenant, offset_cache) =
+            (self.records_of(tenant), tenant.clone(), self.offset_cache.clone());
         let (executor, deadline) = (self.executor.clone(), self.deadline);
         let cancel_on_drop = CancelOnDrop::default();
         let cancelled = cancel_on_drop.0.clone();
@@ -404,8 +424,7 @@ impl QueryEngine {
             self.permits.clone().acquire_owned().await.expect("the semaphore is not closed");
         let (running, metrics) = (self.metrics.begin(), self.metrics.clone());
         let task = tokio::task::spawn_blocking(move || {
-            store.catch_up();
-            let snapshot = Arc::new(store.snapshot(&tenant));
+            let snapshot = Arc::new(records.latest());
             let mut context =
                 QueryContext::new(snapshot, cancelled.clone(), tenant, offset_cache, executor);
             context.deadline = deadline;

@@ -53,9 +53,11 @@ impl CachedJourney {
             && self.snapshot.is_same(present)
     }
 
-    /// Whether `present` still has all its records.
+    /// Whether `present` has the same filter, and still all its records.
     fn is_intact(&self, present: &Snapshot) -> bool {
-        self.snapshot.is_same(present) || self.outline.is_intact_in(present, self.name.until)
+        self.snapshot.is_same(present)
+            || (self.snapshot.filter() == present.filter()
+                && self.outline.is_intact_in(present, self.name.until))
     }
 }
 

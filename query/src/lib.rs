@@ -58,6 +58,7 @@ mod test_store;
 mod totals;
 mod trace_view;
 mod ui_link;
+mod usage;
 mod warnings;
 
 pub use alerts::*;
@@ -77,9 +78,10 @@ pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
 };
 pub use needle_sql::steps::{SERVICE_LABEL, convert, fits, label_name};
+pub use needle_storage::predicate::RecordFilter;
 pub use needle_storage::{
     ClusterReport, DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError,
-    MetadataStore, NodeReport, model,
+    MetadataStore, NodeReport, Retention, StoredSize, model,
 };
 pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};
@@ -89,3 +91,4 @@ pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use trace_view::TraceView;
 pub use ui_link::{encoded, journey_link, page_link};
+pub use usage::{PatternUsage, SignalUsage, Usage};

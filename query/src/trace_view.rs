@@ -51,7 +51,8 @@ impl QueryEngine {
                 sent: Vec::new(),
                 warnings: Vec::new(),
             });
-            if page.completeness.state == CompletenessState::Partial && view.warnings.is_empty() {
+            let is_partial = page.completeness.state == CompletenessState::Partial;
+            if (is_partial || self.filter().is_some()) && view.warnings.is_empty() {
                 view.warnings = page.completeness.reasons;
             }
             let first = page.trace_ids.iter().min().copied().unwrap_or(view.id);

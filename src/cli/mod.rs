@@ -42,6 +42,7 @@ mod time;
 mod token;
 mod trace;
 mod typed_query;
+mod usage;
 mod why;
 
 use std::process::ExitCode;
@@ -92,6 +93,7 @@ enum Command {
     Send(send::SendCommand),
     Delete(delete::DeleteCommand),
     Flush(flush::FlushCommand),
+    Usage(usage::UsageCommand),
     Shard(shard::ShardCommand),
     Cluster(cluster::ClusterCommand),
     Check(check::CheckCommand),
@@ -158,6 +160,7 @@ pub fn main() -> ExitCode {
         Command::Delete(command) => delete::run(&command),
         Command::Flush(command) => flush::run(&command),
         Command::Shard(command) => shard::run(&command),
+        Command::Usage(command) => usage::run(&command),
         Command::Cluster(command) => cluster::run(&command),
         Command::Check(command) => check::run(&command),
         Command::Repair(command) => repair::run(&command),

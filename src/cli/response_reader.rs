@@ -107,6 +107,7 @@ impl Completeness {
     /// In words.
     pub(crate) fn words(&self) -> String {
         let state = match self.state {
+            State::Complete if !self.reasons.is_empty() => return self.reasons.join("; "),
             State::Complete => "complete",
             State::Arriving => "arriving",
             State::Partial => "partial",
@@ -580,6 +581,9 @@ pub(crate) struct Accepted {
     pub(crate) accepted: u64,
     /// Records of `accepted` that had been stored before.
     pub(crate) repeats: u64,
+    /// Those that a drop rule has matched.
+    #[serde(default)]
+    pub(crate) dropped: u64,
     pub(crate) rejected: Vec<Rejected>,
     /// Rejected lines that are not listed.
     pub(crate) rejected_more: u64,

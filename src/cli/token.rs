@@ -25,6 +25,7 @@ loopback, because other users and web pages in their browsers can reach it too.
 
 Examples:
   export NEEDLE_TOKEN=$(needle token create --scope read)
+  needle token create --scope read --name shop-team --filter 'service:shop-*'
 
 Exit codes: 0 done, 1 no such token, 2 error, 78 invalid settings."
 )]
@@ -53,6 +54,9 @@ struct CreateCommand {
     /// Name of the token, for `needle token list`.
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
+    /// Query for the only records that this reader sees, e.g. service:checkout [default: all].
+    #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
+    filter: Option<String>,
     /// Lifetime of the token, for example 90d [default: never expires].
     #[arg(long, value_name = "DURATION", value_parser = lifetime)]
     expires: Option<std::time::Duration>,
@@ -135,14 +139,6 @@ fn mark(
 fn create(command: &CreateCommand) -> anyhow::Result<ExitStatus> {
     let settings = command.folder.settings()?;
     let file = token_file(&settings)?;
-    // Before the token exists, so that no failure of the catalog can open the cluster again.
-    if let Err(reason) = mark(&settings, AccessMarks::require_tokens) {
-        if file.read().map_err(refusal)?.is_none() {
-            let problem = format!("cannot record that the cluster requires tokens: {reason}");
-            return Err(ConfigError(problem).into());
-        }
-        note(&format!("{reason}; {NODES_MARK}"));
-    }
     let (token, id) = TokenText::generate(command.scope).map_err(anyhow::Error::msg)?;
     let presented = ParsedToken::read(token.reveal())
         .ok_or_else(|| anyhow::anyhow!("cannot read the new token"))?;
@@ -151,12 +147,23 @@ fn create(command: &CreateCommand) -> anyhow::Result<ExitStatus> {
         TokenRecord::new(id.clone(), command.scope, &command.tenant, &presented.hash, now);
     entry.name.clone_from(&command.name);
     entry.expires = command.expires.map(|expires| now.checked_add(expires)).transpose()?;
+    entry.filter.clone_from(&command.filter);
+    entry.parsed_filter().map_err(|problem| anyhow::anyhow!("--filter: {problem}"))?;
+    // Before the token exists, so that no failure of the catalog can open the cluster again.
+    if let Err(reason) = mark(&settings, AccessMarks::require_tokens) {
+        if file.read().map_err(refusal)?.is_none() {
+            let problem = format!("cannot record that the cluster requires tokens: {reason}");
+            return Err(ConfigError(problem).into());
+        }
+        note(&format!("{reason}; {NODES_MARK}"));
+    }
     let is_first = file.change(|tokens| {
         let is_first = tokens.is_empty();
         tokens.push(entry.clone());
         is_first
     });
     let is_first = is_first.map_err(refusal)?;
+    audit(&file, "token.create", Some(&entry));
     let mut output = Output::stdout(Color::Never);
     if command.json {
         let mut shown = described(&entry, now);
@@ -204,7 +211,8 @@ fn list(command: &ListCommand) -> anyhow::Result<ExitStatus> {
                 state(entry, now),
                 entry.tenant
             );
-            output.line(line.trim_end())?;
+            let filter = entry.filter.as_deref().map(|it| format!("  (filter: {})", visible(it)));
+            output.line((line + &filter.unwrap_or_default()).trim_end())?;
         }
     }
     output.flush()?;
@@ -219,11 +227,17 @@ fn revoke(command: &RevokeCommand) -> anyhow::Result<ExitStatus> {
     })?;
     let revoked = file.change(|tokens| {
         let entry = tokens.iter_mut().find(|entry| entry.id == id)?;
-        Some(entry.revoked.replace(Timestamp::now()).is_none())
+        let before = entry.clone();
+        // Without filters, released programs can read the file again.
+        (entry.revoked, entry.filter) = (Some(Timestamp::now()), None);
+        Some(before)
     });
     match revoked.map_err(refusal)? {
-        Some(true) => note(&format!("{id} is revoked (takes effect within a second)")),
-        Some(false) => note(&format!("{id} was revoked before")),
+        Some(before) if before.revoked.is_none() => {
+            audit(&file, "token.revoke", Some(&before));
+            note(&format!("{id} is revoked (takes effect within a second)"));
+        }
+        Some(_) => note(&format!("{id} was revoked before")),
         None => {
             note(&format!("there is no token {id} in {}", file.place()));
             return Ok(ExitStatus::Nothing);
@@ -241,6 +255,7 @@ fn reset(command: &ResetCommand) -> anyhow::Result<ExitStatus> {
     let marks = settings.node().map(AccessMarks::open).transpose().map_err(ConfigError)?;
     // The tokens first: a node that finds tokens without the mark writes it again.
     file.remove().map_err(refusal)?;
+    audit(&file, "token.reset", None);
     marks.as_ref().map_or(Ok(()), AccessMarks::allow_anonymous).map_err(ConfigError)?;
     note(&format!(
         "the tokens of {} are deleted: restart {} to accept requests without a token",
@@ -248,6 +263,12 @@ fn reset(command: &ResetCommand) -> anyhow::Result<ExitStatus> {
         if marks.is_some() { "all nodes" } else { "the server" }
     ));
     Ok(ExitStatus::Found)
+}
+
+fn audit(file: &TokenFile, action: &str, token: Option<&TokenRecord>) {
+    if let Err(error) = file.note_change(action, token) {
+        note(&format!("the change is made, but the audit log will lack it: {error}"));
+    }
 }
 
 /// A token file that cannot be read or written is a configuration error.
@@ -269,6 +290,7 @@ fn described(entry: &TokenRecord, now: Timestamp) -> serde_json::Value {
         "scope": entry.scope.name(),
         "tenant": entry.tenant,
         "name": entry.name,
+        "filter": entry.filter,
         "state": state(entry, now),
         "created": entry.created.to_string(),
         "expires": entry.expires.map(|time| time.to_string()),

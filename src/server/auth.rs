@@ -10,9 +10,9 @@ use std::time::Instant;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::header::{AUTHORIZATION, COOKIE, HeaderName, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, HeaderName, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use base64::Engine as _;
@@ -24,6 +24,7 @@ use needle_web::Access;
 
 use super::auth_throttle::AuthThrottle;
 use super::connection_limit::Peer;
+use super::cookies::{Cookies, session_cookie};
 use super::cors::{self, AllowedOrigins};
 use super::credentials::{Credentials, Refusal};
 use super::hosts::{self, AllowedHosts};
@@ -177,7 +178,7 @@ impl AuthLayer {
         Presented {
             authorization: (headers.get(AUTHORIZATION).map(|shown| token_in(shown.to_str().ok()?)))
                 .or_else(|| Some(headers.get("dd-api-key")?.to_str().ok().map(str::to_owned))),
-            cookie: cookie(headers).map(str::to_owned),
+            cookie: session_cookie(headers).map(str::to_owned),
             peer: request.extensions().get::<Peer>().copied(),
             may_use_cookie: is_read || AllowedOrigins::is_own_page(request),
             may_be_anonymous: self.shared.allowed_origins.may_change(request),
@@ -202,15 +203,24 @@ impl AuthLayer {
         presented.may_use_cookie.then_some(caller).ok_or_else(cross_site)
     }
 
+    pub(super) fn cookies(&self, request: &Parts) -> Cookies {
+        Cookies::of(request, self.shared.exposure.tls)
+    }
+
+    /// Counts a failure of an address. False if it has had too many.
+    pub(super) fn counts_failure(&self, peer: Option<Peer>) -> bool {
+        peer.is_none_or(|peer| self.shared.attempts.failed(peer, Instant::now()))
+    }
+
     /// Authenticates a token. Failures are counted per address.
     pub(super) async fn authenticate(
         &self,
         peer: Option<Peer>,
         text: &str,
     ) -> Result<Principal, AuthError> {
-        let AuthState { credentials, attempts, .. } = &*self.shared;
+        let credentials = &self.shared.credentials;
         let counted = |invalid| {
-            if peer.is_some_and(|peer| !attempts.failed(peer, Instant::now())) {
+            if !self.counts_failure(peer) {
                 let message = "too many invalid tokens from this address: retry in a few seconds";
                 return AuthError {
                     status: StatusCode::TOO_MANY_REQUESTS,
@@ -306,11 +316,13 @@ async fn required(
         None => return guard.deny(form, unauthenticated("unguarded", MISSING), &parts),
     };
     if caller.token.is_none()
+        && caller.user.is_none()
         && let Err(refused) = guard.reject_dns_rebinding(&parts, scope)
     {
         return guard.deny(form, refused, &parts);
     }
     parts.extensions.insert(caller.tenant.clone());
+    parts.extensions.insert(caller.identity.clone());
     if form != ErrorFormat::Api {
         // An accepted write is completed even if its token is revoked meanwhile, and the client
         // gets the result.
@@ -413,23 +425,4 @@ fn token_in(authorization: &str) -> Option<String> {
     let pair = String::from_utf8(BASE64.decode(credentials).ok()?).ok()?;
     let (_, password) = pair.split_once(':')?;
     is(["basic", "apikey"]).then(|| password.to_owned())
-}
-
-/// The name of the session cookie. With TLS it has a prefix that makes browsers reject a cookie
-/// that was set over an unencrypted connection.
-pub(super) fn cookie_name(tls: bool) -> &'static str {
-    if tls { "__Host-needle_session" } else { "needle_session" }
-}
-
-/// Returns the session cookie of a request.
-pub(super) fn cookie(headers: &HeaderMap) -> Option<&str> {
-    let cookies = headers
-        .get_all(COOKIE)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(';'));
-    cookies
-        .filter_map(|cookie| cookie.trim().split_once('='))
-        .find(|(name, _)| [cookie_name(true), cookie_name(false)].contains(name))
-        .map(|(_, value)| value)
 }

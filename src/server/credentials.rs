@@ -9,13 +9,17 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_storage::MetadataStore;
+use needle_web::{AuditEvent, Identity};
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 
 use super::metrics::AuthMetrics;
 use super::reloader::{DocumentChanges, Reloader};
-use super::sessions::{self, Sessions};
+use super::sessions::{self, Holder, Sessions};
+use crate::oidc::Oidc;
 use crate::tokens::{
-    Admission, InvalidToken, MARKS_POLL_INTERVAL, POLL_INTERVAL, ParsedToken, Principal, TokenStore,
+    Admission, GivenTokens, InvalidToken, MARKS_POLL_INTERVAL, POLL_INTERVAL, ParsedToken,
+    Principal, TokenStore,
 };
 
 /// The number of unknown tokens that are remembered. Beyond it, all of them are forgotten.
@@ -36,6 +40,8 @@ pub(super) enum Refusal {
 /// Tokens and sessions, and the threads that keep them current.
 pub(crate) struct Credentials {
     tokens: Arc<TokenStore>,
+    given: GivenTokens,
+    pub(super) oidc: Option<Oidc>,
     token_reloader: Reloader,
     _marks_reloader: Option<Reloader>,
     /// The hashes of tokens that a reload did not find. A sender with an old token waits once.
@@ -48,7 +54,8 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     pub(crate) fn watch(
-        tokens: TokenStore,
+        (tokens, given): (TokenStore, GivenTokens),
+        oidc: Option<Oidc>,
         sessions: Arc<dyn MetadataStore>,
         metrics: &AuthMetrics,
     ) -> io::Result<Credentials> {
@@ -74,6 +81,8 @@ impl Credentials {
             move |is_wanted| of_sessions.read(is_wanted, || open.reload(Timestamp::now()).is_ok());
         Ok(Credentials {
             tokens,
+            given,
+            oidc,
             token_reloader,
             _marks_reloader: marks_reloader.transpose()?,
             absent_tokens: Mutex::default(),
@@ -84,7 +93,11 @@ impl Credentials {
     }
 
     pub(super) fn needs_token(&self) -> bool {
-        self.tokens.admission() != Admission::Open
+        self.is_closed_by_settings() || self.tokens.admission() != Admission::Open
+    }
+
+    fn is_closed_by_settings(&self) -> bool {
+        self.oidc.is_some() || !self.given.is_empty()
     }
 
     /// The client of a server that requires no token.
@@ -93,10 +106,13 @@ impl Credentials {
         if let Some(token) = token.filter(|_| !self.needs_token()) {
             self.look_for(token).await;
         }
-        self.tokens.anonymous()
+        self.tokens.anonymous().filter(|_| !self.is_closed_by_settings())
     }
 
     pub(super) async fn of_token(&self, token: &str) -> Result<Principal, Refusal> {
+        if let Some(given) = self.given.authenticate(token) {
+            return given.map_err(Refusal::Invalid);
+        }
         let mut found = self.tokens.authenticate(token);
         if matches!(found, Err(InvalidToken::Wrong)) {
             if !self.look_for(token).await {
@@ -131,7 +147,21 @@ impl Credentials {
 
     pub(super) async fn of_cookie(&self, cookie: Option<&str>) -> Result<Principal, Refusal> {
         let session = self.session(cookie.unwrap_or_default()).await?;
-        let token = session.ok_or_else(|| self.refusal(Refusal::Missing))?;
+        let (holder, ended) = session.ok_or_else(|| self.refusal(Refusal::Missing))?;
+        let token = match holder {
+            Holder::Token(id) => id,
+            // The present settings count, not those at the time of the sign-in.
+            Holder::User(user) => {
+                let grant = self.oidc.as_ref().and_then(|it| it.groups.grant_of(&user.groups));
+                let grant = grant.ok_or(Refusal::Missing)?;
+                let identity = Identity { subject: user.described().into(), filter: grant.filter };
+                let (tenant, scope, user) = (grant.tenant, grant.scope, Some(user.name));
+                return Ok(Principal { tenant, scope, identity, token: None, user, ended });
+            }
+        };
+        if let Some(given) = self.given.with_id(&token) {
+            return Ok(given);
+        }
         let mut found = self.tokens.authenticate_by_id(&token);
         if matches!(found, Err(InvalidToken::Wrong)) {
             self.token_reloader.reload().await;
@@ -140,16 +170,15 @@ impl Credentials {
         found.map_err(|invalid| self.refusal(Refusal::Invalid(invalid)))
     }
 
-    /// The id of the token of a session.
-    async fn session(&self, cookie: &str) -> Result<Option<String>, Refusal> {
-        if let Some(token) = self.sessions.token_of(cookie, Timestamp::now()) {
-            return Ok(Some(token));
+    async fn session(&self, cookie: &str) -> Result<Option<(Holder, CancellationToken)>, Refusal> {
+        if let Some(session) = self.sessions.holder_of(cookie, Timestamp::now()) {
+            return Ok(Some(session));
         }
         let Some(_wanted) = self.sessions.want(cookie) else { return Ok(None) };
         let is_reloaded = self.session_reloader.reload().await;
-        match self.sessions.token_of(cookie, Timestamp::now()) {
+        match self.sessions.holder_of(cookie, Timestamp::now()) {
             None if !is_reloaded => Err(Refusal::Unavailable),
-            token => Ok(token),
+            session => Ok(session),
         }
     }
 
@@ -169,15 +198,28 @@ impl Credentials {
         }
     }
 
-    /// Opens a session for the token with this id, and returns the value of its cookie.
-    pub(super) async fn sign_in(&self, token: String) -> Result<String, String> {
-        self.write(move |sessions| sessions.open(&token, Timestamp::now())).await
+    /// Opens a session, and returns the value of its cookie.
+    pub(super) async fn sign_in(&self, holder: Holder) -> Result<String, String> {
+        let cookie = self.write(move |sessions| sessions.open(holder, Timestamp::now())).await?;
+        self.audit("sign-in", &cookie).await;
+        Ok(cookie)
+    }
+
+    async fn audit(&self, action: &str, cookie: &str) {
+        if let Ok(Principal { tenant, scope, identity, .. }) = self.of_cookie(Some(cookie)).await {
+            let filter = identity.filter.map(|filter| format!(", filter {}", filter.text()));
+            let what = format!("scope {scope}{}", filter.unwrap_or_default());
+            AuditEvent::new(action, &identity.subject, Some(&tenant), what).log();
+        }
     }
 
     /// Ends a session. An unknown cookie causes no write.
     pub(super) async fn sign_out(&self, cookie: String) -> Result<(), String> {
         match self.session(&cookie).await {
-            Ok(Some(_)) => self.write(move |sessions| sessions.close(&cookie)).await,
+            Ok(Some(_)) => {
+                self.audit("sign-out", &cookie).await;
+                self.write(move |sessions| sessions.close(&cookie)).await
+            }
             Ok(None) => Ok(()),
             Err(_) => Err("the catalog does not answer".to_owned()),
         }

@@ -23,6 +23,10 @@ impl ExternalUrl {
         ExternalUrl { origin, path: url.path().trim_end_matches('/').into() }
     }
 
+    pub(super) fn origin(&self) -> Option<&str> {
+        self.origin.as_deref()
+    }
+
     /// Empty at the root of a host.
     pub(super) fn path(&self) -> &str {
         &self.path

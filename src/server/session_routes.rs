@@ -3,19 +3,22 @@
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use axum::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, SET_COOKIE};
+use axum::http::header::{CONTENT_TYPE, SET_COOKIE};
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use needle_web::AuditEvent;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::auth::{AuthError, AuthLayer, cookie, cookie_name, cross_site, forbidden};
+use super::auth::{AuthError, AuthLayer, cross_site, forbidden};
 use super::connection_limit::Peer;
+use super::cookies::{PROBLEM, session_cookie};
 use super::cors::AllowedOrigins;
-use super::external_url::ExternalUrl;
-use super::sessions::LIFETIME;
-use crate::tokens::{Principal, TokenScope};
+use super::sessions::{Holder, LIFETIME};
+use crate::oidc::BEGIN_PATH;
+use crate::tokens::{Principal, TokenScope, id_in};
 
 /// The largest request body. Tokens are much shorter.
 const BODY_BYTES_MAX: usize = 4 << 10;
@@ -35,53 +38,32 @@ impl AuthLayer {
     }
 
     fn state(&self, caller: Option<&Principal>) -> serde_json::Value {
-        json!({
+        let mut state = json!({
             "needs_token": self.shared.credentials.needs_token(),
             "signed_in": caller.is_some(),
             "scope": caller.map(|caller| caller.scope.name()),
             "tenant": caller.map(|caller| caller.tenant.as_str()),
             "insecure": self.shared.exposure.insecure,
-        })
-    }
-
-    /// The cookie for the browser that sent a request. Other programs below the same host name do
-    /// not get it.
-    fn cookie_for(&self, request: &Request) -> SessionCookie {
-        let tls = self.shared.exposure.tls;
-        let path = request.extensions().get::<ExternalUrl>().map_or("", ExternalUrl::path);
-        // A proxy may end TLS.
-        let is_secure = tls
-            || request.headers().get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https:"));
-        // The prefix `__Host-` needs the path `/` (RFC 6265bis, section 4.1.3.2).
-        SessionCookie {
-            name: cookie_name(tls && path.is_empty()),
-            path: format!("{path}/"),
-            is_secure,
+        });
+        let oidc = self.shared.credentials.oidc.as_ref();
+        for (name, value) in [
+            ("user", caller.and_then(|caller| caller.user.clone())),
+            ("filter", caller.and_then(|it| Some(it.identity.filter.as_ref()?.text().to_owned()))),
+            ("oidc_url", oidc.map(|oidc| format!("{}{BEGIN_PATH}", oidc.external_url))),
+        ] {
+            value.into_iter().for_each(|value| state[name] = json!(value));
         }
+        state
     }
 }
 
-struct SessionCookie {
-    name: &'static str,
-    path: String,
-    is_secure: bool,
-}
-
-impl SessionCookie {
-    /// Returns a `Set-Cookie` header with this value and lifetime.
-    fn header(&self, value: &str, seconds: u64) -> HeaderValue {
-        let SessionCookie { name, path, is_secure } = self;
-        let secure = if *is_secure { "; Secure" } else { "" };
-        let text = format!(
-            "{name}={value}; Path={path}; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}"
-        );
-        HeaderValue::from_str(&text).expect("base64url and the path of a URL are visible ASCII")
+async fn state(State(guard): State<AuthLayer>, request: Parts) -> Response {
+    let caller = guard.shared.credentials.of_cookie(session_cookie(&request.headers)).await.ok();
+    let mut state = guard.state(caller.as_ref());
+    if let Some(problem) = guard.cookies(&request).text(&request.headers, PROBLEM) {
+        state["problem"] = json!(problem);
     }
-}
-
-async fn state(State(guard): State<AuthLayer>, headers: HeaderMap) -> Response {
-    let caller = guard.shared.credentials.of_cookie(cookie(&headers)).await.ok();
-    Json(guard.state(caller.as_ref())).into_response()
+    Json(state).into_response()
 }
 
 async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
@@ -89,28 +71,37 @@ async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Response {
         return refuse(cross_site());
     }
     let peer = request.extensions().get::<Peer>().copied();
-    let session = guard.cookie_for(&request);
+    let (request, body) = request.into_parts();
     let is_json = request
-        .headers()
+        .headers
         .get(CONTENT_TYPE)
         .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
-    let body = axum::body::to_bytes(request.into_body(), BODY_BYTES_MAX)
-        .await
-        .unwrap_or_else(|_| Bytes::new());
+    let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await.unwrap_or_else(|_| Bytes::new());
     let Some(SignIn { token }) = serde_json::from_slice(&body).ok().filter(|_| is_json) else {
         return needle_web::deny(
             StatusCode::BAD_REQUEST,
             "send {\"token\": \"ndl_...\"} as application/json".to_owned(),
         );
     };
-    let caller = match guard.authenticate(peer, token.trim()).await {
-        Ok(caller) if caller.scope.allows(TokenScope::Read) => caller,
-        Ok(caller) => return refuse(forbidden(caller.scope, TokenScope::Read)),
-        Err(refused) => return refuse(refused),
+    let caller = guard.authenticate(peer, token.trim()).await.and_then(|caller| {
+        let refused = forbidden(caller.scope, TokenScope::Read);
+        if caller.scope.allows(TokenScope::Read) { Ok(caller) } else { Err(refused) }
+    });
+    let caller = match caller {
+        Ok(caller) => caller,
+        Err(refused) if refused.status == StatusCode::TOO_MANY_REQUESTS => return refuse(refused),
+        Err(refused) => {
+            // Anything else may be a password that was typed by mistake.
+            let id = id_in(token.trim()).filter(|id| id != token.trim());
+            let who = id.map_or_else(|| "unknown".to_owned(), |id| format!("token {id}"));
+            AuditEvent::new("sign-in.refused", &who, None, refused.reason.to_owned()).log();
+            return refuse(refused);
+        }
     };
-    match guard.shared.credentials.sign_in(caller.token.clone().unwrap_or_default()).await {
+    let holder = Holder::Token(caller.token.clone().unwrap_or_default());
+    match guard.shared.credentials.sign_in(holder).await {
         Ok(cookie) => {
-            let cookie = session.header(&cookie, LIFETIME.as_secs());
+            let cookie = guard.cookies(&request).set_session(&cookie, LIFETIME.as_secs());
             ([(SET_COOKIE, cookie)], Json(guard.state(Some(&caller)))).into_response()
         }
         Err(reason) => unavailable("start", &reason),
@@ -121,8 +112,8 @@ async fn sign_out(State(guard): State<AuthLayer>, request: Request) -> Response 
     if !AllowedOrigins::is_own_page(&request) {
         return refuse(cross_site());
     }
-    let cookie = cookie(request.headers()).unwrap_or_default().to_owned();
-    let ended = guard.cookie_for(&request).header("", 0);
+    let cookie = session_cookie(request.headers()).unwrap_or_default().to_owned();
+    let ended = guard.cookies(&request.into_parts().0).set_session("", 0);
     let answer = match guard.shared.credentials.sign_out(cookie).await {
         Ok(()) => Json(guard.state(None)).into_response(),
         Err(reason) => unavailable("end", &reason),

@@ -13,7 +13,9 @@ use jiff::Timestamp;
 use needle_storage::{Document, DocumentKey, DocumentKind, MetadataError, MetadataStore};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
+use crate::oidc::User;
 use crate::tokens::{is_random_text, random_text};
 
 /// How often the copies are compared with the store. A sign-out reaches other nodes in this time.
@@ -42,10 +44,31 @@ pub(super) struct Sessions {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Session {
-    /// The id of the token. The session ends with the token.
-    token: String,
+    #[serde(flatten)]
+    holder: Holder,
     begun: Timestamp,
     used: Timestamp,
+    #[serde(skip)]
+    end: Arc<SessionEnd>,
+}
+
+/// Who has signed in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Holder {
+    /// The id of a token. The session ends with the token.
+    Token(String),
+    User(User),
+}
+
+/// Is cancelled when the process drops its copy of a session.
+#[derive(Debug, Default)]
+struct SessionEnd(CancellationToken);
+
+impl Drop for SessionEnd {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
 }
 
 /// While this exists, a reload looks for the session of a cookie.
@@ -57,11 +80,11 @@ impl Sessions {
         Sessions { store, copies, wanted, swept }
     }
 
-    /// Opens a session for a token and returns the value of its cookie.
-    pub(super) fn open(&self, token: &str, now: Timestamp) -> Result<String, String> {
+    /// Opens a session and returns the value of its cookie.
+    pub(super) fn open(&self, holder: Holder, now: Timestamp) -> Result<String, String> {
         let cookie = random_text()?;
         let key = key_of(&cookie).expect("the cookie is random text");
-        let session = Session { token: token.to_owned(), begun: now, used: now };
+        let session = Session::new(holder, now);
         self.sweep(SESSIONS_MAX - 1, now)
             .and_then(|()| self.store.compare_and_swap(&key, None, Some(&session.content())))
             .map_err(|error| error.to_string())?;
@@ -69,13 +92,18 @@ impl Sessions {
         Ok(cookie)
     }
 
-    /// Returns the token of a valid session of which this process has a copy.
-    pub(super) fn token_of(&self, cookie: &str, now: Timestamp) -> Option<String> {
+    /// Returns the holder of a valid session of which this process has a copy, and what is
+    /// cancelled at its end.
+    pub(super) fn holder_of(
+        &self,
+        cookie: &str,
+        now: Timestamp,
+    ) -> Option<(Holder, CancellationToken)> {
         let key = key_of(cookie)?;
         let mut copies = self.copies.lock();
         let session = copies.get_mut(&key).filter(|session| session.is_alive(now))?;
         session.used = session.used.max(now);
-        Some(session.token.clone())
+        Some((session.holder.clone(), session.end.0.clone()))
     }
 
     /// Asks for the session of a cookie; none if needle cannot have set this cookie.
@@ -167,6 +195,10 @@ impl Drop for Wanted<'_> {
 }
 
 impl Session {
+    fn new(holder: Holder, now: Timestamp) -> Session {
+        Session { holder, begun: now, used: now, end: Arc::default() }
+    }
+
     fn of(document: &Document) -> Option<Session> {
         serde_json::from_slice(&document.content).ok()
     }
@@ -176,11 +208,14 @@ impl Session {
     }
 
     fn with_use_of(self, copy: Option<&Session>) -> Session {
-        Session { used: copy.map_or(self.used, |copy| copy.used.max(self.used)), ..self }
+        let Some(copy) = copy else { return self };
+        Session { used: copy.used.max(self.used), end: copy.end.clone(), ..self }
     }
 
     fn is_alive(&self, now: Timestamp) -> bool {
-        !is_over(IDLE_TIMEOUT, self.used, now) && !is_over(LIFETIME, self.begun, now)
+        !is_over(IDLE_TIMEOUT, self.used, now)
+            && !is_over(LIFETIME, self.begun, now)
+            && !matches!(&self.holder, Holder::User(user) if user.expires <= now)
     }
 }
 
@@ -212,9 +247,9 @@ mod tests {
     fn visit(node: &Sessions, cookie: &str, now: Timestamp) -> Option<String> {
         let _wanted = node.want(cookie);
         node.reload(now).unwrap();
-        let token = node.token_of(cookie, now);
+        let token = node.holder_of(cookie, now);
         node.reload(now).unwrap();
-        token
+        if let Holder::Token(id) = token?.0 { Some(id) } else { None }
     }
 
     fn stored(node: &Sessions) -> usize {
@@ -224,8 +259,11 @@ mod tests {
     #[test]
     fn a_session_ends_when_it_is_idle_at_all_nodes_or_its_lifetime_is_over() {
         let nodes = two_nodes();
-        let [used, _] = ["one", "two"].map(|token| nodes[0].open(token, minute(0)).unwrap());
-        Sessions::new(nodes[0].store.clone()).open("of a stopped node", minute(0)).unwrap();
+        let [used, _] = ["one", "two"]
+            .map(|token| nodes[0].open(Holder::Token(token.into()), minute(0)).unwrap());
+        Sessions::new(nodes[0].store.clone())
+            .open(Holder::Token("of a stopped node".into()), minute(0))
+            .unwrap();
         for round in 1..=14 {
             let node = &nodes[round as usize % 2];
             assert_eq!(visit(node, &used, minute(50 * round)).as_deref(), Some("one"));
@@ -238,26 +276,27 @@ mod tests {
     #[test]
     fn a_use_at_another_node_does_not_bring_a_closed_session_back() {
         let [one, other] = two_nodes();
-        let cookie = one.open("one", minute(0)).unwrap();
+        let cookie = one.open(Holder::Token("one".into()), minute(0)).unwrap();
         assert!(visit(&other, &cookie, minute(1)).is_some());
         one.close(&cookie).unwrap();
-        assert_eq!(one.token_of(&cookie, minute(2)), None);
-        other.token_of(&cookie, minute(5));
+        assert!(one.holder_of(&cookie, minute(2)).is_none());
+        let (_, ended) = other.holder_of(&cookie, minute(5)).unwrap();
         assert_eq!((visit(&other, &cookie, minute(5)), stored(&other)), (None, 0));
+        assert!(ended.is_cancelled());
         assert!(other.want("made up").is_none() && other.wanted.lock().is_empty());
     }
 
     #[test]
     fn the_number_of_sessions_is_limited() {
         let [one, other] = two_nodes();
-        let first = one.open("first", minute(0)).unwrap();
-        let more = Session { token: "more".to_owned(), begun: minute(1), used: minute(1) };
+        let first = one.open(Holder::Token("first".into()), minute(0)).unwrap();
+        let more = Session::new(Holder::Token("more".into()), minute(1));
         for _ in 1..SESSIONS_MAX {
             one.store
                 .set(&key_of(&random_text().unwrap()).unwrap(), Some(&more.content()))
                 .unwrap();
         }
-        let last = other.open("last", minute(2)).unwrap();
+        let last = other.open(Holder::Token("last".into()), minute(2)).unwrap();
         assert_eq!((visit(&one, &first, minute(2)), stored(&one)), (None, SESSIONS_MAX));
         assert_eq!(visit(&one, &last, minute(2)).as_deref(), Some("last"));
     }

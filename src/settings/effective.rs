@@ -61,7 +61,9 @@ pub(crate) fn effective(
     let settings = flat.into_iter().map(|(key, value)| {
         let by_flag = given
             .iter()
-            .find(|(id, _)| is_within(&key, id) && key != "retention.services")
+            .find(|(id, _)| {
+                is_within(&key, id) && !matches!(&*key, "retention.services" | "retention.tenants")
+            })
             .map(|(_, origin)| origin.clone());
         let by_file = || {
             is_written(&written, &key).then(|| {

@@ -1,8 +1,9 @@
-//! Parses the retention: one duration for everything, or a table by signal and service.
+//! Parses the retention: one duration for everything, or a table by signal, tenant and service.
 
 use std::fmt;
 
-use needle_storage::{Retention, ServiceRetention};
+use needle_storage::model::Tenant;
+use needle_storage::{Retention, ServiceRetention, TenantRetention};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -23,6 +24,31 @@ pub(crate) struct RetentionTable {
     /// The retention of single services, also written as `[[retention.services]]`. Example: `[{
     /// service = "audit", logs = "forever", spans = "365d" }]`.
     pub(crate) services: Vec<ServiceTable>,
+    /// The retention of single tenants, also written as `[[retention.tenants]]`. Each may have
+    /// `services` of its own. Example: `[{ tenant = "staging", logs = "3d", spans = "1d" }]`.
+    pub(crate) tenants: Vec<TenantTable>,
+}
+
+/// `[[retention.tenants]]`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct TenantTable {
+    tenant: String,
+    logs: Option<String>,
+    spans: Option<String>,
+    services: Vec<ServiceTable>,
+}
+
+impl TenantTable {
+    fn compose(self) -> Result<TenantRetention, ConfigError> {
+        let TenantTable { tenant, logs, spans, services } = self;
+        let failed = |problem| ConfigError(format!("retention of tenant {tenant:?}: {problem}"));
+        let own = RetentionTable { logs, spans, services, tenants: Vec::new() };
+        Ok(TenantRetention {
+            tenant: Tenant::new(&tenant).map_err(|error| failed(error.to_string()))?,
+            own: own.compose().map_err(|error| failed(error.0))?,
+        })
+    }
 }
 
 /// `[[retention.services]]`.
@@ -57,6 +83,12 @@ impl RetentionTable {
             logs_ms: milliseconds(self.logs.as_ref())?,
             spans_ms: milliseconds(self.spans.as_ref())?,
             services,
+            tenants: self
+                .tenants
+                .iter()
+                .cloned()
+                .map(TenantTable::compose)
+                .collect::<Result<_, _>>()?,
         };
         retention.check().map_err(ConfigError)?;
         Ok(retention)
@@ -88,13 +120,14 @@ struct Table {
     logs: Option<String>,
     spans: Option<String>,
     services: Vec<ServiceTable>,
+    tenants: Vec<TenantTable>,
 }
 
 impl<'de> Visitor<'de> for DurationOrTable {
     type Value = RetentionTable;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a duration such as \"30d\", or a table with logs, spans and services")
+        f.write_str("a duration such as \"30d\", or a table with logs, spans, services and tenants")
     }
 
     fn visit_str<E>(self, duration: &str) -> Result<RetentionTable, E> {
@@ -104,7 +137,8 @@ impl<'de> Visitor<'de> for DurationOrTable {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<RetentionTable, A::Error> {
-        let Table { logs, spans, services } = Table::deserialize(MapAccessDeserializer::new(map))?;
-        Ok(RetentionTable { logs, spans, services })
+        let Table { logs, spans, services, tenants } =
+            Table::deserialize(MapAccessDeserializer::new(map))?;
+        Ok(RetentionTable { logs, spans, services, tenants })
     }
 }

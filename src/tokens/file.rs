@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use needle_query::{Query, RecordFilter};
 use needle_storage::model::Tenant;
 use needle_storage::{DocumentKey, DocumentVersion, FolderMetadata, MetadataError, MetadataStore};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,9 @@ use super::TokenScope;
 use super::token::SecretHash;
 
 /// The version of the file format. Newer versions are rejected.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+/// A file without filters is written in this version, which released programs read.
+const VERSION_WITHOUT_FILTERS: u32 = 1;
 /// The largest number of tokens. The whole file is read at once.
 pub(crate) const TOKENS_MAX: usize = 10_000;
 
@@ -26,6 +29,9 @@ pub(crate) struct TokenRecord {
     pub(crate) tenant: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<String>,
+    /// The query for the records that it sees.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) filter: Option<String>,
     /// BLAKE3 hash of the secret, in hexadecimal.
     pub(super) secret_blake3: String,
     pub(crate) created: Timestamp,
@@ -50,11 +56,26 @@ impl TokenRecord {
             scope,
             tenant,
             name: None,
+            filter: None,
             secret_blake3,
             created,
             expires: None,
             revoked: None,
         }
+    }
+
+    /// For the audit log.
+    pub(super) fn described(&self) -> String {
+        let name = self.name.as_ref().map(|name| format!(" ({name})"));
+        format!("token {}{}", self.id, name.unwrap_or_default())
+    }
+
+    /// Its filter. An admin could delete records that it does not see, or alert on them.
+    pub(crate) fn parsed_filter(&self) -> Result<Option<RecordFilter>, String> {
+        if self.filter.is_some() && self.scope != TokenScope::Read {
+            return Err("only a reader can have a filter: use the scope read".to_owned());
+        }
+        self.filter.as_deref().map(Query::parse_filter).transpose()
     }
 
     pub(super) fn hash(&self) -> Option<SecretHash> {
@@ -107,7 +128,7 @@ pub(super) struct TokenList {
 
 /// The token file of a data folder or a cluster. It may not exist. All methods may block.
 #[derive(Clone, Debug)]
-pub(crate) struct TokenFile(Arc<dyn MetadataStore>);
+pub(crate) struct TokenFile(pub(super) Arc<dyn MetadataStore>);
 
 impl TokenFile {
     pub(crate) fn new(metadata: Arc<dyn MetadataStore>) -> TokenFile {
@@ -192,8 +213,10 @@ fn text_of(tokens: Vec<TokenRecord>) -> Result<String, TokenFileError> {
     if tokens.len() > TOKENS_MAX {
         return Err(TokenFileError::Full);
     }
-    let text = toml::to_string(&TokenFileContents { version: VERSION, tokens })
-        .expect("tokens are plain structs");
+    let has_filters = tokens.iter().any(|token| token.filter.is_some());
+    let version = if has_filters { VERSION } else { VERSION_WITHOUT_FILTERS };
+    let text =
+        toml::to_string(&TokenFileContents { version, tokens }).expect("tokens are plain structs");
     Ok(format!("# Written by `needle token`; holds no secrets, only their hashes.\n{text}"))
 }
 
@@ -265,7 +288,7 @@ mod tests {
         file.change(|tokens| tokens.push(entry("aaaaaaaa"))).unwrap();
         let good = fs::read_to_string(file.place()).unwrap();
         for (text, says) in [
-            (good.replace("version = 1", "version = 2"), "has version 2"),
+            (good.replace("version = 1", "version = 3"), "has version 3"),
             (good.replace("secret_blake3 = \"", "secret_blake3 = \"z"), "has no hash"),
             (good.replace("default", "../default"), "no tenant"),
             (good.replace("scope = \"read\"", "scope = \"root\""), "is damaged"),

@@ -2,8 +2,11 @@
 //!
 //! `token` defines the format of a token, `file` stores the hashes, `sources` decides which
 //! tokens count and whether clients need one, and `store` has the tokens of a running server.
+//! `given` reads tokens that the operator has chosen, and `changes` logs who changes tokens.
 
+mod changes;
 mod file;
+mod given;
 mod sources;
 mod store;
 mod token;
@@ -14,6 +17,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use file::{TokenFile, TokenFileError, TokenRecord};
+pub(crate) use given::GivenTokens;
 pub(crate) use sources::{Admission, ClusterTokens, MARKS_POLL_INTERVAL, repeat_revocations};
 pub(crate) use store::{InvalidToken, POLL_INTERVAL, Principal, TokenStore};
 pub(crate) use token::{ParsedToken, TokenText, id_in, is_random_text, random_text};

@@ -142,6 +142,10 @@ impl TokenSources {
         is_read
     }
 
+    pub(super) fn log_changes(&self) {
+        self.file.log_changes();
+    }
+
     fn report(&self, problem: Option<String>) {
         let had = std::mem::replace(&mut self.facts.lock().has_file_problem, problem.is_some());
         if let Some(problem) = problem.filter(|_| !had) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use needle_storage::model::Tenant;
+use needle_web::Identity;
 use parking_lot::RwLock;
 use tokio_util::sync::CancellationToken;
 
@@ -22,9 +23,12 @@ pub(crate) struct Principal {
     /// The tenant whose data it can access.
     pub(crate) tenant: Tenant,
     pub(crate) scope: TokenScope,
-    /// The id of the token. `None` if no token is required.
+    pub(crate) identity: Identity,
+    /// The id of the token, if it has shown one.
     pub(crate) token: Option<String>,
-    /// Cancelled when the token is revoked or expires. Open responses then end.
+    /// The name of the user, after a sign-in by OIDC.
+    pub(crate) user: Option<String>,
+    /// Cancelled when the token or the session of the user ends. Open responses then end.
     pub(crate) ended: CancellationToken,
 }
 
@@ -34,7 +38,9 @@ impl Principal {
         Principal {
             tenant: Tenant::default(),
             scope: TokenScope::Admin,
+            identity: Identity::default(),
             token: None,
+            user: None,
             ended: ended.clone(),
         }
     }
@@ -71,6 +77,7 @@ struct Known {
 #[derive(Debug)]
 struct StoredToken {
     entry: TokenRecord,
+    identity: Identity,
     tenant: Tenant,
     ended: CancellationToken,
 }
@@ -119,6 +126,9 @@ impl TokenStore {
     pub(crate) fn reload(&self) -> bool {
         let is_read = self.sources.reload();
         self.apply();
+        if is_read {
+            self.sources.log_changes();
+        }
         is_read
     }
 
@@ -135,16 +145,15 @@ impl TokenStore {
         if let Some((revision, admission, entries)) = self.sources.changed_since(known.revision) {
             let mut previous = std::mem::take(&mut known.tokens);
             for entry in entries {
-                let Ok(tenant) = Tenant::new(&entry.tenant) else { continue };
                 // Clients of an unchanged token stay authenticated.
-                let ended = match previous.remove(&entry.id) {
-                    Some(same) if same.entry == entry => same.ended,
+                let token = match previous.remove(&entry.id) {
+                    Some(same) if same.entry == entry => Some(same),
                     other => {
                         other.inspect(|other| other.ended.cancel());
-                        CancellationToken::new()
+                        StoredToken::of(entry)
                     }
                 };
-                known.tokens.insert(entry.id.clone(), StoredToken { entry, tenant, ended });
+                known.tokens.extend(token.map(|token| (token.entry.id.clone(), token)));
             }
             previous.values().for_each(|gone| gone.ended.cancel());
             (known.revision, known.admission) = (revision, admission);
@@ -184,6 +193,16 @@ impl TokenStore {
 }
 
 impl StoredToken {
+    /// None if its filter is invalid: without it, the token would see everything.
+    fn of(entry: TokenRecord) -> Option<StoredToken> {
+        let (tenant, subject) = (Tenant::new(&entry.tenant).ok()?, entry.described());
+        let filter = entry.parsed_filter().inspect_err(|problem| {
+            tracing::error!("the {subject} is not accepted because of its filter: {problem}");
+        });
+        let identity = Identity { filter: filter.ok()?, subject: subject.into() };
+        Some(StoredToken { entry, identity, tenant, ended: CancellationToken::new() })
+    }
+
     fn principal(&self, now: Timestamp) -> Result<Principal, InvalidToken> {
         if self.entry.revoked.is_some() {
             return Err(InvalidToken::Revoked);
@@ -192,7 +211,8 @@ impl StoredToken {
             return Err(InvalidToken::Expired);
         }
         let (tenant, ended) = (self.tenant.clone(), self.ended.clone());
-        Ok(Principal { tenant, scope: self.entry.scope, token: Some(self.entry.id.clone()), ended })
+        let (identity, token) = (self.identity.clone(), Some(self.entry.id.clone()));
+        Ok(Principal { tenant, scope: self.entry.scope, identity, token, user: None, ended })
     }
 }
 

@@ -47,7 +47,8 @@ pub use read::snapshot::{
     FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram, HistogramCounts, IdScan,
     IntegerStats, MatchesByPredicate, PlacedRowVisitor, ReadError, ReadFields, RecordSets,
     RecordsSince, Rollup, RollupContent, ScanProgress, Search, SelectedAndBaseline, SkipReason,
-    Snapshot, SnapshotPart, SnapshotVersion, Summarizer, TemplateScan, TimeBuckets, ValueCounts,
+    Snapshot, SnapshotPart, SnapshotVersion, StoredSize, Summarizer, TemplateScan, TimeBuckets,
+    ValueCounts,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,
@@ -58,7 +59,7 @@ pub use read::templates::{
     readable, split, template_of,
 };
 pub use repair::{RepairReport, repair, repair_cluster};
-pub use retention::{Retention, ServiceRetention};
+pub use retention::{Retention, ServiceRetention, TenantRetention};
 pub use settings::{Durability, StoreSettings};
 pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;

@@ -1,11 +1,14 @@
 //! Defines how long records are kept.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Signal, UnixNanos};
+use crate::model::{Signal, Tenant, UnixNanos};
 
-/// How long records are kept, by signal and by service. The age of a record counts from its own
-/// time, of a span from its start.
+/// How long records are kept, by signal, tenant and service. The age of a record counts from its
+/// own time, of a span from its start. Ask [`Retention::of_tenant`] when records expire.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Retention {
@@ -15,6 +18,19 @@ pub struct Retention {
     pub spans_ms: Option<u64>,
     /// Services with their own retention.
     pub services: Vec<ServiceRetention>,
+    /// Tenants with their own retention. Released versions refuse a catalog with this member.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tenants: Vec<TenantRetention>,
+}
+
+/// How long the records of one tenant are kept.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TenantRetention {
+    /// The tenant.
+    pub tenant: Tenant,
+    /// What differs from the general retention.
+    pub own: Retention,
 }
 
 /// How long the records of one service are kept.
@@ -32,6 +48,42 @@ pub struct ServiceRetention {
 impl Retention {
     /// The retention of a service whose records never expire although others do.
     pub const FOREVER_MS: u64 = u64::MAX;
+
+    /// The retention of one tenant. The first of these that is set counts: its rule for the
+    /// service, the general rule for the service, its own duration, the general duration.
+    pub fn of_tenant(&self, tenant: &Tenant) -> Cow<'_, Retention> {
+        let Some(TenantRetention { own, .. }) = self.tenants.iter().find(|it| it.tenant == *tenant)
+        else {
+            return Cow::Borrowed(self);
+        };
+        let mut services = own.services.clone();
+        for general in &self.services {
+            match services.iter_mut().find(|it| it.service == general.service) {
+                Some(it) => {
+                    it.logs_ms = it.logs_ms.or(general.logs_ms);
+                    it.spans_ms = it.spans_ms.or(general.spans_ms);
+                }
+                None => services.push(general.clone()),
+            }
+        }
+        let (logs_ms, spans_ms) = (own.logs_ms.or(self.logs_ms), own.spans_ms.or(self.spans_ms));
+        Cow::Owned(Retention { logs_ms, spans_ms, services, tenants: Vec::new() })
+    }
+
+    /// The same, to be kept.
+    pub(crate) fn shared_for(self: &Arc<Retention>, tenant: &Tenant) -> Arc<Retention> {
+        match self.of_tenant(tenant) {
+            Cow::Borrowed(_) => self.clone(),
+            Cow::Owned(own) => Arc::new(own),
+        }
+    }
+
+    /// When the first records with this time expire, whatever their tenant, signal and service.
+    pub(crate) fn earliest_end(&self, time: UnixNanos) -> UnixNanos {
+        let all = self.tenants.iter().map(|it| &it.own).chain([self]);
+        let ends = all.flat_map(|it| Signal::ALL.map(|signal| it.end_of_any(signal, time)));
+        ends.fold(UnixNanos::MAX, Ord::min)
+    }
 
     /// How long records of a signal and service are kept, in milliseconds; `None`: they never
     /// expire.
@@ -63,6 +115,12 @@ impl Retention {
 
     /// Whether some records expire earlier than with the other retention.
     pub(crate) fn is_shorter_than(&self, other: &Retention) -> bool {
+        let mut tenants = self.tenants.iter().chain(&other.tenants).map(|it| &it.tenant);
+        self.has_shorter_service(other)
+            || tenants.any(|it| self.of_tenant(it).has_shorter_service(&other.of_tenant(it)))
+    }
+
+    fn has_shorter_service(&self, other: &Retention) -> bool {
         let services = self.services.iter().chain(&other.services).map(|own| own.service.as_str());
         // No service has an empty name: it represents all services without their own retention.
         services.chain([""]).any(|service| {
@@ -73,16 +131,18 @@ impl Retention {
         })
     }
 
-    /// A retention in which only the services that never expire keep their records.
-    pub(crate) fn only_for_ever(&self) -> Retention {
-        let for_ever = |kept: Option<u64>| kept.filter(|kept| *kept == Retention::FOREVER_MS);
-        let own = self.services.iter().map(|own| ServiceRetention {
-            service: own.service.clone(),
-            logs_ms: for_ever(own.logs_ms),
-            spans_ms: for_ever(own.spans_ms),
-        });
-        let services = own.filter(|own| own.logs_ms.or(own.spans_ms).is_some()).collect();
-        Retention { logs_ms: Some(0), spans_ms: Some(0), services }
+    /// A retention in which only those records of a tenant stay that a rule for it or for their
+    /// service keeps for ever.
+    pub(crate) fn only_for_ever(&self, tenant: &Tenant) -> Retention {
+        let for_ever = |kept: u64| if kept == Retention::FOREVER_MS { kept } else { 0 };
+        let mut services = self.of_tenant(tenant).services.clone();
+        for own in &mut services {
+            (own.logs_ms, own.spans_ms) = (own.logs_ms.map(for_ever), own.spans_ms.map(for_ever));
+        }
+        let own = self.tenants.iter().find(|it| it.tenant == *tenant);
+        let [logs_ms, spans_ms] = Signal::ALL
+            .map(|signal| Some(own.and_then(|it| it.own.of(signal)).map_or(0, for_ever)));
+        Retention { logs_ms, spans_ms, services, tenants: Vec::new() }
     }
 
     /// Validates the retention.
@@ -93,6 +153,13 @@ impl Retention {
                 "retention is 0: every record would be rejected; remove it to keep everything"
                     .to_owned(),
             );
+        }
+        for (at, TenantRetention { tenant, own }) in self.tenants.iter().enumerate() {
+            let name = tenant.as_str();
+            own.check().map_err(|problem| format!("tenant {name}: {problem}"))?;
+            if self.tenants[..at].iter().any(|other| other.tenant == *tenant) {
+                return Err(format!("retention of tenant {name} is set twice: remove one of them"));
+            }
         }
         for (at, own) in self.services.iter().enumerate() {
             let name = &own.service;
@@ -158,7 +225,29 @@ mod tests {
             logs_ms: Some(1),
             spans_ms: Some(Retention::FOREVER_MS),
         };
-        Retention { logs_ms: Some(10), spans_ms: Some(5), services: vec![audit, chatty] }
+        Retention {
+            logs_ms: Some(10),
+            spans_ms: Some(5),
+            services: vec![audit, chatty],
+            tenants: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_rule_for_a_service_comes_before_the_duration_of_a_tenant() {
+        let (tenant, other) = (Tenant::new("acme").unwrap(), Tenant::default());
+        let audit = ServiceRetention { service: "audit".into(), logs_ms: None, spans_ms: Some(2) };
+        let logs_ms = Some(Retention::FOREVER_MS);
+        let own = Retention { logs_ms, services: vec![audit], ..Retention::default() };
+        let tenants = vec![TenantRetention { tenant: tenant.clone(), own }];
+        let all = Retention { tenants, ..retention() };
+        let kept = |of: &Retention, service| Signal::ALL.map(|it| of.kept_ms(it, service));
+        assert_eq!(kept(&all.of_tenant(&tenant), "web"), [None, Some(5)]);
+        assert_eq!(kept(&all.of_tenant(&tenant), "audit"), [Some(100), Some(2)]);
+        assert_eq!(kept(&all.of_tenant(&other), "web"), [Some(10), Some(5)]);
+        assert_eq!(kept(&all.only_for_ever(&tenant), "web"), [None, Some(0)]);
+        assert_eq!(kept(&all.only_for_ever(&tenant), "chatty"), [Some(0), None]);
+        assert!(all.is_shorter_than(&retention()) && retention().is_shorter_than(&all));
     }
 
     #[test]

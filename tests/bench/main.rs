@@ -16,6 +16,7 @@ mod measurements;
 mod pages;
 mod protocols;
 mod queries;
+mod redaction;
 mod relations;
 mod released;
 mod server_process;
@@ -74,6 +75,9 @@ struct Arguments {
     /// Measure only text lines.
     #[arg(long)]
     lines: bool,
+    /// Measure only the cost of redaction.
+    #[arg(long)]
+    redaction: bool,
     /// Measure only the queries of LogQL and TraceQL.
     #[arg(long)]
     grafana: bool,
@@ -105,6 +109,7 @@ fn main() -> ExitCode {
     println!("{}\n", server_process::machine(core));
     let wrong = match arguments.journey {
         _ if arguments.tails => tails(&arguments, core),
+        _ if arguments.redaction => redaction(&arguments, core),
         _ if arguments.lines => lines(&arguments, core),
         _ if arguments.grafana => grafana(&arguments, core),
         _ if arguments.pages => pages(&arguments, core),
@@ -147,6 +152,15 @@ fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let protocols = protocols::measure(arguments.seed, lines, core);
     println!("The lines of Java through other protocols.\n\n{protocols}");
     [table.wrong(), protocols.wrong()].concat()
+}
+
+fn redaction(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let records = arguments.records.min(TEXT_LINES_MAX);
+    let table = redaction::measure(arguments.seed, records, 3, core);
+    println!(
+        "CPU for each of {records} records. The floor is needle without redaction.\n\n{table}"
+    );
+    table.wrong().to_vec()
 }
 
 fn grafana(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
@@ -201,6 +215,8 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     wrong.extend_from_slice(table.wrong());
     print!("### Text lines\n\n");
     wrong.extend(lines(arguments, core));
+    print!("### Redaction\n\n");
+    wrong.extend(redaction(arguments, core));
     print!("### LogQL and TraceQL\n\n");
     wrong.extend(grafana(arguments, core));
     print!("### Pages\n\n");

@@ -13,6 +13,7 @@ mod measurements;
 mod pages;
 mod protocols;
 mod queries;
+mod redaction;
 mod relations;
 mod released;
 mod server_process;
@@ -73,6 +74,7 @@ fn text_lines_and_pages_can_be_measured_with_correct_results() {
     for (table, row) in [
         (lines::measure(3, 600, None), "Java: bytes a line"),
         (protocols::measure(3, 600, None), "Loki push: CPU a line"),
+        (redaction::measure(3, 100, 1, None), "Spans by OTLP"),
         (pages::measure(3, (600, 600), None), "times as fast"),
     ] {
         assert!(table.wrong().is_empty(), "{:#?}", table.wrong());

@@ -5,7 +5,7 @@ use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::harness::{Server, poll, post, request};
+use crate::harness::{Server, poll, post, request, request_with};
 use crate::nodes::{Cluster, Node};
 use crate::records::lines;
 
@@ -193,4 +193,33 @@ fn the_recipes_of_the_manual_have_their_results_on_several_nodes() {
     recipes::check(&asked.url());
     assert!(asked.metric(DISTRIBUTED) >= 8, "the other node computes steps, too");
     assert_eq!(asked.metric(REPEATED), 0, "{}", asked.process.stderr());
+}
+
+#[test]
+fn other_nodes_apply_the_filter_of_a_reader() {
+    let (cluster, one) = filled();
+    let [asked, _other] = [(); 2].map(|()| query_node(&cluster));
+    let token = cluster.succeeds(&["token", "create", "--scope=read", "--filter=ms>40"]);
+    let bearer = format!("Bearer {}", token.trim());
+    let headers = [("authorization", &*bearer), ("content-type", "application/json")];
+    let url = |path: &str| format!("{}/api/v1/{path}", asked.url());
+    for (path, part) in
+        [("count", "count"), ("fields/ms/values", "values"), ("patterns", "records")]
+    {
+        let expected = one.get(&format!("/api/v1/{path}"), &[("q", "ms>40")]).expect(200);
+        let found = request_with("GET", &url(path), &headers).expect(200);
+        assert_eq!(found.get(part), Some(&expected[part]), "{path}");
+    }
+    let statement = "select count(distinct body), min(ms) from logs";
+    let body = json!({"query": statement}).to_string();
+    let [_, rows] = sql(&one.url(), &format!("{statement} where ms > 40"));
+    assert_eq!(post(&url("sql"), &headers, body.as_bytes()).expect(200)["rows"], rows);
+    let all = format!("Bearer {}", cluster.succeeds(&["token", "create", "--scope=read"]).trim());
+    let metrics =
+        request_with("GET", &(asked.url() + "/metrics"), &[("authorization", &all)]).text();
+    for (name, is_zero) in
+        [(DISTRIBUTED, false), (PARTS, false), (REPEATED, true), (FAILED_PARTS, true)]
+    {
+        assert_eq!(metrics.contains(&format!("{name} 0")), is_zero, "{name}");
+    }
 }

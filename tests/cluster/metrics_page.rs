@@ -60,7 +60,9 @@ fn generated_metrics_page_is_current() {
 
 /// A scrape after an event for each metric with labels. Without one, a scrape lacks the metric.
 fn of_one_machine(settings: &str) -> String {
-    std::fs::write(settings, format!("[server]\nconnections_max = {CONNECTIONS_MAX}")).unwrap();
+    let policy = "redact = ['card']\ndrop = [{ name = 'a', query = 'service:a' }]";
+    std::fs::write(settings, format!("{policy}\n[server]\nconnections_max = {CONNECTIONS_MAX}"))
+        .unwrap();
     let server = Server::start_with(&["--config", settings, "--syslog=127.0.0.1:0"]);
     server.send_lines(&lines(0..1));
     server.search("*");

@@ -21,6 +21,18 @@ fn the_records_of_each_shipper_outlive_their_ingest_node() {
 }
 
 #[test]
+fn other_nodes_read_what_an_ingest_node_has_redacted() {
+    let cluster = Cluster::on_files();
+    let mut ingest = cluster.node_with("ingest", &["--redact=email"]);
+    ingest.send(&[serde_json::json!({"msg": "to a@example.org"})]);
+    ingest.process.kill();
+    let other = cluster.node("index,query");
+    assert_eq!(other.search("*")[0]["body"], "to [redacted:email]");
+    other.flush(false);
+    assert_eq!(other.search("*")[0]["body"], "to [redacted:email]");
+}
+
+#[test]
 #[ignore = "needs outside clients"]
 fn each_message_of_kafka_is_stored_once_while_ingest_nodes_come_and_go() {
     let cluster = Cluster::on_files();

@@ -60,9 +60,11 @@ fn a_catalog_that_goes_back_undoes_neither_a_revocation_nor_the_first_token() {
     let cluster = Cluster::on_files();
     drop(cluster.node("ingest"));
     let (kept, revoked) = (create_token(&cluster), create_token(&cluster));
-    let before = cluster.postgres.sql("select content from needle.files");
+    let before =
+        cluster.postgres.sql("select content from needle.files where name = 'tokens.toml'");
     cluster.succeeds(&["token", "revoke", &revoked]);
-    let go_back = format!("update needle.files set content = '{}'", before.trim());
+    let go_back =
+        format!("update needle.files set content = '{}' where name = 'tokens.toml'", before.trim());
     cluster.postgres.sql(&go_back);
     let backup = cluster.path("backup");
     cluster.succeeds(&["backup", &backup]);
@@ -146,7 +148,9 @@ fn migrate_marks_the_cluster_and_copies_all_kinds_but_sessions() {
     std::fs::write(mounted, content).unwrap();
     cluster.succeeds(&["migrate", "--data", data]);
     assert!(is_marked(&cluster));
-    let kinds = cluster.postgres.sql("select kind from needle.files order by 1");
+    let kinds = cluster
+        .postgres
+        .sql("select kind from needle.files where name !~ 'token-changes' order by 1");
     assert_eq!(kinds, "rules\nsaved-searches\ntokens\n");
 
     cluster.postgres.sql("insert into needle.files values ('metadata/sessions/_all/a', '')");

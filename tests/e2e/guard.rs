@@ -8,10 +8,12 @@ use crate::harness::{Answer, Server, needle, poll, post, program, request_with, 
 
 /// Creates a token, and waits until `server` accepts it.
 pub(crate) fn token(server: &Server, scope: &str, tenant: &str) -> String {
-    let data = server.data().to_str().unwrap();
-    let output = run(&mut needle(&[
-        "token", "create", "--scope", scope, "--tenant", tenant, "--data", data,
-    ]));
+    token_with(server, &["--scope", scope, "--tenant", tenant])
+}
+
+/// The same with any flags.
+pub(crate) fn token_with(server: &Server, flags: &[&str]) -> String {
+    let output = run(needle(&["token", "create", "--data"]).arg(server.data()).args(flags));
     let token = stdout_of(&output).trim().to_owned();
     // As soon as a token exists, requests without one are rejected. After that, any response except
     // "wrong token" means that the server knows this token.
@@ -23,7 +25,7 @@ pub(crate) fn token(server: &Server, scope: &str, tenant: &str) -> String {
     token
 }
 
-fn as_caller(server: &Server, method: &str, path: &str, token: &str) -> Answer {
+pub(crate) fn as_caller(server: &Server, method: &str, path: &str, token: &str) -> Answer {
     request_with(
         method,
         &format!("{}{path}", server.url()),
@@ -31,7 +33,7 @@ fn as_caller(server: &Server, method: &str, path: &str, token: &str) -> Answer {
     )
 }
 
-fn send(server: &Server, token: &str, line: &Value) -> Answer {
+pub(crate) fn send(server: &Server, token: &str, line: &Value) -> Answer {
     let headers =
         [("content-type", "application/json"), ("authorization", &*format!("Bearer {token}"))];
     post(&format!("{}/api/v1/logs", server.url()), &headers, line.to_string().as_bytes())

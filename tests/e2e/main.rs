@@ -7,6 +7,7 @@
 mod otlp;
 mod trace_formats;
 
+mod access;
 mod accounting;
 mod after_flush;
 mod aggregation;
@@ -19,6 +20,7 @@ mod compare;
 mod compat;
 mod counts;
 mod crash;
+mod data_control;
 mod demo;
 mod deploy;
 mod doctor;

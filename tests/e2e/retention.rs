@@ -244,7 +244,7 @@ fn the_help_describes_what_is_deleted() {
         );
     }
     let serve = help("serve").split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(serve.contains("The settings file can set it by signal and service"));
+    assert!(serve.contains("The settings file can set it by signal, tenant and service"));
 }
 
 /// The disk space of a folder, as in `du`.

@@ -1,11 +1,12 @@
-//! Checks that no response contains a record of another tenant, even if both use the same ids,
-//! services and words.
+//! Checks that no response contains a record of another tenant, or one outside the filter of its
+//! reader, even if both have the same ids and words.
 
+use std::collections::BTreeMap;
 use std::io::Read as _;
 
 use serde_json::{Value, json};
 
-use crate::guard::token;
+use crate::guard::{token, token_with};
 use crate::harness::{Answer, Server, poll, post};
 use crate::otlp::configured;
 use crate::search::START;
@@ -18,6 +19,8 @@ struct Caller {
     token: String,
     mark: &'static str,
     foreign: &'static str,
+    /// The routes that it must not use.
+    forbidden: &'static [&'static str],
 }
 
 impl Caller {
@@ -117,7 +120,12 @@ fn no_response_of_any_route_contains_a_record_of_the_other_tenant() {
     let server = Server::start();
     let admins = MARKS.map(|(tenant, _)| token(&server, "admin", tenant));
     let callers: Vec<Caller> = (0..2)
-        .map(|at| Caller { token: admins[at].clone(), mark: MARKS[at].1, foreign: MARKS[1 - at].1 })
+        .map(|at| Caller {
+            token: admins[at].clone(),
+            mark: MARKS[at].1,
+            foreign: MARKS[1 - at].1,
+            forbidden: &[],
+        })
         .collect();
     send_records(&server, &callers);
     for caller in &callers {
@@ -133,6 +141,72 @@ fn no_response_of_any_route_contains_a_record_of_the_other_tenant() {
         tails_its_own(&server, caller);
     }
     deletes_its_own(&server, &callers[0], &callers[1]);
+}
+
+#[test]
+fn every_route_answers_a_reader_with_a_filter_as_if_there_were_no_other_records() {
+    let server = Server::start();
+    let caller = |at: usize, flags: &[&str], forbidden| {
+        let (mark, foreign) = (MARKS[at].1, MARKS[1 - at].1);
+        Caller { token: token_with(&server, flags), mark, foreign, forbidden }
+    };
+    let admins = [(0, "both"), (1, "both"), (0, "alone")]
+        .map(|(at, tenant)| caller(at, &["--scope=admin", "--tenant", tenant], &[]));
+    send_records(&server, &admins);
+    let readers = [0, 1].map(|at| {
+        let filter = format!("--filter=service:{}-*", MARKS[at].1);
+        let forbidden = &["/metrics", "/api/v1/cluster", "/api/v1/usage", "/api/v1/alerts/rules/"];
+        caller(at, &["--scope=read", "--tenant=both", &filter], forbidden)
+    });
+    // Whoever asks first fills the caches.
+    admins[1].fetch(&server, "GET", "/metrics/spans", None);
+    calls_every_route(&server, &readers[1]);
+    let filtered = calls_every_route(&server, &readers[0]);
+    let alone = calls_every_route(&server, &admins[2]);
+    let differences = filtered.iter().filter(|(route, answer)| {
+        let is_about_client =
+            ["/alerts", "/session", "/status"].iter().any(|it| route.contains(it));
+        !is_about_client && comparable(answer) != comparable(&alone[*route])
+    });
+    let differences = differences.map(|(route, it)| format!("{route}\n{it}\n{}\n", alone[route]));
+    let differences = String::from_iter(differences);
+    assert!(differences.is_empty(), "{differences}");
+    saves_a_rule(&server, &admins[1]);
+    for other in [&admins[1], &readers[1]] {
+        saves_a_search(&server, other);
+        saves_a_board(&server, other);
+    }
+    let reader = &readers[0];
+    for route in ["alerts", "alerts/rules", "boards", "saved-searches"] {
+        reader.sees(&server, &format!("/api/v1/{route}"));
+    }
+    let page = admins[1].fetch(&server, "GET", "/api/v1/journey/shared-3?limit=1", None).json();
+    let path = format!("/api/v1/journey/shared-3?cursor={}", page["next_cursor"].as_str().unwrap());
+    reader.fetch(&server, "GET", &path, None).expect(409);
+    let journey = reader.sees(&server, "/api/v1/journey/shared-3");
+    assert!(journey["completeness"].to_string().contains("may be incomplete"), "{journey}");
+    reads_its_own(&server, reader);
+    alerts_and_assists_with_its_own(&server, reader);
+    tails_its_own(&server, reader);
+}
+
+/// An answer without what depends on record ids, and without the remark on the filter.
+fn comparable(answer: &str) -> Value {
+    fn strip(value: &mut Value) {
+        const KEYS: [&str; 6] =
+            ["record_id", "node_id", "cursor", "snapshot", "reasons", "warnings"];
+        if let Some(object) = value.as_object_mut() {
+            object.retain(|key, _| !KEYS.iter().any(|it| key.contains(it)));
+            if object.contains_key("trace") {
+                object.retain(|key, _| key == "trace");
+            }
+            object.values_mut().for_each(strip);
+        }
+        value.as_array_mut().into_iter().flatten().for_each(strip);
+    }
+    let mut value = answer.parse().unwrap_or_else(|_| json!(answer));
+    strip(&mut value);
+    value
 }
 
 /// Sends the records of each caller: one half is flushed, the other half stays in memory.
@@ -204,12 +278,14 @@ fn alerts_and_assists_with_its_own(server: &Server, caller: &Caller) {
 }
 
 /// Calls each route that the router describes. A new route fails until it answers here.
-fn calls_every_route(server: &Server, caller: &Caller) {
+fn calls_every_route(server: &Server, caller: &Caller) -> BTreeMap<String, String> {
+    let mut answers = BTreeMap::new();
     let record =
         caller.sees(server, "/api/v1/search?q=level%3Aerror&limit=1")["records"][0].clone();
     let [id, time] = ["record_id", "timestamp"].map(|key| record[key].to_string().replace('"', ""));
     let around = format!("?record_id={id}&time={time}&same=service");
     for (method, path) in crate::routes::described() {
+        let route = format!("{method} {path}");
         let parameters = match (method.as_str(), path.as_str()) {
             // The other steps of the test call these.
             ("GET", "/api/v1/tail" | "/loki/api/v1/tail")
@@ -218,6 +294,8 @@ fn calls_every_route(server: &Server, caller: &Caller) {
             | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
             | ("PUT", "/api/v1/boards/{name}")
             | ("DELETE", "/api/v1/records") => continue,
+            // They need a provider, and read no records.
+            (_, "/api/v1/session/oidc" | "/api/v1/session/oidc/callback") => continue,
             (_, "/api/v1/aggregate") => "?q=*%7Ccount()%20by%20service",
             (_, "/api/v1/compare") => "?q=level%3Aerror",
             (_, "/api/v1/compare/plan") => "?pick=failed",
@@ -228,24 +306,31 @@ fn calls_every_route(server: &Server, caller: &Caller) {
             (_, path)
                 if ["/loki/", "/tempo/", "/jaeger/"].iter().any(|it| path.starts_with(it)) =>
             {
-                calls_a_route_for_grafana(server, caller, &method, path);
+                answers.insert(route, calls_a_route_for_grafana(server, caller, &method, path));
                 continue;
             }
             _ => "",
         };
+        let is_forbidden = caller.forbidden.contains(&path.trim_end_matches("{name}"));
         let name = if path.contains("saved-searches") { "mine" } else { "service" };
         let path = path.replace("{id}", "shared-3").replace("{name}", name) + parameters;
         let body = (method == "POST").then(|| json!({"token": caller.token}));
         let answer = caller.fetch(server, &method, &path, body.as_ref());
         let text = answer.text();
+        if is_forbidden {
+            answer.expect(403);
+            continue;
+        }
         assert!(answer.status < 300, "{method} {path}: {} {text}", answer.status);
         assert!(!text.contains(caller.foreign), "{method} {path}: {text}");
         assert!(parameters.is_empty() || text.contains(caller.mark), "{method} {path}: {text}");
+        answers.insert(route, text);
     }
+    answers
 }
 
 /// These routes ignore unknown parameters, so each gets those of all.
-fn calls_a_route_for_grafana(server: &Server, caller: &Caller, method: &str, path: &str) {
+fn calls_a_route_for_grafana(server: &Server, caller: &Caller, method: &str, path: &str) -> String {
     const ALL: &str = "%7Bservice_name%3D~%22.%2B%22%7D";
     let (service, seconds) = (format!("{}-web", caller.mark), START / 1_000_000_000);
     let (parameters, name) = match path.split('/').nth(1) {
@@ -271,6 +356,7 @@ fn calls_a_route_for_grafana(server: &Server, caller: &Caller, method: &str, pat
     let nameless = ["labels", "stats", "limits", "echo", "tags", "dependencies"];
     let has_no_names = nameless.iter().any(|end| path.ends_with(end));
     assert!(has_no_names || text.contains(caller.mark), "{method} {path}: {text}");
+    text
 }
 
 /// Checks the routes that take a query.

@@ -41,11 +41,16 @@ pub fn line(client: &str, round: usize) -> String {
 
 /// A request of each client.
 pub fn recorded(round: usize) -> Vec<Recorded> {
+    recorded_with(|client| line(client, round))
+}
+
+/// The same with another message for each client.
+pub fn recorded_with(line: impl Fn(&str) -> String) -> Vec<Recorded> {
     let form = |&(client, protocol, way, write): &Form| Recorded {
         client,
         protocol,
         way,
-        bytes: write(&line(client, round)),
+        bytes: write(&line(client)),
     };
     FORMS.iter().map(form).collect()
 }

@@ -9,7 +9,7 @@ use utoipa::openapi::{Content, OpenApi, Ref, ResponseBuilder};
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use crate::error::ErrorBody;
-use crate::state::Web;
+use crate::state::RouterState;
 
 /// The permission that a route requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,7 +45,7 @@ const TOO_LARGE: (&str, &str) = ("422", "The query exceeds a limit, which the me
 /// The routes by required permission, and their OpenAPI description.
 pub(crate) struct Routes {
     description: OpenApi,
-    groups: [(Access, OpenApiRouter<Web>); 3],
+    groups: [(Access, OpenApiRouter<RouterState>); 3],
 }
 
 impl Routes {
@@ -62,7 +62,7 @@ impl Routes {
     pub(crate) fn route(
         mut self,
         access: Access,
-        (schemas, mut paths, method_router): UtoipaMethodRouter<Web>,
+        (schemas, mut paths, method_router): UtoipaMethodRouter<RouterState>,
     ) -> Routes {
         if let Some(scope) = access.scope() {
             for operation in paths.paths.values_mut().flat_map(operations) {
@@ -82,7 +82,10 @@ impl Routes {
     /// # Panics
     /// If two different types have the same name. utoipa keeps only the last of them
     /// (`OpenApiRouter::routes` in utoipa-axum 0.3).
-    pub(crate) fn describe(mut self, (schemas, paths, _): UtoipaMethodRouter<Web>) -> Routes {
+    pub(crate) fn describe(
+        mut self,
+        (schemas, paths, _): UtoipaMethodRouter<RouterState>,
+    ) -> Routes {
         let known = &mut self.description.components.get_or_insert_default().schemas;
         for (name, schema) in schemas {
             assert!(
@@ -95,7 +98,7 @@ impl Routes {
     }
 
     /// The description of all routes, and the routes by required permission.
-    pub(crate) fn split(self) -> (OpenApi, [(Access, Router<Web>); 3]) {
+    pub(crate) fn split(self) -> (OpenApi, [(Access, Router<RouterState>); 3]) {
         (self.description, self.groups.map(|(access, group)| (access, group.into())))
     }
 }

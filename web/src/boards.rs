@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use needle_query::model::Tenant;
 use needle_query::{
-    DocumentKey, DocumentKind, MemoryMetadata, MetadataError, MetadataStore, Query,
+    DocumentKey, DocumentKind, MemoryMetadata, MetadataError, MetadataStore, Query, RecordFilter,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -92,23 +92,32 @@ impl Document {
 
 /// The boards of all tenants. By default they are gone when the server ends. All methods may block.
 #[derive(Clone, Debug)]
-pub struct Boards(Arc<dyn MetadataStore>);
+pub struct Boards {
+    store: Arc<dyn MetadataStore>,
+    /// The digest of the filter whose readers share them.
+    filter: Option<String>,
+}
 
 impl Default for Boards {
     fn default() -> Boards {
-        Boards(Arc::new(MemoryMetadata::default()))
+        Boards::new(Arc::new(MemoryMetadata::default()))
     }
 }
 
 impl Boards {
     /// Those of a data folder or a cluster.
     pub fn new(metadata: Arc<dyn MetadataStore>) -> Boards {
-        Boards(metadata)
+        Boards { store: metadata, filter: None }
+    }
+
+    /// Those of the readers with this filter.
+    pub(crate) fn of_filter(&self, filter: &RecordFilter) -> Boards {
+        Boards { store: self.store.clone(), filter: Some(filter.digest()) }
     }
 
     /// Those of a tenant, by name.
     pub(crate) fn list(&self, tenant: &Tenant) -> Result<Vec<Board>, BoardError> {
-        let content = self.0.get(&key(tenant))?.map(|document| document.content);
+        let content = self.store.get(&self.key(tenant))?.map(|document| document.content);
         Ok(self.parse(tenant, content.as_deref())?.boards.into_values().collect())
     }
 
@@ -149,7 +158,7 @@ impl Boards {
         tenant: &Tenant,
         change: impl Fn(&mut Document) -> Result<T, BoardError>,
     ) -> Result<T, BoardError> {
-        self.0.update(&key(tenant), |content| {
+        self.store.update(&self.key(tenant), |content| {
             let mut document = self.parse(tenant, content.as_deref())?;
             let outcome = change(&mut document)?;
             let bytes = serde_json::to_vec_pretty(&document).expect("boards are plain structs");
@@ -167,16 +176,17 @@ impl Boards {
     fn parse(&self, tenant: &Tenant, content: Option<&[u8]>) -> Result<Document, BoardError> {
         let parsed = content.map(serde_json::from_slice).transpose();
         parsed.map(Option::unwrap_or_default).map_err(|error| {
-            let place = self.0.place(&key(tenant));
+            let place = self.store.place(&self.key(tenant));
             BoardError::Storage(format!("{place} cannot be read ({error}): correct or restore it"))
         })
     }
-}
 
-fn key(tenant: &Tenant) -> DocumentKey {
-    let key = DocumentKind::new("boards")
-        .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, "all"));
-    key.expect("both names are valid")
+    fn key(&self, tenant: &Tenant) -> DocumentKey {
+        let name = self.filter.as_deref().unwrap_or("all");
+        let key = DocumentKind::new("boards")
+            .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, name));
+        key.expect("both names are valid")
+    }
 }
 
 fn check(name: &str, panels: &[Panel]) -> Result<(), String> {

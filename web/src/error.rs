@@ -41,6 +41,9 @@ pub(crate) enum ApiError {
          this server"
     )]
     UnknownId { id: String },
+    /// The same for a reader with a filter, whether or not a hidden record has the id.
+    #[error("no record that you see has the id {id:?}: you see only records with {filter}")]
+    IdOutsideFilter { id: String, filter: String },
     /// No record has the id, but it occurs in the text of records.
     #[error(
         "no record has the id {id:?}, but some records contain it in their text: search for it \
@@ -156,6 +159,7 @@ impl ApiError {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }
+            | ApiError::IdOutsideFilter { .. }
             | ApiError::IdInText { .. }
             | ApiError::UnknownRecord
             | ApiError::UnknownPath { .. }

@@ -27,7 +27,7 @@ impl Web {
         };
         let mut own = Router::new().route("/api/openapi.json", get(describe));
         for (access, group) in groups.into_iter().filter(|(_, group)| group.has_routes()) {
-            let group = group.with_state(self.clone());
+            let group = group.with_state(self.router_state());
             own = own.merge(if access == Access::Open { group } else { guard(access, group) });
         }
         own = if self.has_queries {

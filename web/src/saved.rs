@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_query::model::Tenant;
-use needle_query::{DocumentKey, MemoryMetadata, MetadataError, MetadataStore};
+use needle_query::{DocumentKey, MemoryMetadata, MetadataError, MetadataStore, RecordFilter};
 use serde::{Deserialize, Serialize};
 
 /// Searches of one tenant: more than a menu shows.
@@ -45,24 +45,34 @@ impl From<MetadataError> for SaveError {
 
 /// The saved searches of all tenants. By default they are gone when the server ends.
 #[derive(Clone, Debug)]
-pub struct SavedSearches(Arc<dyn MetadataStore>);
+pub struct SavedSearches {
+    store: Arc<dyn MetadataStore>,
+    /// The digest of the filter whose readers share them.
+    filter: Option<String>,
+}
 
 impl Default for SavedSearches {
     fn default() -> SavedSearches {
-        SavedSearches(Arc::new(MemoryMetadata::default()))
+        SavedSearches::new(Arc::new(MemoryMetadata::default()))
     }
 }
 
 impl SavedSearches {
     /// Those of a data folder or a cluster.
     pub fn new(metadata: Arc<dyn MetadataStore>) -> SavedSearches {
-        SavedSearches(metadata)
+        SavedSearches { store: metadata, filter: None }
+    }
+
+    /// Those of the readers with this filter.
+    pub(crate) fn of_filter(&self, filter: &RecordFilter) -> SavedSearches {
+        SavedSearches { store: self.store.clone(), filter: Some(filter.digest()) }
     }
 
     /// Those of a tenant, by name.
     pub(crate) fn list(&self, tenant: &Tenant) -> Result<ByName, SaveError> {
-        let content = self.0.get(&DocumentKey::SAVED_SEARCHES)?.map(|document| document.content);
-        Ok(self.parse(content.as_deref())?.remove(tenant.as_str()).unwrap_or_default())
+        let content =
+            self.store.get(&DocumentKey::SAVED_SEARCHES)?.map(|document| document.content);
+        Ok(self.parse(content.as_deref())?.remove(&self.owner(tenant)).unwrap_or_default())
     }
 
     /// Saves a search, in place of one with this name.
@@ -89,14 +99,20 @@ impl SavedSearches {
         self.change(tenant, |searches| Ok(searches.remove(name).is_some()))
     }
 
+    /// No tenant has a `/` in its name.
+    fn owner(&self, tenant: &Tenant) -> String {
+        let tenant = tenant.as_str();
+        self.filter.as_ref().map_or_else(|| tenant.to_owned(), |it| format!("{tenant}/{it}"))
+    }
+
     fn change<T>(
         &self,
         tenant: &Tenant,
         change: impl Fn(&mut ByName) -> Result<T, SaveError>,
     ) -> Result<T, SaveError> {
-        self.0.update(&DocumentKey::SAVED_SEARCHES, |content| {
+        self.store.update(&DocumentKey::SAVED_SEARCHES, |content| {
             let mut all = self.parse(content.as_deref())?;
-            let outcome = change(all.entry(tenant.as_str().to_owned()).or_default())?;
+            let outcome = change(all.entry(self.owner(tenant)).or_default())?;
             *content = Some(serde_json::to_vec_pretty(&all).expect("searches are plain structs"));
             Ok(outcome)
         })
@@ -105,7 +121,7 @@ impl SavedSearches {
     fn parse(&self, content: Option<&[u8]>) -> Result<ByTenant, SaveError> {
         let parsed = content.map(serde_json::from_slice).transpose();
         parsed.map(Option::unwrap_or_default).map_err(|error| SaveError::Damaged {
-            place: self.0.place(&DocumentKey::SAVED_SEARCHES),
+            place: self.store.place(&DocumentKey::SAVED_SEARCHES),
             reason: error.to_string(),
         })
     }

@@ -1,16 +1,22 @@
 //! Holds the state of the HTTP API, and creates its routes.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use needle_query::{AlertStore, Query, QueryEngine, QueryError};
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use needle_query::model::Tenant;
+use needle_query::{AlertStore, Query, QueryEngine, QueryError, RecordFilter};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
 use crate::boards::Boards;
 use crate::error::ApiError;
+use crate::identity::{AuditEvent, Identity};
 use crate::metrics::WebMetrics;
 use crate::middleware;
 use crate::saved::SavedSearches;
@@ -22,6 +28,9 @@ use crate::ui_settings::UiSettings;
 #[derive(Clone)]
 pub struct Web {
     pub(super) shared: Arc<ApiState>,
+    engine: Arc<QueryEngine>,
+    /// Who sends the request.
+    subject: Arc<str>,
     pub(super) metrics: WebMetrics,
     saved: SavedSearches,
     boards: Boards,
@@ -39,12 +48,31 @@ pub struct Web {
 }
 
 pub(super) struct ApiState {
-    engine: QueryEngine,
     settings: WebSettings,
     registry: Arc<Registry>,
     pub(super) further_routes: Router,
     /// Cancelled when the server shuts down. Then tails end, and the server is no longer ready.
     closing: CancellationToken,
+}
+
+/// The state of the routes. A route gets the [`Web`] in it only as that of its client, so it cannot
+/// forget the filter.
+#[derive(Clone)]
+pub(crate) struct RouterState(Web);
+
+impl FromRequestParts<RouterState> for Web {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, state: &RouterState) -> Result<Web, Infallible> {
+        let Identity { subject, filter } = parts.extensions.get().cloned().unwrap_or_default();
+        let mut web = Web { subject, ..state.0.clone() };
+        if let Some(filter) = filter {
+            // What people save names services and ids too.
+            (web.saved, web.boards) = (web.saved.of_filter(&filter), web.boards.of_filter(&filter));
+            web.engine = Arc::new(web.engine.with_filter(Some(filter)));
+        }
+        Ok(web)
+    }
 }
 
 impl Web {
@@ -59,10 +87,12 @@ impl Web {
         further_routes: Router,
     ) -> Web {
         let closing = CancellationToken::new();
-        let shared = ApiState { engine, settings, registry, further_routes, closing };
+        let shared = ApiState { settings, registry, further_routes, closing };
         let status: StatusSource = Arc::new(ServerStatus::default);
         Web {
             shared: Arc::new(shared),
+            engine: Arc::new(engine),
+            subject: Identity::default().subject,
             metrics: WebMetrics::default(),
             saved: SavedSearches::default(),
             boards: Boards::default(),
@@ -146,7 +176,50 @@ impl Web {
     }
 
     pub(crate) fn engine(&self) -> &QueryEngine {
-        &self.shared.engine
+        &self.engine
+    }
+
+    pub(crate) fn router_state(&self) -> RouterState {
+        RouterState(self.clone())
+    }
+
+    /// The filter of the client.
+    pub(crate) fn filter(&self) -> Option<&RecordFilter> {
+        self.engine.filter()
+    }
+
+    /// Refuses a client with a filter, for an answer that is about all records.
+    pub(crate) fn require_no_filter(&self) -> Result<(), ApiError> {
+        let message =
+            "this answer also counts records outside your filter: use a token without one";
+        self.filter()
+            .map_or(Ok(()), |_| Err(ApiError::Denied(StatusCode::FORBIDDEN, message.into())))
+    }
+
+    /// The error for an id that no visible record has.
+    pub(crate) fn unknown_id(&self, id: String) -> ApiError {
+        match self.filter() {
+            Some(filter) => ApiError::IdOutsideFilter { id, filter: filter.text().to_owned() },
+            None => ApiError::UnknownId { id },
+        }
+    }
+
+    /// Logs a change by the client.
+    pub(crate) fn audit(&self, action: &str, tenant: &Tenant, what: String) {
+        AuditEvent::new(action, &self.subject, Some(tenant), what).log();
+    }
+
+    /// Logs the deletion of something with a name if there was such a thing, and passes that on.
+    pub(crate) fn audit_deletion<E>(
+        &self,
+        action: &str,
+        (tenant, name): (&Tenant, &str),
+        deleted: Result<bool, E>,
+    ) -> Result<bool, E> {
+        if matches!(deleted, Ok(true)) {
+            self.audit(action, tenant, name.to_owned());
+        }
+        deleted
     }
 
     pub(crate) fn settings(&self) -> &WebSettings {

@@ -20,8 +20,8 @@ pub struct ServerStatus {
     pub refused: Vec<RefusedSender>,
     /// The disk of the data folder, where it can be read.
     pub disk: Option<DiskSpace>,
-    /// How long logs and spans are kept, in milliseconds; none for ever.
-    pub retention_ms: [Option<u64>; 2],
+    /// How long records are kept.
+    pub retention: needle_query::Retention,
 }
 
 /// A port.

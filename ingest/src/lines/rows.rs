@@ -1,12 +1,13 @@
 //! Appends records of all decoders to the columns: finds their ids, validates them and adds a row.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
 use needle_storage::model::{
     Attributes, LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder,
     TraceId, UnixNanos, Value, ValueKind,
 };
-use needle_storage::{DecodedRequest, RawRequest};
+use needle_storage::{DecodedRequest, RawRequest, Retention};
 
 use super::body::{SentRecord, is_file_key};
 use super::entry::Entry;
@@ -114,6 +115,7 @@ pub(crate) struct LogAppender<'d> {
     pub(crate) builder: LogsBuilder,
     decoder: &'d Decoder,
     arrival: UnixNanos,
+    retention: Cow<'d, Retention>,
     default_service: Option<&'d str>,
     /// The service that the resource names.
     service: Option<String>,
@@ -160,6 +162,7 @@ impl<'d> LogAppender<'d> {
             builder,
             decoder,
             arrival: request.arrival,
+            retention: decoder.settings.retention.of_tenant(&request.tenant),
             default_service: request.service.as_deref(),
             service: None,
             resource_ids: FoundIds::default(),
@@ -255,7 +258,7 @@ impl<'d> LogAppender<'d> {
         let (service, time, arrival) = (self.builder.service(), self.time_of(raw), self.arrival);
         let candidate =
             RecordToValidate { signal: Signal::Logs, service, bytes: raw.bytes, time, arrival };
-        validate_record(&self.decoder.settings, &candidate)
+        validate_record(&self.decoder.settings, &self.retention, &candidate)
     }
 
     /// Appends a row. `message` is a further text that may name ids.
@@ -334,6 +337,7 @@ pub(crate) struct SpanAppender<'d> {
     pub(crate) builder: SpansBuilder,
     decoder: &'d Decoder,
     arrival: UnixNanos,
+    retention: Cow<'d, Retention>,
     default_service: Option<&'d str>,
     resource_ids: FoundIds,
     known_keys: KnownKeys,
@@ -352,6 +356,7 @@ impl<'d> SpanAppender<'d> {
             builder,
             decoder,
             arrival: request.arrival,
+            retention: decoder.settings.retention.of_tenant(&request.tenant),
             default_service: request.service.as_deref(),
             resource_ids: FoundIds::default(),
             known_keys: KnownKeys::default(),
@@ -395,7 +400,7 @@ impl<'d> SpanAppender<'d> {
         let (service, time, arrival) =
             (self.builder.service(), row.start.max(row.end), self.arrival);
         let candidate = RecordToValidate { signal: Signal::Spans, service, bytes, time, arrival };
-        if let Err(reason) = validate_record(&self.decoder.settings, &candidate) {
+        if let Err(reason) = validate_record(&self.decoder.settings, &self.retention, &candidate) {
             return self.reject(place, reason);
         }
         let mut found = self.resource_ids.clone();

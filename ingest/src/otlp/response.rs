@@ -83,6 +83,7 @@ mod tests {
             signal: needle_storage::model::Signal::Logs,
             accepted: 1,
             repeats: 1,
+            dropped: 0,
             rejections,
             warning: warning.to_owned(),
             forms: Vec::new(),

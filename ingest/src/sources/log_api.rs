@@ -99,7 +99,7 @@ async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
 }
 
 fn answer(
-    ExportResult { accepted, repeats, rejections, warning, forms, .. }: ExportResult,
+    ExportResult { accepted, repeats, dropped, rejections, warning, forms, .. }: ExportResult,
 ) -> Value {
     let listed = rejections.first.iter().take(REJECTED_LISTED_MAX);
     let rejected: Vec<_> = listed
@@ -109,6 +109,9 @@ fn answer(
     let mut body = json!({"accepted": accepted, "rejected": rejected});
     if repeats > 0 {
         body["repeats"] = json!(repeats);
+    }
+    if dropped > 0 {
+        body["dropped"] = json!(dropped);
     }
     if more > 0 {
         body["rejected_more"] = json!(more);

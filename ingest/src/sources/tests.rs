@@ -51,7 +51,7 @@ fn gzipped(bytes: &[u8]) -> Vec<u8> {
 
 #[test]
 fn each_format_has_one_decoder() {
-    for format in BodyFormat::ALL {
+    for format in BodyFormat::ALL.iter().filter(|format| !format.is_decoded()) {
         let rows = SOURCES.iter().flat_map(|it| it.formats).filter(|(own, _)| own == format);
         assert_eq!(rows.count(), 1, "{format:?}");
     }

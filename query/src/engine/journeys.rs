@@ -10,6 +10,7 @@ use needle_storage::model::{RecordId, Tenant, UnixNanos};
 use needle_storage::predicate::IdKind;
 
 use super::context::QueryContext;
+use super::visible::note_filter;
 use super::{QueryEngine, now};
 use crate::cursor::{self, CursorTree, JourneySnapshot};
 use crate::error::QueryError;
@@ -121,6 +122,7 @@ impl QueryEngine {
             let until = until.flatten().unwrap_or(context.snapshot.next_record_id());
             let cursor = position.map(str::to_owned);
             let mut answer = find(&context.before(until), SearchRequest { cursor, ..request })?;
+            note_filter(context.snapshot.filter(), &mut answer.completeness);
             answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
             Ok(answer)
         })
@@ -185,7 +187,8 @@ fn stitch(
     let options = StitchOptions { inferred: request.inferred, corrected: request.corrected, now };
     let outline =
         neighbor_clocks::outline(&context.before(until), &request.id, options, whole_max)?;
-    Ok(outline.map(|outline| {
+    Ok(outline.map(|mut outline| {
+        note_filter(context.snapshot.filter(), &mut outline.journey.completeness);
         let name = JourneySnapshot { until, now, digest: outline.digest() };
         (outline, name)
     }))

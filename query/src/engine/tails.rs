@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt};
 use needle_storage::model::{Record, RecordId, Tenant};
-use needle_storage::predicate::Predicate;
-use needle_storage::{MatchesByPredicate, ReadError, RecordsSince, Search, Store};
+use needle_storage::predicate::{Predicate, RecordFilter};
+use needle_storage::{MatchesByPredicate, ReadError, RecordsSince, Search};
 use parking_lot::Mutex;
 
+use super::visible::VisibleRecords;
 use super::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::Query;
@@ -18,9 +19,9 @@ use crate::prefer_ids::prefer_ids;
 use crate::response::{CompletenessState, SearchRequest, TailEvent};
 use crate::tail::{self, TailDispatcher, TailRequest};
 
-/// The dispatcher of each tenant that has open tails.
+/// The dispatcher of each tenant and filter that has open tails.
 pub(super) type TailDispatchers =
-    Arc<Mutex<HashMap<Tenant, Weak<TailDispatcher<StoreTailSource>>>>>;
+    Arc<Mutex<HashMap<(Tenant, Option<RecordFilter>), Weak<TailDispatcher<StoreTailSource>>>>>;
 
 impl QueryEngine {
     /// Streams new matching records, starting at `cursor` or at the present, after up to `backfill`
@@ -45,11 +46,8 @@ impl QueryEngine {
                  them, and start the tail without them"
             )));
         }
-        let (store, own) = (self.store.clone(), tenant.clone());
-        let present = tokio::task::spawn_blocking(move || {
-            store.catch_up();
-            store.snapshot(&own)
-        });
+        let records = self.records_of(tenant);
+        let present = tokio::task::spawn_blocking(move || records.latest());
         let present = present.await.map_err(|error| QueryError::Storage(error.to_string()))?;
         // A cursor beyond the end belongs to another data folder, and the tail starts at the
         // present. But a node that could not catch up does not know the end.
@@ -111,35 +109,33 @@ impl QueryEngine {
     /// The dispatcher of a tenant's tails. It is created for the first tail and dropped with the
     /// last.
     fn tail_dispatcher(&self, tenant: &Tenant) -> Arc<TailDispatcher<StoreTailSource>> {
+        let key = (tenant.clone(), self.filter.clone());
         let mut dispatchers = self.tail_dispatchers.lock();
-        if let Some(dispatcher) = dispatchers.get(tenant).and_then(Weak::upgrade) {
+        if let Some(dispatcher) = dispatchers.get(&key).and_then(Weak::upgrade) {
             return dispatcher;
         }
         dispatchers.retain(|_, dispatcher| dispatcher.strong_count() > 0);
-        let source = StoreTailSource { store: self.store.clone(), tenant: tenant.clone() };
+        let source = StoreTailSource(self.records_of(tenant));
         let dispatcher = TailDispatcher::start(source, self.store.accepted());
-        dispatchers.insert(tenant.clone(), Arc::downgrade(&dispatcher));
+        dispatchers.insert(key, Arc::downgrade(&dispatcher));
         dispatcher
     }
 }
 
 /// The store as a source for tails.
-pub(super) struct StoreTailSource {
-    store: Arc<Store>,
-    tenant: Tenant,
-}
+pub(super) struct StoreTailSource(VisibleRecords);
 
 impl tail::TailSource for StoreTailSource {
     fn next_record_id(&self) -> RecordId {
-        self.store.snapshot(&self.tenant).next_record_id()
+        self.0.snapshot().next_record_id()
     }
 
     fn first_accepted_from(&self, from: RecordId) -> RecordId {
-        self.store.snapshot(&self.tenant).first_accepted_from(from)
+        self.0.snapshot().first_accepted_from(from)
     }
 
     fn deletion_epoch(&self) -> u64 {
-        self.store.deletion_epoch()
+        self.0.deletion_epoch()
     }
 
     fn newest(
@@ -148,7 +144,7 @@ impl tail::TailSource for StoreTailSource {
         until: RecordId,
         limit: usize,
     ) -> Result<(Vec<Record>, bool), ReadError> {
-        let snapshot = self.store.snapshot(&self.tenant);
+        let snapshot = self.0.snapshot();
         let mut predicate = predicate.clone();
         prefer_ids(&mut predicate, &snapshot, &|| false)?;
         let mut newest: Vec<Record> = Vec::new();
@@ -188,7 +184,7 @@ impl tail::TailSource for StoreTailSource {
         predicate: &Predicate,
         limit: usize,
     ) -> Result<RecordsSince, ReadError> {
-        self.store.snapshot(&self.tenant).accepted_from(from, predicate, limit)
+        self.0.snapshot().accepted_from(from, predicate, limit)
     }
 
     fn accepted_between(
@@ -197,6 +193,6 @@ impl tail::TailSource for StoreTailSource {
         until: RecordId,
         predicates: &[&Predicate],
     ) -> Result<MatchesByPredicate, ReadError> {
-        self.store.snapshot(&self.tenant).accepted_between(from, until, predicates)
+        self.0.snapshot().accepted_between(from, until, predicates)
     }
 }

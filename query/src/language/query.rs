@@ -1,7 +1,7 @@
 //! Holds a parsed query, which is what the engine takes.
 
 use needle_sql::steps::{Condition, Step};
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Predicate, RecordFilter};
 
 use super::error::LanguageError;
 use super::foreign::{self, KnownKeys};
@@ -54,7 +54,27 @@ impl Query {
         Query::read(text).map_err(|error| in_query(error, text))
     }
 
-    /// The same, where the names of another language mean these keys.
+    /// Parses the filter of a reader or of a drop rule: a query that tests each record by itself.
+    pub fn parse_filter(text: &str) -> Result<RecordFilter, String> {
+        let query = Query::parse(text.trim()).map_err(|error| error.to_string())?;
+        let problem = if query.text().is_empty() {
+            "the query is empty: give one such as service:checkout"
+        } else if query.is_pasted() {
+            "the query is LogQL or TraceQL: write it in the language of needle"
+        } else if query.has_steps()
+            || query.asks_for_patterns()
+            || query.asks_for_requests()
+            || seems_to_have_relation(text)
+        {
+            "the query must test each record by itself: remove steps after `|`, relations, \
+             is:request and is:failed"
+        } else {
+            return Ok(RecordFilter::new(query.text(), query.filter.clone()));
+        };
+        Err(problem.to_owned())
+    }
+
+    /// The same as [`Query::parse`], where the names of another language mean these keys.
     pub(crate) fn parse_with(text: &str, keys: &KnownKeys) -> Result<Query, QueryError> {
         Query::read_with(text, keys).map_err(|error| in_query(error, text))
     }
@@ -233,6 +253,13 @@ impl Query {
     pub(crate) fn error(&self, position: usize, message: &str) -> QueryError {
         in_query(self.translation.typed_error(LanguageError::new(position, message)), self.text())
     }
+}
+
+/// Before a `|`, `journey(…)` is a word and a condition. Negated, it would hide nothing.
+fn seems_to_have_relation(text: &str) -> bool {
+    let calls = text.split('"').step_by(2).flat_map(|unquoted| unquoted.rsplit('(').skip(1));
+    let mut names = calls.filter_map(|before| before.rsplit([' ', '-', '!']).next());
+    names.any(|name| habits::RELATIONS.contains(&name))
 }
 
 /// The error with a caret below the text.

@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use needle_storage::model::{
     RecordId, RecordsView, Signal, SpanId, SpanKind, StatusCode, Tenant, TraceId, UnixNanos, column,
 };
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Predicate, RecordFilter};
 use needle_storage::{ColumnScan, Document, DocumentKey, DocumentKind, MetadataStore, Snapshot};
 
 pub use self::counters::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
@@ -46,8 +46,10 @@ pub(crate) fn scrape(
     now: UnixNanos,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<SpanMetrics, QueryError> {
+    // Each filter has counters of its own.
+    let name = snapshot.filter().map_or_else(|| "counters".to_owned(), RecordFilter::digest);
     let key = DocumentKind::new("span-metrics")
-        .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, "counters"));
+        .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, &name));
     let key = key.expect("both names are valid");
     let failed = |error: needle_storage::MetadataError| QueryError::Storage(error.to_string());
     // A damaged document begins again, which Prometheus takes for a restart.

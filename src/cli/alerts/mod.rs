@@ -98,6 +98,7 @@ fn list(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
         all.collect::<Vec<_>>().join(&String::new())
     })?;
     match (firing, answer.rules) {
+        (0, 0) if !answer.problems.is_empty() => {}
         (0, 0) => output.note(NO_RULES),
         (0, rules) => output.note(&format!("no alert fires ({})", plural(rules, "rule"))),
         _ => {}

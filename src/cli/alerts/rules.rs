@@ -58,9 +58,9 @@ pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
         output.notes(&Vec::from_iter(problem.iter().chain(notes).map(about)));
     }
     output.notes(&answer.problems);
-    if rules.is_empty() {
+    if rules.is_empty() && answer.problems.is_empty() {
         output.note(super::NO_RULES);
-    } else if answer.receivers.is_empty() {
+    } else if !rules.is_empty() && answer.receivers.is_empty() {
         output.note("alerts are sent nowhere: the server has no --alertmanager and no webhook");
     }
     Ok(super::found(!rules.is_empty()))

@@ -85,9 +85,13 @@ pub(crate) struct SendCommand {
     /// Show what the files hold and how it would be stored; send nothing
     #[arg(long)]
     dry_run: bool,
-    /// With --dry-run: read as a server with this settings file does, to try ingest.line_formats
+    /// With --dry-run: read as a server with this settings file does, to try line formats,
+    /// drop rules and redaction
     #[arg(long, value_name = "FILE", requires = "dry_run")]
     config: Option<PathBuf>,
+    /// With --dry-run: show what `needle serve --redact` replaces: email, card, secret
+    #[arg(long, value_name = "KIND", value_delimiter = ',', requires = "dry_run")]
+    redact: Vec<String>,
     /// Keep sending what is appended to the files, also through rotation; a restart continues.
     #[arg(short, long, conflicts_with = "dry_run")]
     follow: bool,
@@ -337,12 +341,12 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     if !command.quiet {
         let mut output = Output::stdout(Color::Never);
         let took = human_duration(i64::try_from(begun.elapsed().as_nanos()).unwrap_or(i64::MAX));
-        let repeats = match delivery.repeats {
-            0 => String::new(),
-            repeats => format!(" ({} stored before)", commas(repeats)),
-        };
+        let parts = [(delivery.repeats, "stored before"), (delivery.dropped, "dropped by rules")];
+        let parts = parts.iter().filter(|(count, _)| *count > 0);
+        let parts =
+            String::from_iter(parts.map(|(count, what)| format!(" ({} {what})", commas(*count))));
         output.line(&format!(
-            "accepted {}{repeats} from {} in {took}, rejected {}",
+            "accepted {}{parts} from {} in {took}, rejected {}",
             plural(delivery.accepted, "record"),
             plural((inputs.len() - failed) as u64, "file"),
             commas(delivery.rejected),

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use anyhow::anyhow;
 use jiff::Timestamp;
-use needle_ingest::{IngestSettings, Previewer};
+use needle_ingest::{IngestSettings, Previewer, RedactionCounts, StoragePolicy};
 use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos, Value};
 use needle_storage::{BodyFormat, RawRequest};
 
 use super::super::client::Parameters;
-use super::super::output::{commas, shown};
+use super::super::output::{commas, plural, shown};
 use super::input::Input;
 use super::{Batch, SendCommand, Signal, Sink, Target};
 use crate::settings::{ServeFlags, Settings};
 use crate::terminal::{Output, visible, width};
 
-/// Records of each file that are shown.
+/// So many records of each file are shown, and as many further ones with a redacted value.
 const SHOWN_MAX: usize = 3;
 /// Of a file with many services so many are named.
 const SERVICES_MAX: usize = 3;
@@ -23,6 +23,7 @@ const SERVICES_MAX: usize = 3;
 /// Decodes batches as the server would.
 pub(super) struct Preview<'a> {
     command: &'a SendCommand,
+    policy: StoragePolicy,
     previewer: Previewer,
     /// Those of the file that is read.
     parameters: Parameters,
@@ -40,18 +41,26 @@ struct FileReport {
     timed: usize,
     levelled: usize,
     rejected: Vec<(u64, String)>,
+    /// By the number of the rule.
+    dropped: BTreeMap<usize, u64>,
+    redacted: RedactionCounts,
+    shown_redacted: usize,
 }
 
 impl<'a> Preview<'a> {
     pub(super) fn new(command: &'a SendCommand) -> anyhow::Result<Preview<'a>> {
         let config =
             command.config.clone().or_else(|| std::env::var_os("NEEDLE_CONFIG").map(Into::into));
-        let settings = match config {
-            Some(file) => Settings::load(Some(&file), &ServeFlags::default())?.ingest,
-            None => IngestSettings::default(),
+        // No data folder is opened, and there may be no home folder.
+        let (data, redact) = (Some(".".into()), command.redact.clone());
+        let flags = ServeFlags { data, redact, ..ServeFlags::default() };
+        let settings = match config.is_some() || !command.redact.is_empty() {
+            true => Settings::load(config.as_deref(), &flags)?.ingest,
+            false => IngestSettings::default(),
         };
         Ok(Preview {
             command,
+            policy: settings.policy.clone(),
             previewer: Previewer::new(settings),
             parameters: Vec::new(),
             files: Vec::new(),
@@ -64,6 +73,22 @@ impl<'a> Preview<'a> {
         self.files.push(FileReport { name: input.name(), ..FileReport::default() });
     }
 
+    /// What drop rules and redaction would do to a file of the tenant `default`.
+    fn changes(&self, file: &FileReport) -> Vec<String> {
+        let dropped = self.policy.drop_rules.iter().zip(file.dropped.values());
+        let dropped = dropped.map(|(rule, count)| match &rule.tenant {
+            Some(tenant) if *tenant != Tenant::default() => {
+                format!("rule {} is not tried: it is for the tenant {}", rule.name, tenant.as_str())
+            }
+            _ => format!("rule {} would drop {}", rule.name, plural(*count, "record")),
+        });
+        let kinds = file.redacted.by_kind().filter(|(_, count)| *count > 0);
+        let kinds = Vec::from_iter(kinds.map(|(kind, count)| format!("{kind} {}", commas(count))));
+        let kinds = if kinds.is_empty() { "nothing".to_owned() } else { kinds.join(", ") };
+        let redacted = self.policy.redaction.is_on().then(|| format!("would be redacted: {kinds}"));
+        dropped.chain(redacted).collect()
+    }
+
     /// Some records of each file, and a table of all files.
     pub(super) fn print(&self, output: &mut Output) -> anyhow::Result<()> {
         for file in &self.files {
@@ -72,6 +97,7 @@ impl<'a> Preview<'a> {
             for (line, reason) in &file.rejected {
                 output.line(&format!("  line {line} would be refused: {}", visible(reason)))?;
             }
+            self.changes(file).iter().try_for_each(|line| output.line(&format!("  {line}")))?;
         }
         output.line("")?;
         let head =
@@ -145,6 +171,12 @@ impl FileReport {
         *self.services.entry(common.service.clone()).or_default() += 1;
         if self.records <= SHOWN_MAX {
             self.show(&common, &level, &text);
+        } else if self.shown_redacted < SHOWN_MAX && self.redacted != RedactionCounts::default() {
+            let values = common.attributes.iter().map(|(_, value)| value.text());
+            if values.chain([text.clone()]).any(|it| it.contains("[redacted:")) {
+                self.shown_redacted += 1;
+                self.show(&common, &level, &text);
+            }
         }
     }
 
@@ -201,6 +233,10 @@ impl Sink for Preview<'_> {
         let Some(file) = self.files.last_mut() else { return Ok(()) };
         let preview =
             self.previewer.preview(request).map_err(|reason| anyhow!("{}: {reason}", file.name))?;
+        file.redacted.add(preview.policy.redacted);
+        for (rule, count) in preview.policy.dropped.iter().enumerate() {
+            *file.dropped.entry(rule).or_default() += *count as u64;
+        }
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
         (0..view.len()).for_each(|row| file.note(view.record(row)));
         if batch.target != Target::Lines {

@@ -61,6 +61,8 @@ pub(super) struct Uploader<'a> {
     pub(super) accepted: u64,
     /// Those of them that the server had stored before.
     pub(super) repeats: u64,
+    /// Accepted records that a drop rule has matched.
+    pub(super) dropped: u64,
     /// Records refused, by the server or before.
     pub(super) rejected: u64,
 }
@@ -103,6 +105,7 @@ impl<'a> Uploader<'a> {
             text_notices: Vec::new(),
             accepted: 0,
             repeats: 0,
+            dropped: 0,
             rejected: 0,
         }
     }
@@ -225,14 +228,16 @@ impl<'a> Uploader<'a> {
     }
 
     fn taken(&mut self, batch: &Batch, mut response: Response) -> anyhow::Result<()> {
-        // Only the OTLP routes use this header.
-        let repeats = response.headers().get("needle-repeats").and_then(|text| text.to_str().ok());
-        self.repeats += repeats.and_then(|text| text.parse().ok()).unwrap_or(0);
+        // The route for lines has these numbers in its body.
+        let header = |name: &str| response.headers().get(name)?.to_str().ok()?.parse().ok();
+        self.repeats += header("needle-repeats").unwrap_or(0);
+        self.dropped += header("needle-dropped").unwrap_or(0);
         match batch.target {
             Target::Lines => {
                 let answer: Accepted = self.delivery.client.parse("/api/v1/logs", response)?;
                 self.accepted += answer.accepted;
                 self.repeats += answer.repeats;
+                self.dropped += answer.dropped;
                 // An older server says it in words.
                 if let Some(warning) = answer.warning.filter(|_| {
                     answer.notices.is_empty()

@@ -1,24 +1,21 @@
 //! Sends requests to an Alertmanager or a webhook.
 
-use std::error::Error;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use needle_query::{Alert, RuleState, one_line};
 use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
-use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::address::is_this_machine;
+use crate::http_client::{cause_of, client_for};
 use crate::settings::{Destination, MessageFormat};
 
 /// Alertmanager keeps alerts only in memory. It gets those that fire at least this often.
 pub(super) const REPEAT: Duration = Duration::from_secs(60);
-const TIMEOUT: Duration = Duration::from_secs(10);
 const REQUESTS_MAX: usize = 4;
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 const ANSWER_BYTES_MAX: usize = 300;
@@ -44,15 +41,7 @@ pub(super) struct Failure {
 
 impl Receiver {
     pub(super) fn new(destination: Destination) -> anyhow::Result<Receiver> {
-        let mut client = Client::builder()
-            .user_agent(concat!("needle/", env!("CARGO_PKG_VERSION")))
-            .default_headers(destination.headers.clone())
-            .timeout(TIMEOUT)
-            // After 301 to 303, reqwest would send a GET, and its success would lose the alert.
-            .redirect(Policy::none());
-        if is_this_machine(&destination.url.origin().ascii_serialization()) {
-            client = client.no_proxy();
-        }
+        let client = client_for(&destination.url).default_headers(destination.headers.clone());
         let client =
             client.build().with_context(|| format!("no client for {}", destination.name))?;
         Ok(Receiver {
@@ -94,12 +83,7 @@ impl Receiver {
                 }
                 Err(refusal(response).await)
             }
-            Err(error) => {
-                let error = error.without_url();
-                let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
-                let reason = causes.last().map(ToString::to_string).unwrap_or_default();
-                Err(Failure { reason, ..Failure::default() })
-            }
+            Err(error) => Err(Failure { reason: cause_of(error), ..Failure::default() }),
         }
     }
 }

@@ -1,10 +1,13 @@
 //! Reads the file of `--alert-rules`, and notices when it changes.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use needle_query::Rule;
+use needle_web::AuditEvent;
 
 use crate::exit::ConfigError;
 use crate::settings::Settings;
@@ -31,6 +34,23 @@ impl RuleFile {
         let file = RuleFile { last_read: read(&path), path, applied: None };
         file.rules().map_err(ConfigError)?;
         Ok(Some(file))
+    }
+
+    /// Logs how its rules differ from those in use. Who has edited it is not known.
+    pub(super) fn audit(&self, before: &[Arc<Rule>], now: &[Rule]) {
+        let entry = |rule: &Rule| {
+            let text = serde_json::to_string(&rule.text).expect("a rule is a plain struct");
+            ((rule.id.tenant.clone(), rule.id.name.clone()), text)
+        };
+        let before = BTreeMap::from_iter(before.iter().map(|rule| entry(rule)));
+        let now = BTreeMap::from_iter(now.iter().map(entry));
+        let who = format!("file {}", self.path.display());
+        for (tenant, name) in before.keys().filter(|id| !now.contains_key(id)) {
+            AuditEvent::new("rule.delete", &who, Some(tenant), name.clone()).log();
+        }
+        for ((tenant, _), text) in now.iter().filter(|(id, text)| before.get(id) != Some(text)) {
+            AuditEvent::new("rule.save", &who, Some(tenant), text.clone()).log();
+        }
     }
 
     /// The rules of a file, or what is wrong with it.

@@ -160,6 +160,9 @@ impl Sources {
         let Some(rules) = self.file.as_mut().and_then(RuleFile::change) else { return };
         match &rules {
             Ok(rules) => {
+                self.file
+                    .iter()
+                    .for_each(|file| file.audit(&self.shared.store.file_rules(), rules));
                 let tenants = BTreeSet::from_iter(rules.iter().map(|it| it.id.tenant.as_str()));
                 tracing::info!(
                     "the rule file has {} rules, for the tenants {tenants:?}",

@@ -93,7 +93,10 @@ impl MemBatch {
     ) -> Result<Option<MemBatch>, String> {
         let request = frame.request().map_err(|error| error.to_string())?;
         let ids = frame.record_count as usize;
-        let decoded = catch_unwind(AssertUnwindSafe(|| decoder.decode_numbered(&request, ids)));
+        let decoded = catch_unwind(AssertUnwindSafe(|| match request.format.is_decoded() {
+            true => request.decoded_body(),
+            false => decoder.decode_numbered(&request, ids),
+        }));
         let decoded = decoded.unwrap_or_else(|_| Err("the decoder failed".to_owned()))?;
         match decoded.records.num_rows() {
             0 => Ok(None),

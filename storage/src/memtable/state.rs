@@ -306,6 +306,15 @@ impl StoreState {
         };
     }
 
+    /// The tenants that have shards.
+    pub(crate) fn tenants(&self) -> Vec<Tenant> {
+        self.tenants
+            .iter()
+            .filter(|(_, shards)| !shards.is_empty())
+            .map(|it| it.0.clone())
+            .collect()
+    }
+
     /// A tenant's shards.
     pub(crate) fn shards_of(&self, tenant: &Tenant) -> Arc<ShardList> {
         self.tenants.get(tenant).cloned().unwrap_or_default()

@@ -55,15 +55,32 @@ impl FolderMetadata {
         LocalDisk.create_folder(&self.folder).map_err(failed("create the folder", &self.folder))?;
         let path = self.folder.join(format!("{}.lock", kind.as_str()));
         let locking = || {
-            let file = OpenOptions::new()
-                .create(true)
-                .truncate(false)
-                .write(true)
-                .mode(MODE)
-                .open(&path)?;
+            // Only a new file gets an owner: an old one may be a link to any file.
+            let file = match OpenOptions::new().create_new(true).write(true).mode(MODE).open(&path)
+            {
+                Ok(file) => self.hand_over(kind, &file).map(|()| file)?,
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                    OpenOptions::new().write(true).open(&path)?
+                }
+                Err(error) => return Err(error),
+            };
             file.lock().map(|()| file)
         };
         locking().map_err(failed("lock", &path))
+    }
+
+    /// If root creates a token, the user of the server must still be able to use the files.
+    fn hand_over(&self, kind: &DocumentKind, file: &File) -> io::Result<()> {
+        let keys = [DocumentKey::TOKENS, DocumentKey::TOKEN_CHANGES];
+        let (owner, own) = (fs::metadata(&self.folder)?, file.metadata()?);
+        if keys.iter().any(|key| key.kind() == kind) && own.uid() != owner.uid() {
+            match fchown(file, Some(owner.uid()), Some(owner.gid())) {
+                // A volume of Kubernetes belongs to root, and the server only to its group.
+                Err(_) if owner.uid() == 0 => {}
+                changed => changed?,
+            }
+        }
+        Ok(())
     }
 
     fn write(&self, key: &DocumentKey, content: Option<&[u8]>) -> io::Result<()> {
@@ -80,11 +97,7 @@ impl FolderMetadata {
         let mut file =
             OpenOptions::new().create_new(true).write(true).mode(MODE).open(&temporary)?;
         file.write_all(content)?;
-        // If root creates a token, the user of the server must still be able to read the file.
-        let owner = fs::metadata(&self.folder)?;
-        if *key == DocumentKey::TOKENS && file.metadata()?.uid() != owner.uid() {
-            fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
-        }
+        self.hand_over(key.kind(), &file)?;
         file.sync_all()?;
         LocalDisk.rename(&temporary, &path)?;
         LocalDisk.sync_folder(folder)

@@ -13,8 +13,11 @@ const NAME_BYTES_MAX: usize = 128;
 
 /// The documents with a path of their own. People edit and mount these files, and older versions
 /// of needle read them by these names.
-pub(super) const NAMED_FILES: [(DocumentKey, &str); 2] =
-    [(DocumentKey::TOKENS, "tokens.toml"), (DocumentKey::SAVED_SEARCHES, "saved-searches.json")];
+pub(super) const NAMED_FILES: [(DocumentKey, &str); 3] = [
+    (DocumentKey::TOKENS, "tokens.toml"),
+    (DocumentKey::TOKEN_CHANGES, "token-changes.jsonl"),
+    (DocumentKey::SAVED_SEARCHES, "saved-searches.json"),
+];
 
 /// What a document is. Backups also copy the kinds that this version does not know.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -45,6 +48,8 @@ pub struct DocumentKey {
 impl DocumentKey {
     /// The hashes of all tokens.
     pub const TOKENS: DocumentKey = DocumentKey::only("tokens");
+    /// The changes of tokens that no server has written to its log yet.
+    pub const TOKEN_CHANGES: DocumentKey = DocumentKey::only("token-changes");
     /// The saved searches of all tenants.
     pub const SAVED_SEARCHES: DocumentKey = DocumentKey::only("saved-searches");
 

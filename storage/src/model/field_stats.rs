@@ -54,6 +54,12 @@ pub(crate) fn field_columns() -> Vec<&'static str> {
 pub(crate) const PART_COLUMNS: [&str; 3] = [column::SCOPE, column::EVENTS, column::LINKS];
 
 impl FieldCounts {
+    /// About the memory that it uses.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        const KEY_BYTES: usize = 256;
+        self.keys() * KEY_BYTES
+    }
+
     /// Counts the fields of some rows.
     pub(crate) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         for (name, field) in RecordField::all() {

@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 
 use super::derived_cache::{DerivedCache, remove_file};
 use super::templates::RowTemplates;
+use crate::model::UnixNanos;
+use crate::model::field_stats::FieldCounts;
 use crate::settings::StoreSettings;
 use crate::shard::{
     CacheKey, Directory, ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary,
@@ -22,6 +24,10 @@ pub(crate) struct ShardCache {
     read: Arc<ReadCache>,
     /// The log templates of shards that a query read completely.
     pub(crate) templates: DerivedCache<RowTemplates>,
+    /// The fields of the records that readers with a filter see.
+    pub(crate) visible_fields: DerivedCache<FieldCounts>,
+    /// The first and the last time of those records.
+    pub(crate) visible_times: DerivedCache<(UnixNanos, UnixNanos)>,
     summaries: DerivedCache<ShardSummary>,
     directories: DerivedCache<Directory>,
     /// The maximum size in bytes of the records in one page of a response.
@@ -39,6 +45,11 @@ impl ShardCache {
             open: Mutex::new(LruCache::new(open_max)),
             read: Arc::new(ReadCache::new(settings.block_cache_bytes_max)),
             templates: DerivedCache::new(settings.template_cache_bytes_max, RowTemplates::bytes),
+            visible_fields: DerivedCache::new(
+                settings.block_cache_bytes_max / 2,
+                FieldCounts::memory_bytes,
+            ),
+            visible_times: DerivedCache::new(settings.block_cache_bytes_max, size_of_val),
             summaries: DerivedCache::new(
                 settings.block_cache_bytes_max / 2,
                 ShardSummary::memory_bytes,

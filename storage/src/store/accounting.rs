@@ -1,12 +1,13 @@
 //! Counts the records that arrive, and what became of each.
 //!
-//! `received = stored + rejected + deduplicated + in flight` holds at every read: each change is
-//! one step under one lock, and a reader sees all terms at the same moment. The terms come from
-//! different places; otherwise the equation would prove nothing. *Received* is what the decoder
-//! counted in the request. *Rejected* is what the server refused by name, and what its response
-//! reported as not stored. *Stored* are the rows that became readable. *In flight* are the rows
-//! that were handed to the store and have no result yet. The number of stored records is also
-//! compared with the number of record ids that the store assigned.
+//! `received = stored + rejected + dropped + deduplicated + in flight` holds at every read: each
+//! change is one step under one lock, and a reader sees all terms at the same moment. The terms
+//! come from different places; otherwise the equation would prove nothing. *Received* is what the
+//! decoder counted in the request. *Rejected* is what the server refused by name, and what its
+//! response reported as not stored. *Dropped* is what drop rules matched. *Stored* are the rows
+//! that became readable. *In flight* are the rows that were handed to the store and have no result
+//! yet. The number of stored records is also compared with the number of record ids that the store
+//! assigned.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -46,6 +47,8 @@ pub struct RecordCounts {
     pub stored: u64,
     /// Records rejected by name, and records of requests of which nothing was stored.
     pub rejected: u64,
+    /// Records that a drop rule matched.
+    pub dropped: u64,
     /// Records of duplicate requests.
     pub deduplicated: u64,
     /// Records that have no result yet.
@@ -55,7 +58,8 @@ pub struct RecordCounts {
 impl RecordCounts {
     /// Received minus all results. Anything but 0 means that records were lost or counted twice.
     pub fn unaccounted(&self) -> i64 {
-        let settled = self.stored + self.rejected + self.deduplicated + self.in_flight;
+        let settled =
+            self.stored + self.rejected + self.dropped + self.deduplicated + self.in_flight;
         self.received.wrapping_sub(settled) as i64
     }
 }
@@ -161,6 +165,15 @@ pub struct InFlightRecords {
 }
 
 impl InFlightRecords {
+    /// So many of the records do not go to the store, because drop rules matched them.
+    pub fn dropped(&mut self, rows: usize) {
+        self.records -= rows as u64;
+        self.ledger.change(self.account, |counts| {
+            counts.in_flight -= rows as u64;
+            counts.dropped += rows as u64;
+        });
+    }
+
     /// This many rows became readable.
     pub fn stored(mut self, rows: usize) {
         self.finalize(|counts| counts.stored += rows as u64);
@@ -194,7 +207,7 @@ impl Drop for InFlightRecords {
 /// A metric: its name, its help text, and the count.
 type Term = (&'static str, &'static str, fn(&RecordCounts) -> u64);
 
-const COUNTERS: [Term; 4] = [
+const COUNTERS: [Term; 5] = [
     ("needle_records_received", "Records in decoded requests, valid or not.", |counts| {
         counts.received
     }),
@@ -206,12 +219,12 @@ const COUNTERS: [Term; 4] = [
         "Records that were rejected, and records of requests of which nothing was stored.",
         |counts| counts.rejected,
     ),
+    ("needle_records_dropped", "Records that a drop rule matched.", |counts| counts.dropped),
     ("needle_records_deduplicated", "Records of duplicate requests.", |counts| counts.deduplicated),
 ];
 
 impl Collector for RecordAccounting {
-    /// Encodes all terms of one moment: received = stored + rejected + deduplicated + in flight in
-    /// every scrape.
+    /// Encodes all terms of one moment, so that the equation holds in every scrape.
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let (accounts, mismatches) = {
             let book = self.book.lock();
@@ -230,7 +243,8 @@ impl Collector for RecordAccounting {
             ConstGauge::new(counts.in_flight as i64)
                 .encode(family.encode_family(&account.labels())?)?;
         }
-        let help = "Received minus stored, rejected, deduplicated and in flight: must be 0.";
+        let help =
+            "Received minus stored, rejected, dropped, deduplicated and in flight: must be 0.";
         let mut family = encoder.encode_descriptor(
             "needle_records_unaccounted",
             help,

@@ -298,6 +298,11 @@ impl Store {
         self.shared.snapshot(tenant)
     }
 
+    /// The tenants that have shards.
+    pub fn tenants(&self) -> Vec<Tenant> {
+        self.shared.state.read().tenants()
+    }
+
     /// Notifies whenever records were accepted; its value is the id that the next record will get.
     pub fn accepted(&self) -> watch::Receiver<RecordId> {
         self.shared.accepted.subscribe()

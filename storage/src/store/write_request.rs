@@ -30,10 +30,23 @@ impl WriteRequest {
     /// Prepares the request. This takes long for a long request, so it runs where it delays no
     /// other request.
     pub fn prepare(self) -> Result<PreparedWrite, AppendError> {
+        let digest = digest_of(&self);
+        self.prepare_with(digest)
+    }
+
+    /// The same for records that were changed after decoding. The log gets them in place of the
+    /// body. A repeated request is still recognised by its body.
+    pub fn prepare_changed(mut self) -> Result<PreparedWrite, AppendError> {
+        let digest = digest_of(&self);
+        let changed = self.decoded.in_place_of(&self.request);
+        self.request = changed.map_err(|error| AppendError::Disk(error.to_string()))?;
+        self.prepare_with(digest)
+    }
+
+    fn prepare_with(self, digest: Option<RequestDigest>) -> Result<PreparedWrite, AppendError> {
         let records = self.decoded.records.num_rows();
         let record_count = u32::try_from(records)
             .map_err(|_| AppendError::Disk("more than 2^32 records in one request".to_owned()))?;
-        let digest = digest_of(&self);
         let frame = Frame::new(&self.request, record_count, digest)
             .map_err(|error| AppendError::Disk(error.to_string()))?;
         Ok(PreparedWrite { digest, frame, batch: MemBatch::new(self.request.tenant, self.decoded) })

@@ -1,6 +1,7 @@
 //! Appends every accepted request to the write-ahead log, which has the requests that are not yet
 //! in a shard.
 
+mod decoded_body;
 mod frame;
 mod postponed;
 mod replay;

@@ -77,6 +77,10 @@ body_formats! {
     GelfHttp = (19, Logs, "gelf.json"),
     /// A batch of entries in the export format of journald.
     Journal = (20, Logs, "journal.batch"),
+    /// Logs that the server has changed after decoding: an Arrow IPC stream.
+    DecodedLogs = (21, Logs, "logs.arrows"),
+    /// The same for spans.
+    DecodedSpans = (22, Spans, "spans.arrows"),
 }
 
 impl BodyFormat {

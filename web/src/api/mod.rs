@@ -110,7 +110,13 @@ mod tests {
 
     #[test]
     fn every_route_has_a_scope_or_is_known_to_need_none() {
-        const OPEN: [&str; 3] = ["/healthz", "/readyz", "/api/v1/session"];
+        const OPEN: [&str; 5] = [
+            "/healthz",
+            "/readyz",
+            "/api/v1/session",
+            "/api/v1/session/oidc",
+            "/api/v1/session/oidc/callback",
+        ];
         let description: serde_json::Value = serde_json::from_str(&openapi_json()).unwrap();
         for (path, operations) in description["paths"].as_object().unwrap() {
             for (method, operation) in operations.as_object().unwrap() {

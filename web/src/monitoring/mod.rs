@@ -4,7 +4,6 @@ mod exposition;
 mod spans;
 
 use axum::Json;
-use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
@@ -12,6 +11,7 @@ use utoipa::ToSchema;
 use utoipa_axum::routes;
 
 use crate::access::{Access, Routes};
+use crate::error::ApiError;
 use crate::state::Web;
 
 /// Adds the routes.
@@ -63,7 +63,7 @@ async fn healthz() -> Json<Health> {
         (status = 503, description = "The server is not ready; `reasons` says why",
             body = Readiness))
 )]
-async fn readyz(State(web): State<Web>) -> Response {
+async fn readyz(web: Web) -> Response {
     let mut reasons = web.engine().not_ready();
     reasons.extend((web.refusal)());
     if web.closing().is_cancelled() {
@@ -93,10 +93,11 @@ fn readiness(reasons: Vec<String>, partial: Vec<String>) -> Response {
     tag = "operation",
     responses((status = 200, description = "Metrics", body = String, content_type = "text/plain"))
 )]
-async fn metrics(State(web): State<Web>, headers: HeaderMap) -> Response {
+async fn metrics(web: Web, headers: HeaderMap) -> Result<Response, ApiError> {
+    web.require_no_filter()?;
     let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let (content_type, text) = exposition::write(web.registry(), accept);
-    ([(header::CONTENT_TYPE, content_type)], text).into_response()
+    Ok(([(header::CONTENT_TYPE, content_type)], text).into_response())
 }
 
 #[cfg(test)]

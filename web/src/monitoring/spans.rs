@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use needle_query::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
@@ -24,7 +23,7 @@ use crate::state::Web;
     )
 )]
 pub(super) async fn span_metrics(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
 ) -> Result<Response, ApiError> {
     let metrics = web.within(None, web.engine().span_metrics(&tenant)).await?;

@@ -14,7 +14,7 @@ const PATIENCE_MS = 240_000;
 
 /** Routes that answer with a timeout after 30 seconds, or after `timeout`. */
 const QUERIES =
-  /\/api\/v1\/(aggregate|alerts\/preview|compare|count|context|errors|fields|histogram|ids|journeys?|latency|patterns|releases|search|services|why)\b/;
+  /\/api\/v1\/(aggregate|alerts\/preview|compare|count|context|errors|fields|histogram|ids|journeys?|latency|patterns|releases|search|services|usage|why)\b/;
 
 function patient(address) {
   const url = new URL(address);

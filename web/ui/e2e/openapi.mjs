@@ -98,7 +98,9 @@ const operations = Object.entries(description.paths)
   .flatMap(([path, item]) =>
     Object.entries(item).map(([method, operation]) => ({ ...operation, method, path })),
   )
-  .filter(({ tags }) => !tags?.includes("grafana"));
+  .filter(({ tags }) => !tags?.includes("grafana"))
+  // They answer with redirects, which oidc.mjs follows.
+  .filter(({ path }) => !path.includes("/oidc"));
 const nameOf = ({ method, path }) => `${method} ${path}`;
 
 /** A request with a gap, a group, a missing parent, an exception, a link and a service that logs. */

@@ -81,3 +81,16 @@ async fn otlp_47_a_request_on_which_decoding_panics_is_kept_and_affects_no_other
     assert_eq!(store.accounting().first_mismatch(), None);
     store.shutdown().await;
 }
+
+#[tokio::test]
+async fn with_redaction_no_dead_letter_is_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut settings, mut registry) = (IngestSettings::default(), Default::default());
+    settings.policy.redaction = crate::Redaction::new(&["email".to_owned()], &[], &[]).unwrap();
+    let stored = StoreSettings { data: folder.path().to_owned(), ..StoreSettings::default() };
+    let store = Store::open(&stored, crate::decoder(&settings), &mut registry).unwrap();
+    let routes = over_http::routes(&Ingest::new(store, settings, &mut registry));
+    let (status, _) = post(&routes.layer(axum::Extension(Tenant::default())), FATAL_BODY).await;
+    assert_eq!(status, StatusCode::INTERNAL_SERVER_ERROR);
+    assert!(!folder.path().join("_needle/dead-letter").exists());
+}

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use needle_storage::model::{StatusCode, Tenant};
 
 use crate::engine::QueryEngine;
+use crate::engine::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::ids_of;
 use crate::language::{Query, listed};
@@ -38,6 +39,7 @@ impl QueryEngine {
         };
         let mut completeness = Completeness::default();
         completeness.include(this.completeness.clone());
+        note_filter(self.filter(), &mut completeness);
         let Some(id) = other else {
             return Ok(Ok(JourneyDiff {
                 this: totals(&this),

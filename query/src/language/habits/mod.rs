@@ -14,6 +14,7 @@ mod tests;
 
 use super::error::LanguageError;
 use super::token::SearchText;
+pub(super) use scan::RELATIONS;
 pub(super) use scan::{Item, Kind, items};
 pub(super) use translation::Translation;
 

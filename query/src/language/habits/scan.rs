@@ -12,7 +12,7 @@ use super::super::token::{Operator, SearchText, Token, is_blank};
 use super::translation::Edit;
 use super::{lists, logql};
 
-const RELATIONS: [&str; 11] = [
+pub(in crate::language) const RELATIONS: [&str; 11] = [
     "trace",
     "journey",
     "earlier",

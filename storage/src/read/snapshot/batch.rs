@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::hidden::HiddenRows;
 use super::{ReadError, scan};
-use crate::memtable::{LogBatch, MemBatch, Tombstones};
+use crate::memtable::{LogBatch, MemBatch};
 use crate::model::{IdTerm, RecordId, Signal, UnixNanos};
 use crate::predicate::Predicate;
 
@@ -57,9 +58,9 @@ impl Batch {
 /// Which rows are read.
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(super) enum Selection<'a> {
-    /// Those that match and are not deleted.
+    /// Those that match and are not hidden.
     Matching(Cow<'a, Predicate>),
-    /// Those that have one of the ids and are not deleted.
+    /// Those that have one of the ids and are not hidden.
     WithIds(Cow<'a, [IdTerm]>),
     /// These, by the number of their batch.
     At(BTreeMap<usize, Vec<u32>>),
@@ -69,20 +70,14 @@ impl Selection<'_> {
     pub(super) fn rows(
         &self,
         (number, batch): (usize, &MemBatch),
-        tombstones: &Tombstones,
+        hidden: &HiddenRows,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<u32>, ReadError> {
         match self {
-            Selection::Matching(predicate) => {
-                scan::matching(batch, tombstones, predicate, cancelled)
-            }
+            Selection::Matching(predicate) => scan::matching(batch, hidden, predicate, cancelled),
             Selection::WithIds(terms) => {
-                let mut rows = Vec::from_iter(batch.rows_with(terms).iter().map(|row| *row as u32));
-                if !rows.is_empty() {
-                    let deleted = tombstones.rows_of_batch(batch);
-                    rows.retain(|row| !deleted.contains(*row));
-                }
-                Ok(rows)
+                let rows = batch.rows_with(terms).into_iter().map(|row| row as u32);
+                Ok(hidden.visible_in_batch(batch, rows.collect()))
             }
             Selection::At(rows) => Ok(rows.get(&number).cloned().unwrap_or_default()),
         }

@@ -78,7 +78,7 @@ impl Snapshot {
                 selection: read.selection.of(&batches),
                 batches: Cow::Borrowed(&batches),
                 columns: read.columns.map(column_names),
-                tombstones: self.tombstones.iter().cloned().collect(),
+                hidden: self.hidden.clone(),
             };
             let request = serde_json::to_vec(&request).expect("its maps have simple keys");
             let peers = self.peers.as_ref().expect("it has named the holder");
@@ -136,7 +136,7 @@ impl Snapshot {
         visit: &mut BatchVisitor<'_>,
     ) -> Result<(), ReadError> {
         self.for_each_loaded(numbers, cancelled, coverage, &mut |number, batch| {
-            let rows = read.selection.rows((number, batch), &self.tombstones, cancelled)?;
+            let rows = read.selection.rows((number, batch), &self.hidden, cancelled)?;
             if !rows.is_empty() {
                 visit(number, &batch.view(), &rows, RowNumbers::Same);
             }

@@ -222,13 +222,13 @@ impl Snapshot {
         BatchRead { batches: self.batches_where(|_| true), selection, columns }
     }
 
-    /// Rows of a shard that have one of the ids and are not deleted.
+    /// Rows of a shard that have one of the ids and are not hidden.
     fn shard_rows_with(
         &self,
         shard: &ShardReader,
         terms: &[IdTerm],
     ) -> Result<RowRanges, ShardError> {
-        Ok(shard.rows_with(terms)?.without(&self.tombstones.rows_of_shard(shard)?))
+        self.hidden.visible_in_shard(shard, shard.rows_with(terms)?)
     }
 }
 

@@ -151,8 +151,10 @@ impl Snapshot {
             self.batches_where(|it| it.record_ids().1 >= from && it.record_ids().0 < until);
         batches.retain(|number| {
             let Batch::Here(batch) = &self.batches[*number] else { return true };
-            let deleted = self.tombstones.rows_of_batch(batch);
-            add(*number, &batch.view(), RowNumbers::Same, &|row| !deleted.contains(row));
+            let view = batch.view();
+            let rows = first_row(&view, from) as u32..first_row(&view, until) as u32;
+            let visible = self.hidden.visible_in_batch(batch, rows.collect());
+            add(*number, &view, RowNumbers::Same, &|row| visible.binary_search(&row).is_ok());
             false
         });
         if !batches.is_empty() {
@@ -176,7 +178,7 @@ impl Snapshot {
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let segments =
             self.segments(&self.candidates(None), |it| it.record_max >= from, coverage)?;
         for Segment { source, meta } in segments.iter().filter(|it| it.meta.record_max >= from) {

@@ -7,9 +7,10 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use super::hidden::HiddenRows;
 use super::scan::{self, RowNumbers, RowSink};
 use super::{Coverage, FoundRecords, PLACE_COLUMNS, ReadError, Search, Snapshot};
-use crate::memtable::{MemBatch, Tombstones};
+use crate::memtable::MemBatch;
 use crate::model::{
     Record, RecordId, RecordsView, UnixNanos, Value, attribute_column, column_of_set_field,
 };
@@ -129,7 +130,7 @@ impl Snapshot {
                 if !sink.wants(batch.time_min, batch.time_max) {
                     return Ok(());
                 }
-                scan::live(batch, &Tombstones::default(), predicate, cancelled, sink)
+                scan::live(batch, &HiddenRows::default(), predicate, cancelled, sink)
             })
         })
     }

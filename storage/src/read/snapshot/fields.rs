@@ -43,8 +43,7 @@ impl Total for Fields {
     }
 
     fn bytes_of(part: &Self::Part) -> Option<usize> {
-        const KEY_BYTES: usize = 256;
-        (!part.counts.more).then(|| part.counts.keys() * KEY_BYTES)
+        (!part.counts.more).then(|| part.counts.memory_bytes())
     }
 
     fn merge(&mut self, part: Self::Part) {

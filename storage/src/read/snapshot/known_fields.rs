@@ -1,11 +1,13 @@
 //! Tells which fields a tenant's records have at all, for the types of columns and for warnings.
 //!
 //! Many queries ask, whatever their time range. So each piece of the shard list keeps its answer.
+//! For a reader with a filter, the cache keeps the answer of each segment.
 
 use std::sync::Arc;
 
 use super::fields::Fields;
-use super::scan::{Scan, ScanOrder};
+use super::hidden::HiddenRows;
+use super::scan::{self, Scan, ScanError, ScanOrder};
 use super::shared::{SharedScan, Sharing};
 use super::source::Source;
 use super::{Coverage, ReadError, Snapshot};
@@ -23,6 +25,9 @@ impl Snapshot {
         &self,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
+        if let Some(variant) = self.hidden.cache_variant() {
+            return self.visible_fields(&variant, cancelled);
+        }
         let (mut all, mut coverage) = (FieldCounts::default(), self.coverage_of_parts());
         let mut add = |part: &Snapshot| {
             part.read_known_fields(cancelled).map(|(counts, own)| {
@@ -32,7 +37,8 @@ impl Snapshot {
             })
         };
         all.add_all(add(&Snapshot { shards: Arc::default(), ..self.clone() })?.0);
-        let deleted: Vec<IdTerm> = self.tombstones.iter().map(|it| it.term.clone()).collect();
+        let deleted: Vec<IdTerm> =
+            self.hidden.tombstones.iter().map(|it| it.term.clone()).collect();
         let with_deleted = match deleted.is_empty() {
             true => Vec::new(),
             false => self.shards_among(&self.candidates(Some(&keys_of(&deleted))), |_| true),
@@ -45,8 +51,8 @@ impl Snapshot {
                 all.add_all(counts.clone());
                 continue;
             }
-            let tombstones = if has_deleted { self.tombstones.clone() } else { Arc::default() };
-            let piece = Snapshot { shards: Arc::new(shards), tombstones, ..stored.clone() };
+            let hidden = if has_deleted { self.hidden.clone() } else { HiddenRows::default() };
+            let piece = Snapshot { shards: Arc::new(shards), hidden, ..stored.clone() };
             let (counts, is_whole) = add(&piece)?;
             if is_whole && !has_deleted {
                 known.get_or_init(|| counts.clone());
@@ -62,6 +68,41 @@ impl Snapshot {
         Snapshot { shards: Arc::new(ShardList::new(newest)), ..self.clone() }
     }
 
+    fn visible_fields(
+        &self,
+        variant: &str,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(FieldCounts, Coverage), ReadError> {
+        let empty = Fields { start: None, end: None, counts: Default::default(), of_parts: true };
+        let (mut sink, mut coverage) = (empty.clone(), self.coverage_of_parts());
+        let columns = RequiredColumns::default().with(&field_columns());
+        let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
+        let all = Predicate::All;
+        let scan = Scan::new(&all, columns, &self.hidden, ScanOrder::Whole);
+        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
+            Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
+                scan::live(&batch, &self.hidden, &all, cancelled, sink)
+                    .map_err(|ReadError::Cancelled| ScanError::Cancelled)
+            }),
+            Source::Segment(segment) => {
+                let (key, mut own) = (segment.meta.cache_key().with(variant), empty.clone());
+                if let Some(known) = self.cache.visible_fields.get(key).flatten() {
+                    own.counts = FieldCounts::clone(&known);
+                } else {
+                    scan.shard(&self.cache, &segment.meta, &mut own, cancelled)?;
+                    self.cache.visible_fields.put(key, Some(Arc::new(own.counts.clone())));
+                }
+                sink.counts.add_all(own.counts);
+                Ok(())
+            }
+        };
+        let sharing =
+            Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));
+        let (sources, target) = (self.sources_of(&scan), (&mut sink, Some(&sharing)));
+        self.read_sources(&sources, (&read, &read), cancelled, target, &mut coverage)?;
+        Ok((sink.counts, coverage))
+    }
+
     fn read_known_fields(
         &self,
         cancelled: &dyn Fn() -> bool,
@@ -72,7 +113,7 @@ impl Snapshot {
         let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let predicate = Predicate::All;
-        let scan = Scan::new(&predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(&predicate, columns, &self.hidden, ScanOrder::Whole);
         let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
             Source::Memory(_, batch) => self.load(batch).map(|batch| {
                 batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));

@@ -11,6 +11,7 @@ mod derived;
 mod field_profiles;
 mod field_values;
 mod fields;
+mod hidden;
 mod histogram;
 mod known_fields;
 mod parts;
@@ -30,8 +31,10 @@ mod table;
 mod templates;
 #[cfg(test)]
 mod tests;
+mod time_bounds;
 mod top_k;
 mod unstored;
+mod usage;
 mod worker;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +50,7 @@ use crate::id_index::MeteredIdIndex;
 use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
-use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
 use crate::shard::{RowRanges, ShardReader};
 
 use batch::{Batch, Selection};
@@ -64,6 +67,7 @@ pub use field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
 use fields::{FieldScan, Fields};
+use hidden::HiddenRows;
 use histogram::HistogramCollector;
 pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
 pub use parts::SnapshotPart;
@@ -77,6 +81,7 @@ use scan::{Scan, ScanOrder};
 use shared::Sharing;
 pub use templates::{FoundTemplates, TemplateScan};
 use top_k::{PendingHit, TopK};
+pub use usage::StoredSize;
 
 /// The parameters of a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -123,7 +128,7 @@ pub struct Snapshot {
     next_record: RecordId,
     cache: Arc<ShardCache>,
     id_index: Arc<MeteredIdIndex>,
-    tombstones: Arc<Tombstones>,
+    hidden: HiddenRows,
     /// Data that could not be read at the start.
     damaged: Vec<String>,
     /// That data, and records that are still to be replayed.
@@ -160,6 +165,7 @@ pub struct SnapshotVersion {
     shards: Option<Weak<ShardList>>,
     /// None if nothing is deleted.
     tombstones: Option<Weak<Tombstones>>,
+    filter: Option<RecordFilter>,
     unreadable: Vec<String>,
 }
 
@@ -171,9 +177,10 @@ impl SnapshotVersion {
             && self.shards.as_ref().map_or(snapshot.shards.is_empty(), |shards| {
                 shards.as_ptr() == Arc::as_ptr(&snapshot.shards)
             })
-            && self.tombstones.as_ref().map_or(snapshot.tombstones.is_empty(), |hidden| {
-                hidden.as_ptr() == Arc::as_ptr(&snapshot.tombstones)
+            && self.tombstones.as_ref().map_or(snapshot.hidden.tombstones.is_empty(), |hidden| {
+                hidden.as_ptr() == Arc::as_ptr(&snapshot.hidden.tombstones)
             })
+            && self.filter == snapshot.hidden.filter
             && self.unreadable == snapshot.unreadable
     }
 }
@@ -204,7 +211,7 @@ impl Snapshot {
             next_record: state.next_record,
             cache,
             id_index,
-            tombstones: state.tombstones_of(tenant),
+            hidden: HiddenRows { tombstones: state.tombstones_of(tenant), filter: None },
             damaged: state.damaged_of(tenant),
             unreadable: state.unreadable_of(tenant),
             is_outdated: state.outdated.is_some(),
@@ -221,23 +228,32 @@ impl Snapshot {
         }
     }
 
+    /// The records that match a filter. To every read, the others are as if they were deleted.
+    #[must_use]
+    pub fn filtered(mut self, filter: Option<RecordFilter>) -> Snapshot {
+        self.hidden.filter = filter;
+        self
+    }
+
+    /// The filter of its reader.
+    pub fn filter(&self) -> Option<&RecordFilter> {
+        self.hidden.filter.as_ref()
+    }
+
     /// Whether every query has the same result in both.
     pub fn is_same(&self, other: &Snapshot) -> bool {
-        self.next_record == other.next_record
-            && self.batches.len() == other.batches.len()
-            && Arc::ptr_eq(&self.shards, &other.shards)
-            && (Arc::ptr_eq(&self.tombstones, &other.tombstones)
-                || (self.tombstones.is_empty() && other.tombstones.is_empty()))
-            && self.unreadable == other.unreadable
+        self.version().is_of(other)
     }
 
     /// Identifies this snapshot without keeping its records in memory.
     pub fn version(&self) -> SnapshotVersion {
+        let HiddenRows { tombstones, filter } = &self.hidden;
         SnapshotVersion {
             next_record: self.next_record,
             batches: self.batches.len(),
             shards: (!self.shards.is_empty()).then(|| Arc::downgrade(&self.shards)),
-            tombstones: (!self.tombstones.is_empty()).then(|| Arc::downgrade(&self.tombstones)),
+            tombstones: (!tombstones.is_empty()).then(|| Arc::downgrade(tombstones)),
+            filter: filter.clone(),
             unreadable: self.unreadable.clone(),
         }
     }
@@ -288,7 +304,7 @@ impl Snapshot {
         // The earlier the result is full, the fewer sources are read.
         let order = if search.ascending { ScanOrder::Oldest } else { ScanOrder::Newest };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
-        let scan = Scan::new(&search.predicate, columns, &self.tombstones, order);
+        let scan = Scan::new(&search.predicate, columns, &self.hidden, order);
         let sharing = Sharing::new(search, TopK::add_remote);
         let target = (&mut nearest, Some(&sharing));
         self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
@@ -399,14 +415,6 @@ impl Snapshot {
         let sharing = Sharing::new(&scan, |sink: &mut Fields, it, _| sink.counts.add_all(it));
         let coverage = self.sweep(predicate, columns, cancelled, (&mut sink, Some(&sharing)))?;
         Ok((sink.counts, coverage))
-    }
-
-    /// The range of all record times, from the metadata of batches and shards; none if there are no
-    /// records.
-    pub fn time_bounds(&self) -> Option<(UnixNanos, UnixNanos)> {
-        let live = self.batches.iter().map(Batch::times);
-        let bounds = live.chain(self.shards.extent().map(|all| all.times()));
-        bounds.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
     /// The id that the next accepted record will get.

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use super::batch::Batch;
+use super::hidden::HiddenRows;
 use super::{Coverage, Snapshot, overlaps};
-use crate::catalog::Tombstone;
-use crate::memtable::{LogBatch, ShardList, Tombstones};
+use crate::memtable::{LogBatch, ShardList};
 use crate::model::UnixNanos;
 use crate::read::table::TableScan;
 use crate::shard::ShardMeta;
@@ -23,7 +23,8 @@ use crate::shard::ShardMeta;
 pub struct SnapshotPart {
     pub(super) shards: Vec<Arc<ShardMeta>>,
     pub(super) batches: Vec<Arc<LogBatch>>,
-    pub(super) tombstones: Vec<Tombstone>,
+    #[serde(rename = "tombstones")]
+    pub(super) hidden: HiddenRows,
 }
 
 /// The place of the owner of a segment among the addresses of some nodes.
@@ -72,8 +73,7 @@ impl Snapshot {
     }
 
     pub(super) fn empty_part(&self) -> SnapshotPart {
-        let tombstones = self.tombstones.iter().cloned().collect();
-        SnapshotPart { shards: Vec::new(), batches: Vec::new(), tombstones }
+        SnapshotPart { shards: Vec::new(), batches: Vec::new(), hidden: self.hidden.clone() }
     }
 
     /// The snapshot of a part. That of the node that was asked also has the records in its memory.
@@ -82,7 +82,7 @@ impl Snapshot {
         Snapshot {
             batches: here.cloned().chain(part.batches.into_iter().map(Batch::InLog)).collect(),
             shards: Arc::new(ShardList::new(part.shards)),
-            tombstones: Arc::new(Tombstones::new(part.tombstones)),
+            hidden: part.hidden,
             unreadable: Vec::new(),
             is_part: !is_own,
             unread_objects: Arc::default(),

@@ -193,7 +193,7 @@ impl Snapshot {
         if look.prefers_index(rows.len()) {
             rows = rows.and(&shard.rows_that_may_have(look.terms));
         }
-        Ok(rows.without(&self.tombstones.rows_of_shard(shard)?))
+        self.hidden.visible_in_shard(shard, rows)
     }
 
     /// Passes the header of the record at each location to `take`, with the index of the location,

@@ -66,7 +66,8 @@ impl Rollup {
 }
 
 impl Snapshot {
-    /// The rollups with records between two times, newest first. Derived records have none.
+    /// The rollups with records between two times, newest first. Derived and filtered records have
+    /// none.
     pub fn rollups(
         &self,
         start: Option<UnixNanos>,
@@ -75,7 +76,8 @@ impl Snapshot {
     ) -> Result<Vec<Rollup>, ReadError> {
         let is_wanted = |bounds| overlaps(bounds, start.unwrap_or(UnixNanos::MIN), end);
         let mut shards = self.shards_among(&self.candidates(None), |it| is_wanted(it.times()));
-        shards.retain(|at| self.derivation.is_none() && self.shards[*at].is_compound());
+        let is_as_stored = self.derivation.is_none() && self.filter().is_none();
+        shards.retain(|at| is_as_stored && self.shards[*at].is_compound());
         let mut rollups = Vec::new();
         // The scan of the other records reports a shard that cannot be read.
         self.for_each_directory(&shards, cancelled, &mut Coverage::default(), &mut |shard, it| {
@@ -83,8 +85,9 @@ impl Snapshot {
             let all = (0..directory.rollups.len()).map(|at| Rollup::of((shard, at), directory));
             rollups.extend(all.filter(|rollup| is_wanted((rollup.time_min, rollup.time_max))));
         })?;
-        if !self.tombstones.is_empty() && !rollups.is_empty() {
-            let terms: Vec<IdTerm> = self.tombstones.iter().map(|it| it.term.clone()).collect();
+        if !self.hidden.tombstones.is_empty() && !rollups.is_empty() {
+            let terms: Vec<IdTerm> =
+                self.hidden.tombstones.iter().map(|it| it.term.clone()).collect();
             let deleted = self.id_index.find(&keys_of(&terms));
             rollups.retain(|rollup| !rollup.segments().iter().any(|it| deleted.may_be_in(it)));
         }

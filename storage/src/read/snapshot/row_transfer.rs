@@ -26,8 +26,8 @@ use bytes::Buf as _;
 use serde::{Deserialize, Serialize};
 
 use super::batch::Selection;
+use super::hidden::HiddenRows;
 use super::{Coverage, Snapshot, SnapshotPart};
-use crate::catalog::Tombstone;
 use crate::memtable::{LogBatch, MemBatch};
 
 const BEGIN: &[u8] = b"R";
@@ -40,7 +40,8 @@ pub(super) struct RowRequest<'a> {
     pub(super) selection: Selection<'a>,
     /// None for all columns.
     pub(super) columns: Option<Vec<String>>,
-    pub(super) tombstones: Vec<Tombstone>,
+    #[serde(rename = "tombstones")]
+    pub(super) hidden: HiddenRows,
 }
 
 /// The selected rows of one batch.
@@ -60,13 +61,13 @@ impl RowRequest<'_> {
         node: &Snapshot,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, String> {
-        let RowRequest { batches, selection, columns, tombstones } = self;
+        let RowRequest { batches, selection, columns, hidden } = self;
         let (numbers, batches): (Vec<usize>, Vec<_>) = batches.into_owned().into_iter().unzip();
-        let part = node.with_part(SnapshotPart { shards: Vec::new(), batches, tombstones }, false);
+        let part = node.with_part(SnapshotPart { shards: Vec::new(), batches, hidden }, false);
         let (mut response, mut coverage) = (BEGIN.to_vec(), Coverage::default());
         let (all, mut written) = (part.batches_where(|_| true), Ok(()));
         let read = part.for_each_loaded(&all, cancelled, &mut coverage, &mut |at, batch| {
-            let rows = selection.rows((numbers[at], batch), &part.tombstones, cancelled)?;
+            let rows = selection.rows((numbers[at], batch), &part.hidden, cancelled)?;
             if !rows.is_empty() && written.is_ok() {
                 written = stream_of(batch, rows, columns.as_deref()).map(|stream| {
                     response.extend((numbers[at] as u32).to_le_bytes());

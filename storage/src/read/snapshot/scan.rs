@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use crate::memtable::{MemBatch, Tombstones};
+use crate::memtable::MemBatch;
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, matching_among,
@@ -13,6 +13,7 @@ use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
 use super::ReadError;
+use super::hidden::HiddenRows;
 use super::staged_filter::FilterSteps;
 
 /// Why a shard could not be scanned.
@@ -101,10 +102,10 @@ pub(super) enum ScanOrder {
 const FIRST_PAGES: usize = 2;
 const PAGES_MAX: usize = 64;
 
-/// The matching rows of a batch in memory that are not deleted, ascending.
+/// The matching rows of a batch in memory that are not hidden, ascending.
 pub(super) fn matching(
     batch: &MemBatch,
-    tombstones: &Tombstones,
+    hidden: &HiddenRows,
     predicate: &Predicate,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<Vec<u32>, ReadError> {
@@ -118,22 +119,20 @@ pub(super) fn matching(
     // Fields that no record of the batch has are removed from the predicate.
     let known = predicate.looks_within().then(|| predicate.simplify_for(batch.fields()));
     let predicate = known.as_ref().unwrap_or(predicate);
-    let mut rows = matching_among(predicate, &batch.view(), candidates, cancelled)
+    let rows = matching_among(predicate, &batch.view(), candidates, cancelled)
         .ok_or(ReadError::Cancelled)?;
-    let deleted = tombstones.rows_of_batch(batch);
-    rows.retain(|row| !deleted.contains(*row));
-    Ok(rows)
+    Ok(hidden.visible_in_batch(batch, rows))
 }
 
-/// Passes every matching row of a batch in memory that is not deleted to a sink.
+/// Passes every matching row of a batch in memory that is not hidden to a sink.
 pub(super) fn live(
     batch: &MemBatch,
-    tombstones: &Tombstones,
+    hidden: &HiddenRows,
     predicate: &Predicate,
     cancelled: &dyn Fn() -> bool,
     sink: &mut dyn RowSink,
 ) -> Result<(), ReadError> {
-    let rows = matching(batch, tombstones, predicate, cancelled)?;
+    let rows = matching(batch, hidden, predicate, cancelled)?;
     if rows.is_empty() {
         return Ok(());
     }
@@ -152,7 +151,7 @@ pub(super) struct Scan<'a> {
     conditions: FilterSteps<'a>,
     /// The columns to read of matching rows.
     pub(super) columns: RequiredColumns,
-    tombstones: &'a Tombstones,
+    hidden: &'a HiddenRows,
     pub(super) sweep: ScanOrder,
 }
 
@@ -170,13 +169,13 @@ impl<'a> Scan<'a> {
     pub(super) fn new(
         predicate: &'a Predicate,
         columns: RequiredColumns,
-        tombstones: &'a Tombstones,
+        hidden: &'a HiddenRows,
         sweep: ScanOrder,
     ) -> Scan<'a> {
-        Scan { predicate, conditions: FilterSteps::of(predicate), columns, tombstones, sweep }
+        Scan { predicate, conditions: FilterSteps::of(predicate), columns, hidden, sweep }
     }
 
-    /// Passes every matching row of a shard to a sink, if the sink needs it and it is not deleted.
+    /// Passes every matching row of a shard to a sink, if the sink needs it and it is not hidden.
     pub(super) fn shard(
         &self,
         cache: &ShardCache,
@@ -188,7 +187,7 @@ impl<'a> Scan<'a> {
         if !may_match(meta.time_min, meta.time_max) || self.predicate.excludes_signal(meta.signal) {
             return Ok(());
         }
-        // A summary also counts deleted rows. If it is unreadable, the scan reports why.
+        // A summary also counts hidden rows. If it is unreadable, the scan reports why.
         let summary = || catch_unwind(AssertUnwindSafe(|| cache.summary(meta).ok()?)).ok()?;
         let lacks = |field: &Field| {
             let present = Predicate::Field { field: field.clone(), test: FieldTest::Exists };
@@ -196,20 +195,20 @@ impl<'a> Scan<'a> {
             catch_unwind(AssertUnwindSafe(lacks)).unwrap_or(false)
         };
         let known = SummarySource { signal: meta.signal, load: &summary, lacks: &lacks };
-        if self.tombstones.is_empty() && sink.take_summary(&known) {
+        if self.hidden.is_empty() && sink.take_summary(&known) {
             return Ok(());
         }
         let mut stopped = false;
         guarded(cache, meta, &mut |reader| {
-            let deleted = self.tombstones.rows_of_shard(reader)?;
-            if deleted.is_empty()
-                && matches_all(self.predicate, reader.meta.signal)
-                && sink.take_shard(reader)
-            {
+            let is_all = matches_all(self.predicate, reader.meta.signal);
+            let (candidates, decided) = match is_all {
+                true => (reader.all(), Vec::new()),
+                false => self.conditions.begin_shard(reader, self.predicate),
+            };
+            let candidates = self.hidden.visible_in_shard(reader, candidates)?;
+            if is_all && candidates.len() == reader.meta.rows && sink.take_shard(reader) {
                 return Ok(());
             }
-            let (candidates, decided) = self.conditions.begin_shard(reader, self.predicate);
-            let candidates = candidates.without(&deleted);
             let within = ShardScan { scan: self, reader, decided, cancelled };
             let mut pages: Vec<&Page> = reader
                 .pages()

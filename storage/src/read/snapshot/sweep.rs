@@ -116,7 +116,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         target: Target<'_, T>,
     ) -> Result<Coverage, ReadError> {
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
         self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
         Ok(coverage)
@@ -130,7 +130,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         sink: &mut dyn RowSink,
     ) -> Result<Coverage, ReadError> {
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
         let candidates = self.candidates(predicate.required_keys().as_deref());
         let may_match = |it: &Extent| predicate.may_match_between(it.time_min, it.time_max);
@@ -224,7 +224,7 @@ impl Snapshot {
         sink.begin(source.place());
         match source {
             Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
-                live(&batch, &self.tombstones, scan.predicate, cancelled, sink)
+                live(&batch, &self.hidden, scan.predicate, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
             Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
@@ -374,7 +374,7 @@ impl Snapshot {
         self.for_each_directory(&compounds, cancelled, coverage, &mut |at, directory| {
             let (shard, Some(directory)) = (&self.shards[at], directory) else { return };
             let is_whole = sources.share.of == 1
-                && self.tombstones.is_empty()
+                && self.hidden.is_empty()
                 && matches_all(sources.predicate, shard.signal);
             let mut candidates = &sources.candidates;
             if let Some(fields) = &directory.fields {

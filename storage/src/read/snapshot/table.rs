@@ -39,8 +39,7 @@ impl Snapshot {
         // One partition reports the shards, and data that was unreadable at the start.
         let mut coverage =
             if share.number == 0 { self.coverage_of_parts() } else { Coverage::default() };
-        let scan =
-            Scan::new(&wanted.predicate, columns(wanted), &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(&wanted.predicate, columns(wanted), &self.hidden, ScanOrder::Whole);
         let sources = Sources { share, ..self.sources_of(&scan) };
         let stopped = || enough.get() || cancelled();
         match self.scan_sources(&scan, &sources, &stopped, (&mut sink, None), &mut coverage) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::memtable::{MemBatch, Tombstones};
+use crate::memtable::MemBatch;
 use crate::model::{RecordsView, Signal, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns};
 use crate::read::templates::{
@@ -13,6 +13,7 @@ use crate::read::templates::{
 };
 use crate::shard::{Projection, ShardMeta};
 
+use super::hidden::HiddenRows;
 use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
 use super::segments::Segment;
 use super::shared::{PartSources, SharedScan, Sharing};
@@ -86,7 +87,7 @@ impl Snapshot {
         self.for_each_chunk(derivation, &columns, &mut |rows| {
             self.derive(rows, &columns, cancelled, &mut |batch| {
                 batches += 1;
-                counting.add_batch(batch, batches, &Tombstones::default(), cancelled)
+                counting.add_batch(batch, batches, &HiddenRows::default(), cancelled)
             })
         })
     }
@@ -123,7 +124,7 @@ impl Snapshot {
             _ if !counting.overlaps(time_min, time_max) => Ok(()),
             Source::Memory(_, batch) if batch.signal() == Signal::Spans => Ok(()),
             Source::Memory(at, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
-                let added = counting.add_batch(&batch, *at, &self.tombstones, cancelled);
+                let added = counting.add_batch(&batch, *at, &self.hidden, cancelled);
                 added.map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
             Source::Segment(segment) if segment.meta.signal == Signal::Spans => Ok(()),
@@ -147,7 +148,7 @@ impl Snapshot {
         };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS).with(&TEMPLATE_COLUMNS);
         let columns = if known.is_some() { columns } else { columns.with(&[column::BODY]) };
-        let scan = Scan::new(predicate, columns, &self.tombstones, ScanOrder::Whole);
+        let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let mut sink = SourceTemplateCollector::new(counting, *source, known);
         scan.shard(&self.cache, shard, &mut sink, cancelled)?;
         sink.finish();
@@ -289,7 +290,7 @@ impl<'w, G: Gathered> TemplateCollector<'w, G> {
         &mut self,
         batch: &MemBatch,
         number: usize,
-        tombstones: &Tombstones,
+        hidden: &HiddenRows,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ReadError> {
         if cancelled() {
@@ -298,7 +299,7 @@ impl<'w, G: Gathered> TemplateCollector<'w, G> {
         if batch.signal == Signal::Logs && self.overlaps(batch.time_min, batch.time_max) {
             let predicate = &self.wanted.predicate;
             let mut sink = SourceTemplateCollector::new(self, RecordSource::Memory(number), None);
-            scan::live(batch, tombstones, predicate, cancelled, &mut sink)?;
+            scan::live(batch, hidden, predicate, cancelled, &mut sink)?;
             sink.finish();
         }
         Ok(())

@@ -2,6 +2,7 @@
 //! with and without the id index.
 
 mod compare;
+mod filters;
 mod histogram;
 mod segments;
 mod summary;
@@ -336,6 +337,10 @@ fn results(store: &Store, predicates: &[(Predicate, usize)]) -> Vec<Vec<Record>>
             templates::assert_templates(&snapshot, predicate, way.is_multiple_of(8));
         }
         table::assert_table(&snapshot, predicate, &found.records, *way);
+        if way % 4 == 2 {
+            let filter = &predicates[way % predicates.len()].0;
+            filters::assert_filtered(&snapshot, filter, predicate, *way);
+        }
         found.records
     };
     assert_accepted(

@@ -27,7 +27,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         next_record: RecordId(0),
         cache: Arc::new(ShardCache::new(objects, &StoreSettings::default())),
         id_index: Arc::new(id_index.expect("an empty folder in memory can be listed")),
-        tombstones: Arc::default(),
+        hidden: Default::default(),
         damaged: Vec::new(),
         unreadable: Vec::new(),
         is_outdated: false,

@@ -132,11 +132,6 @@ impl StoreInner {
         shards: Vec<Arc<ShardMeta>>,
         excess: u64,
     ) -> Result<bool, FlushError> {
-        let leaving = PurgeFilter {
-            tombstones: Arc::new(Tombstones::default()),
-            retention: Arc::new(maintenance.retention.in_force().only_for_ever()),
-            now: Some(UnixNanos(u64::MAX - 1)),
-        };
         let (mut whole, mut kept_longest, mut freed, mut has_rewritten) =
             (Vec::new(), Vec::new(), 0, false);
         let mut postponed = 0;
@@ -144,6 +139,11 @@ impl StoreInner {
             if freed >= excess || self.is_closing() {
                 break;
             }
+            let leaving = PurgeFilter {
+                tombstones: Arc::new(Tombstones::default()),
+                retention: Arc::new(maintenance.retention.in_force().only_for_ever(&shard.tenant)),
+                now: Some(UnixNanos(u64::MAX - 1)),
+            };
             match self.rest(maintenance, &shard, &leaving)? {
                 Rest::Nothing => {
                     freed += shard.bytes;
@@ -191,10 +191,11 @@ impl StoreInner {
         shard: &ShardMeta,
         leaving: &PurgeFilter,
     ) -> Result<Rest, FlushError> {
-        if leaving.retention.services.is_empty() || leaving.all_expired(shard) {
+        if leaving.retention.end_of_all(shard.signal, UnixNanos::MIN) == UnixNanos::MIN {
             return Ok(Rest::Nothing);
         }
-        if maintenance.skipped.is_damaged(&shard.path)
+        if leaving.none_expired(shard)
+            || maintenance.skipped.is_damaged(&shard.path)
             || maintenance.kept_longest.contains(&shard.path)
         {
             return Ok(Rest::Everything);

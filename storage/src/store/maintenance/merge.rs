@@ -164,7 +164,9 @@ impl StoreInner {
         };
         groups(maintenance, &shards, is_candidate).find_map(|mut group| {
             group.sort_by_key(|shard| shard.record_min);
-            let kept = maintenance.retention.in_force().end_of_any(group[0].signal, UnixNanos::MIN);
+            let retention = maintenance.retention.in_force();
+            let kept =
+                retention.of_tenant(&group[0].tenant).end_of_any(group[0].signal, UnixNanos::MIN);
             let limits =
                 CompoundLimits { period_ns_max: PERIOD_NS_MAX.min(kept.0 / PERIOD_SHARE), ..sizes };
             let is_misfit = |shard: &ShardMeta| maintenance.misfits.contains(&shard.path);
@@ -187,7 +189,7 @@ impl StoreInner {
     ) -> PurgeFilter {
         PurgeFilter {
             tombstones: self.state.read().tombstones_of(tenant),
-            retention: maintenance.retention.in_force(),
+            retention: maintenance.retention.in_force().shared_for(tenant),
             now,
         }
     }

@@ -10,7 +10,7 @@ use crate::catalog::Tombstone;
 use crate::compaction::{FlushError, PurgeFilter, reading};
 use crate::id_index::keys_of;
 use crate::memtable::{Extent, Tombstones};
-use crate::model::{IdTerm, RecordId, Signal, Tenant, UnixNanos};
+use crate::model::{IdTerm, RecordId, Tenant, UnixNanos};
 use crate::shard::{ShardError, ShardMeta, ShardReader};
 use crate::store::StoreInner;
 
@@ -61,10 +61,8 @@ impl StoreInner {
             return maintenance.skipped.end_step();
         }
         let retention = maintenance.retention.in_force();
-        let may_expire = |it: &Extent| {
-            let ends = Signal::ALL.map(|signal| retention.end_of_any(signal, it.time_min));
-            now.is_some_and(|now| ends.iter().any(|end| *end <= now))
-        };
+        let may_expire =
+            |it: &Extent| now.is_some_and(|now| retention.earliest_end(it.time_min) <= now);
         let expiring = self.state.read().published(may_expire);
         if self.purge_whole_shard(&mut maintenance, &expiring, now)? {
             return Ok(true);

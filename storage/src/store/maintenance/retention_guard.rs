@@ -1,7 +1,8 @@
-//! Refuses a shortened retention that would delete most of the stored records, until the operator
-//! confirms it. So a typo such as `7m` for `7d` deletes nothing. Until then the previous retention
-//! applies.
+//! Refuses a shortened retention that would delete most of the stored records, or most of those of
+//! a tenant with its own retention, until the operator confirms it. So a typo such as `7m` for `7d`
+//! deletes nothing. Until then the previous retention applies.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -9,7 +10,7 @@ use super::MaintenanceState;
 use crate::catalog::{Catalog, CatalogError};
 use crate::compaction::{FlushError, PurgeFilter};
 use crate::memtable::Tombstones;
-use crate::model::UnixNanos;
+use crate::model::{Tenant, UnixNanos};
 use crate::retention::Retention;
 use crate::settings::StoreSettings;
 use crate::shard::{ReadFault, ShardMeta};
@@ -32,6 +33,9 @@ struct RetentionImpact {
     /// The number of all records.
     all: u64,
 }
+
+/// For each tenant with its own retention, and for all others together.
+type Impacts = BTreeMap<Option<Tenant>, RetentionImpact>;
 
 impl RetentionGuard {
     /// The retention of the settings, unless it is shorter than the previous one. Then the previous
@@ -76,12 +80,13 @@ impl StoreInner {
         let time = now.unwrap_or_else(|| self.shard_writer.clock.now());
         let shards = self.state.read().published(|_| true);
         let Some(taken) = self.retention_impact(maintenance, &shards, time)? else { return Ok(()) };
-        if taken.rows > taken.all / 2 {
+        if let Some((tenant, taken)) = taken.iter().find(|(_, it)| it.rows > it.all / 2) {
             maintenance.retention.is_refused = true;
             self.metrics.retention_held.set(1);
             tracing::error!(
                 records = taken.rows,
                 of = taken.all,
+                tenant = tenant.as_ref().map(Tenant::as_str),
                 "the new retention would delete more than half of the records, so the previous one \
                  stays in force: correct it, or start once with --yes to apply it"
             );
@@ -100,16 +105,18 @@ impl StoreInner {
         maintenance: &mut MaintenanceState,
         shards: &[Arc<ShardMeta>],
         now: UnixNanos,
-    ) -> Result<Option<RetentionImpact>, FlushError> {
-        let leaving = |retention: &Arc<Retention>| PurgeFilter {
-            tombstones: Arc::new(Tombstones::default()),
-            retention: retention.clone(),
-            now: Some(now),
-        };
-        let (requested, before) =
-            (leaving(&maintenance.retention.requested), leaving(&maintenance.retention.in_force));
-        let mut taken = RetentionImpact::default();
+    ) -> Result<Option<Impacts>, FlushError> {
+        let both =
+            [&maintenance.retention.requested, &maintenance.retention.in_force].map(Arc::clone);
+        let mut impacts = Impacts::new();
         for shard in shards {
+            let [requested, before] = both.each_ref().map(|retention| PurgeFilter {
+                tombstones: Arc::new(Tombstones::default()),
+                retention: retention.shared_for(&shard.tenant),
+                now: Some(now),
+            });
+            let mut named = both.iter().flat_map(|it| &it.tenants).map(|it| &it.tenant);
+            let taken = impacts.entry(named.find(|it| **it == shard.tenant).cloned()).or_default();
             let began = Instant::now();
             let past = self.past(shard, &before);
             match past.and_then(|past| Ok((past, self.past(shard, &requested)?))) {
@@ -122,7 +129,7 @@ impl StoreInner {
                 }
             }
         }
-        Ok(Some(taken))
+        Ok(Some(impacts))
     }
 
     fn past(&self, shard: &ShardMeta, leaving: &PurgeFilter) -> Result<u64, FlushError> {

@@ -5,7 +5,7 @@ mod call;
 pub(super) mod otlp;
 mod times;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on};
@@ -46,7 +46,7 @@ impl ForeignApi {
     pub(super) fn add_to(&self, mut routes: Routes) -> Routes {
         for &(rest, summary, handler) in self.routes {
             let (path, refusal) = (format!("{}{rest}", self.prefix), self.refusal);
-            let serve = move |State(web): State<Web>, request: Request| async move {
+            let serve = move |web: Web, request: Request| async move {
                 let answer = async {
                     let call = Call::of(web, request).await?;
                     in_time(call.timeout, async { Ok(handler(call).await) }).await?

@@ -14,7 +14,7 @@ mod tools;
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::http::header::ACCEPT;
 use axum::response::{IntoResponse, Response};
@@ -54,7 +54,7 @@ const REQUEST_BYTES_MAX: usize = 256 << 10;
     )
 )]
 pub(crate) async fn mcp(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     mut request: Request,
 ) -> Result<Response, ApiError> {

@@ -72,8 +72,11 @@ impl Text {
     pub(super) fn finish(mut self, notes: &[String], completeness: &Completeness) -> String {
         let reasons = completeness.reasons.join("; ");
         match completeness.state {
-            CompletenessState::Complete => {}
-            CompletenessState::Arriving => self.remark("more records may still arrive"),
+            CompletenessState::Complete if reasons.is_empty() => {}
+            CompletenessState::Complete => self.remark(&reasons),
+            CompletenessState::Arriving => {
+                self.remark(&format!("more records may still arrive: {reasons}"));
+            }
             CompletenessState::Partial => self.remark(&format!("partial answer: {reasons}")),
         }
         notes.iter().for_each(|note| self.remark(&format!("note: {note}")));

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/aggregate`.
 
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use needle_query as query;
@@ -64,7 +63,7 @@ pub(crate) struct AggregateParameters {
     )
 )]
 pub(crate) async fn aggregate(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     headers: HeaderMap,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<AggregateParameters>,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::Extension;
 use axum::body::Bytes;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use base64::Engine as _;
@@ -146,7 +146,7 @@ pub(crate) struct AlertPreviewAnswer {
     )
 )]
 pub(crate) async fn list(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     access: Option<Extension<Access>>,
     _: Parameters<NoParameters>,
@@ -187,7 +187,7 @@ pub(crate) async fn list(
     )
 )]
 pub(crate) async fn save(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
@@ -201,8 +201,13 @@ pub(crate) async fn save(
             text.name
         )));
     }
-    let (rule, store) = (checked(text, &tenant).await?, web.alerts().clone());
-    let saved = blocking(move || store.save_rule(&rule).map(|()| rule.text)).await?;
+    let rule = checked(text, &tenant).await?;
+    let save = move || {
+        let what = serde_json::to_string(&rule.text).expect("a rule is a plain struct");
+        let saved = web.alerts().save_rule(&rule);
+        saved.inspect(|()| web.audit("rule.save", &tenant, what)).map(|()| rule.text)
+    };
+    let saved = blocking(save).await?;
     Ok(response::json(move || saved).await)
 }
 
@@ -219,14 +224,17 @@ pub(crate) async fn save(
     )
 )]
 pub(crate) async fn remove(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
-    let store = web.alerts().clone();
-    let deleted = blocking(move || store.remove_rule(&query::RuleId { tenant, name })).await?;
+    let id = query::RuleId { tenant, name };
+    let remove = move || {
+        web.audit_deletion("rule.delete", (&id.tenant, &id.name), web.alerts().remove_rule(&id))
+    };
+    let deleted = blocking(remove).await?;
     Ok(response::json(move || RemovedRule { deleted }).await)
 }
 
@@ -244,7 +252,7 @@ pub(crate) async fn remove(
     )
 )]
 pub(crate) async fn preview(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { timeout, .. }: QueryWithTimeout<NoParameters>,
     headers: HeaderMap,

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use needle_query::model::Tenant;
@@ -123,7 +122,7 @@ pub(crate) struct AlertHistoryParameters {
     )
 )]
 pub(crate) async fn alerts(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     _: Parameters<NoParameters>,
 ) -> Result<Response, ApiError> {
@@ -149,7 +148,7 @@ pub(crate) async fn alerts(
     )
 )]
 pub(crate) async fn history(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Parameters(parameters): Parameters<AlertHistoryParameters>,
 ) -> Result<Response, ApiError> {
@@ -171,6 +170,10 @@ pub(crate) async fn history(
 }
 
 pub(super) async fn rules_of(web: &Web, tenant: Tenant) -> Result<query::RuleList, ApiError> {
+    if web.filter().is_some() {
+        let problem = "alerts are about all records, so a reader with a filter sees none";
+        return Ok(query::RuleList { rules: Vec::new(), problems: vec![problem.to_owned()] });
+    }
     let store = web.alerts().clone();
     Ok(blocking(move || store.list(&tenant, query::now())).await?)
 }

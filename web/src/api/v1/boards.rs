@@ -1,7 +1,7 @@
 //! Implements `/api/v1/boards`.
 
 use axum::body::Bytes;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
@@ -50,7 +50,7 @@ pub(crate) struct BoardToSave {
     responses((status = 200, description = "The boards", body = BoardsAnswer))
 )]
 pub(crate) async fn list_boards(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
 ) -> Result<Response, ApiError> {
     let boards = blocking(move || web.boards().list(&tenant)).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn list_boards(
     )
 )]
 pub(crate) async fn save_board(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
@@ -99,12 +99,15 @@ pub(crate) async fn save_board(
     )
 )]
 pub(crate) async fn remove_board(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
-    let deleted = blocking(move || web.boards().remove(&tenant, &name)).await?;
+    let remove = move || {
+        web.audit_deletion("board.delete", (&tenant, &name), web.boards().remove(&tenant, &name))
+    };
+    let deleted = blocking(remove).await?;
     Ok(response::json(move || RemovedBoard { deleted }).await)
 }

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/cluster`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query::{ClusterReport, NodeReport};
 use serde::Serialize;
@@ -52,7 +51,8 @@ pub(crate) struct ClusterNode {
         (status = 500, description = "The catalog does not answer", body = ErrorBody)
     )
 )]
-pub(crate) async fn cluster(State(web): State<Web>) -> Result<Response, ApiError> {
+pub(crate) async fn cluster(web: Web) -> Result<Response, ApiError> {
+    web.require_no_filter()?;
     let report = web.engine().cluster_report().await?;
     Ok(response::json(move || answer(report)).await)
 }

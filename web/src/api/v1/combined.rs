@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/query/combined`.
 
-use axum::extract::State;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -40,7 +39,7 @@ pub(crate) struct CombinedQuery {
     )
 )]
 pub(crate) async fn combined_query(
-    State(web): State<Web>,
+    web: Web,
     Parameters(parameters): Parameters<CombinedParameters>,
 ) -> Result<Response, ApiError> {
     let query = web.parse("describe", parameters.q.as_deref()).await?;

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/compare`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -107,7 +106,7 @@ pub(crate) struct SkippedField {
     )
 )]
 pub(crate) async fn compare(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<CompareParameters>,
 ) -> Result<Response, ApiError> {

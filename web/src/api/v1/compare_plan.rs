@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/compare/plan`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -125,7 +124,7 @@ pub(crate) struct ErrorOrigin {
     )
 )]
 pub(crate) async fn compare_plan(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<PlanParameters>,
 ) -> Result<Response, ApiError> {

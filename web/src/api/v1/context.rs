@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/context`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -88,7 +87,7 @@ pub(crate) struct RecordSource {
     )
 )]
 pub(crate) async fn context(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ContextParameters>,
 ) -> Result<Response, ApiError> {

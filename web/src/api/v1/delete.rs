@@ -1,6 +1,5 @@
 //! Implements `DELETE /api/v1/records`.
 
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use needle_query as query;
@@ -48,7 +47,7 @@ pub(crate) struct DeleteAnswer {
     )
 )]
 pub(crate) async fn delete(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     headers: HeaderMap,
     Parameters(parameters): Parameters<DeleteParameters>,
@@ -59,7 +58,17 @@ pub(crate) async fn delete(
         value: String::new(),
         hint: "use the trace, request or span id of the records to delete".to_owned(),
     })?;
-    let answer = web.engine().delete(&tenant, &id).await?;
+    // A deletion goes on if its client leaves, so its task also logs it.
+    let deletion = tokio::spawn(async move {
+        let answer = web.engine().delete(&tenant, &id).await;
+        let outcome = answer.as_ref().map_or_else(
+            |error| format!("failed: {error}"),
+            |answer| format!("{} records", answer.count),
+        );
+        web.audit("records.delete", &tenant, format!("id {id}: {outcome}"));
+        answer
+    });
+    let answer = deletion.await.map_err(|_| ApiError::Panic)??;
     Ok(response::json(move || DeleteAnswer::from(answer)).await)
 }
 

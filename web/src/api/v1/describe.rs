@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/query`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -200,7 +199,7 @@ struct QuerySuggestion {
     )
 )]
 pub(crate) async fn describe(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Parameters(parameters): Parameters<DescribeParameters>,
 ) -> Result<Response, ApiError> {

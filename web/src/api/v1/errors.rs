@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/errors`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -106,7 +105,7 @@ pub(crate) struct ErrorGroup {
     )
 )]
 pub(crate) async fn errors(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ErrorsParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,6 @@
 //! Implements `GET /api/v1/fields` and `GET /api/v1/fields/{name}/values`.
 
-use axum::extract::{FromRequestParts, Path, State};
+use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use axum::response::Response;
 use needle_query as query;
@@ -143,7 +143,7 @@ pub(crate) struct FieldValue {
     )
 )]
 pub(crate) async fn fields(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<FieldsParameters>,
 ) -> Result<Response, ApiError> {
@@ -168,7 +168,7 @@ pub(crate) async fn fields(
     )
 )]
 pub(crate) async fn values(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     FieldNamePath(name): FieldNamePath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<FieldValuesParameters>,

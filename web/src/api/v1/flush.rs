@@ -1,6 +1,5 @@
 //! Implements `POST /api/v1/admin/flush`.
 
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
@@ -43,7 +42,7 @@ pub(crate) struct FlushAnswer {
     )
 )]
 pub(crate) async fn flush(
-    State(web): State<Web>,
+    web: Web,
     headers: HeaderMap,
     Parameters(parameters): Parameters<FlushParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/histogram`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -113,7 +112,7 @@ pub(crate) struct OtherValues {
     )
 )]
 pub(crate) async fn histogram(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<HistogramParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! `GET /api/v1/ids`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -83,7 +82,7 @@ pub(crate) enum FoundIdKind {
     )
 )]
 pub(crate) async fn ids(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<IdsParameters>,
 ) -> Result<Response, ApiError> {

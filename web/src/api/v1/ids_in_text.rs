@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/ids/in-text`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -63,7 +62,7 @@ pub(crate) struct MeantId {
     )
 )]
 pub(crate) async fn ids_in_text(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<TextParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/journeys`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -124,7 +123,7 @@ pub(crate) struct JourneyError {
     )
 )]
 pub(crate) async fn journeys(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneysParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! `GET /api/v1/latency`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -75,7 +74,7 @@ pub(crate) struct LatencyBand {
     )
 )]
 pub(crate) async fn latency(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<LatencyParameters>,
 ) -> Result<Response, ApiError> {

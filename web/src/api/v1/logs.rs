@@ -36,6 +36,9 @@ pub(crate) struct ImportAnswer {
     /// there are none.
     #[schema(nullable = false)]
     repeats: Option<usize>,
+    /// How many of the accepted records are not stored, because a drop rule matches them.
+    #[schema(nullable = false)]
+    dropped: Option<usize>,
     /// The lines that were not stored.
     rejected: Vec<RejectedLine>,
     /// Number of further lines that were not stored. Absent if `rejected` lists all.

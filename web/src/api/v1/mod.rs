@@ -40,6 +40,7 @@ mod tail;
 pub(crate) mod time;
 mod time_spent;
 mod ui_settings;
+mod usage;
 mod value;
 mod why;
 
@@ -82,6 +83,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(sql::sql))
         .route(Read, routes!(tail::tail))
         .route(Read, routes!(status::status))
+        .route(Read, routes!(usage::usage))
         .route(Read, routes!(cluster::cluster))
         .route(Read, routes!(saved::list))
         .route(Read, routes!(saved::save, saved::remove))
@@ -94,4 +96,6 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Admin, routes!(flush::flush))
         .describe(routes!(logs::import_logs))
         .describe(routes!(session::session, session::sign_in, session::sign_out))
+        .describe(routes!(session::begin_oidc))
+        .describe(routes!(session::finish_oidc))
 }

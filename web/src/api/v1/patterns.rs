@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/patterns`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -113,7 +112,7 @@ pub(crate) struct NamedCount {
     )
 )]
 pub(crate) async fn patterns(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<PatternsParameters>,
 ) -> Result<Response, ApiError> {

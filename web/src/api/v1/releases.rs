@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/releases`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -64,7 +63,7 @@ pub(crate) struct Release {
     )
 )]
 pub(crate) async fn releases(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ReleasesParameters>,
 ) -> Result<Response, ApiError> {

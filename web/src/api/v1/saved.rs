@@ -1,7 +1,7 @@
 //! `/api/v1/saved-searches`.
 
 use axum::body::Bytes;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use jiff::Timestamp;
@@ -57,7 +57,7 @@ pub(crate) struct SearchToSave {
     responses((status = 200, description = "Saved searches", body = SavedSearchesAnswer))
 )]
 pub(crate) async fn list(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
 ) -> Result<Response, ApiError> {
     let saved = web.saved().clone();
@@ -88,7 +88,7 @@ pub(crate) async fn list(
     )
 )]
 pub(crate) async fn save(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
@@ -125,13 +125,15 @@ pub(crate) struct RemovedSearch {
     )
 )]
 pub(crate) async fn remove(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
-    let saved = web.saved().clone();
-    let deleted = blocking(move || saved.remove(&tenant, &name)).await?;
+    let remove = move || {
+        web.audit_deletion("search.delete", (&tenant, &name), web.saved().remove(&tenant, &name))
+    };
+    let deleted = blocking(remove).await?;
     Ok(response::json(move || RemovedSearch { deleted }).await)
 }

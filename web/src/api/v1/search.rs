@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/search` and `GET /api/v1/count`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::Serialize;
@@ -56,7 +55,7 @@ pub(crate) struct CountAnswer {
     )
 )]
 pub(crate) async fn search(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<SearchParameters>,
 ) -> Result<Response, ApiError> {
@@ -94,7 +93,7 @@ pub(crate) async fn search(
     )
 )]
 pub(crate) async fn count(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<CountParameters>,
 ) -> Result<Response, ApiError> {

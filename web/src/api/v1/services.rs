@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -152,7 +151,7 @@ pub(crate) enum RequestSource {
     )
 )]
 pub(crate) async fn services(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ServicesParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/services/graph`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -143,7 +142,7 @@ pub(crate) struct InferredFrom {
     )
 )]
 pub(crate) async fn graph(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<GraphParameters>,
 ) -> Result<Response, ApiError> {

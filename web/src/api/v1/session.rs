@@ -18,6 +18,14 @@ pub(crate) struct Session {
     /// The tenant of the session.
     #[schema(required)]
     tenant: Option<String>,
+    /// The name of the user, after a sign-in by OIDC.
+    user: Option<String>,
+    /// The session sees only the records that match this query.
+    filter: Option<String>,
+    /// Where a sign-in by OIDC begins, if the server has a provider.
+    oidc_url: Option<String>,
+    /// Why the sign-in by OIDC that this browser has just tried has failed.
+    problem: Option<String>,
     /// Whether other machines can reach this server without a token or without encryption.
     insecure: bool,
 }
@@ -70,3 +78,28 @@ pub(crate) async fn sign_in() {}
     )
 )]
 pub(crate) async fn sign_out() {}
+
+/// Sends the browser to the OIDC provider.
+#[utoipa::path(
+    get,
+    path = "/api/v1/session/oidc",
+    tag = "session",
+    params(("page" = Option<String>, Query, description = "The page of the UI to open afterwards")),
+    responses(
+        (status = 303, description = "To the provider; after a failure back to the UI"),
+        (status = 404, description = "The server has no provider", body = ErrorBody)
+    )
+)]
+pub(crate) async fn begin_oidc() {}
+
+/// Starts a session with the answer of the OIDC provider. This is the redirect URI of the client.
+#[utoipa::path(
+    get,
+    path = "/api/v1/session/oidc/callback",
+    tag = "session",
+    responses(
+        (status = 303, description = "To the UI, with a session or with a `problem`"),
+        (status = 404, description = "The server has no provider", body = ErrorBody)
+    )
+)]
+pub(crate) async fn finish_oidc() {}

@@ -1,7 +1,6 @@
 //! Implements `POST /api/v1/sql`.
 
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Deserialize;
@@ -53,7 +52,7 @@ pub(crate) struct SqlRequest {
     )
 )]
 pub(crate) async fn sql(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters: NoParameters {}, timeout }: QueryWithTimeout<NoParameters>,
     headers: HeaderMap,

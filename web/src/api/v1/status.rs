@@ -1,10 +1,9 @@
 //! `GET /api/v1/status`.
 
 use axum::Extension;
-use axum::extract::State;
 use axum::response::Response;
 use jiff::Timestamp;
-use needle_query::model::Tenant;
+use needle_query::model::{Signal, Tenant};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -91,7 +90,7 @@ pub(crate) struct DiskSpace {
     total_bytes: u64,
 }
 
-/// How long records are kept, where services have no retention of their own.
+/// How long the records of this tenant are kept, where services have no retention of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct Retention {
     /// Log records, in milliseconds; null: they never expire.
@@ -110,7 +109,7 @@ pub(crate) struct Retention {
     responses((status = 200, description = "Status", body = StatusAnswer))
 )]
 pub(crate) async fn status(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     granted: Option<Extension<Access>>,
 ) -> Result<Response, ApiError> {
@@ -119,24 +118,20 @@ pub(crate) async fn status(
 }
 
 fn answer(web: &Web, tenant: &Tenant, is_admin: bool) -> StatusAnswer {
-    let status::ServerStatus {
-        version,
-        started,
-        listeners,
-        protocols,
-        refused,
-        disk,
-        retention_ms: [logs_ms, spans_ms],
-    } = web.status();
+    let status::ServerStatus { version, started, listeners, protocols, refused, disk, retention } =
+        web.status();
+    let [logs_ms, spans_ms] =
+        Signal::ALL.map(|signal| retention.of_tenant(tenant).kept_ms(signal, ""));
     let listener = |status::Listener { name, address, tls }| Listener { name, address, tls };
     let protocol =
         |status::Protocol { name, title, path, has_port }| Protocol { name, title, path, has_port };
     let sender = |status::RefusedSender { peer, listener, reason, requests, last, .. }| {
         RefusedSender { peer, listener, reason, requests, last }
     };
-    // A sender without a valid token may be that of any tenant.
-    let is_visible =
-        |sender: &status::RefusedSender| sender.tenant.as_ref().map_or(is_admin, |of| of == tenant);
+    // A sender without a valid token may be that of any tenant. A reason may quote a record.
+    let is_visible = |sender: &status::RefusedSender| {
+        web.filter().is_none() && sender.tenant.as_ref().map_or(is_admin, |of| of == tenant)
+    };
     StatusAnswer {
         version,
         started,

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 
-use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -75,7 +74,7 @@ struct Heartbeat {}
     )
 )]
 pub(crate) async fn tail(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     headers: HeaderMap,
     Parameters(parameters): Parameters<TailParameters>,

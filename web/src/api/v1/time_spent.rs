@@ -1,6 +1,5 @@
 //! `GET /api/v1/journeys/time`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -77,7 +76,7 @@ pub(crate) struct TimeSpentStep {
     )
 )]
 pub(crate) async fn time_spent(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<TimeSpentParameters>,
 ) -> Result<Response, ApiError> {

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/ui-settings`.
 
-use axum::extract::State;
 use axum::response::Response;
 
 use super::response;
@@ -14,6 +13,6 @@ use crate::ui_settings::UiSettings;
     tag = "operation",
     responses((status = 200, description = "The table `[ui]` of the settings", body = UiSettings))
 )]
-pub(crate) async fn ui_settings(State(web): State<Web>) -> Response {
+pub(crate) async fn ui_settings(web: Web) -> Response {
     response::json(move || web.ui_settings().clone()).await
 }

@@ -1,6 +1,5 @@
 //! `GET /api/v1/why`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -185,7 +184,7 @@ pub(crate) struct Evidence {
     )
 )]
 pub(crate) async fn why(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<WhyParameters>,
 ) -> Result<Response, ApiError> {

@@ -7,6 +7,7 @@ import type { Schemas } from "./schema";
 
 export type Session = Schemas["Session"];
 export type ServerStatus = Schemas["StatusAnswer"];
+export type Usage = Schemas["UsageAnswer"];
 export type SavedSearch = Schemas["SavedSearch"];
 
 export function session(signal?: AbortSignal): Promise<Session> {
@@ -29,6 +30,10 @@ export async function sendLog(record: Attributes): Promise<void> {
 
 export function status(signal?: AbortSignal): Promise<ServerStatus> {
   return get("/api/v1/status", {}, signal);
+}
+
+export function usage(limit: number, signal?: AbortSignal): Promise<Usage> {
+  return get("/api/v1/usage", { limit }, signal);
 }
 
 /** The metrics of the server by name, summed over their labels. */

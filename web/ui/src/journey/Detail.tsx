@@ -219,7 +219,7 @@ function About({ node }: { node: JourneyNode }) {
       {node.missing && (
         <Notice tone="warn">
           This parent of the spans below was not received. It was not sent, was dropped by sampling,
-          or is still on its way.
+          or is still on its way. A filter or a drop rule can also hide it.
         </Notice>
       )}
       {node.inferred && (

@@ -134,6 +134,9 @@ function Missing({ head, loading, finished, reload }: Omit<HeaderProps, "model">
     ...reasons.map(visibleText),
   ];
   if (state === "complete" && all.length === 0) return null;
+  // A filter may hide records, and another try shows no more.
+  if (state === "complete")
+    return <p className="w-full text-sm text-muted first-letter:uppercase">{all.join("; ")}</p>;
   return (
     <div className="w-full">
       <Notice tone={state === "arriving" ? "info" : "warn"}>

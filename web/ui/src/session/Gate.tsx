@@ -1,19 +1,16 @@
 // What stands before every page: who asks, if the server wants to know, and a word when everybody
 // may.
 
-import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useEffect } from "react";
-import { ApiError, session } from "../api";
+import { ApiError } from "../api";
 import { SESSION_KEY } from "./key";
+import { useSession } from "./useSession";
 import { SignIn } from "./SignIn";
 
 export function Gate({ children }: { children: ReactNode }) {
   const client = useQueryClient();
-  const asked = useQuery({
-    queryKey: SESSION_KEY,
-    queryFn: ({ signal }) => session(signal),
-    staleTime: Infinity,
-  });
+  const asked = useSession();
   // A session that ends while a page is open shows as a refusal of whatever the page asks next.
   useEffect(
     () =>
@@ -34,7 +31,7 @@ export function Gate({ children }: { children: ReactNode }) {
         Connecting to {location.host}…
       </p>
     );
-  if (asked.data?.needs_token && !asked.data.signed_in) return <SignIn />;
+  if (asked.data?.needs_token && !asked.data.signed_in) return <SignIn offered={asked.data} />;
   return (
     <div className="flex h-full flex-col">
       {asked.data?.insecure && (
@@ -42,6 +39,15 @@ export function Gate({ children }: { children: ReactNode }) {
           Not protected: other machines can reach this server, and it asks for no token or encrypts
           nothing. Give it TLS and a token.
         </p>
+      )}
+      {asked.data?.filter && (
+        <aside
+          aria-label="Your filter"
+          title={asked.data.filter}
+          className="shrink-0 wrap-anywhere sm:truncate border-b border-line bg-surface px-4 py-1 text-sm text-muted"
+        >
+          You see only records with <code className="font-mono">{asked.data.filter}</code>
+        </aside>
       )}
       <div className="min-h-0 flex-1">{children}</div>
     </div>

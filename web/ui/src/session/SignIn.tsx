@@ -1,13 +1,14 @@
-// Asks for a token once. It goes to the server and nowhere else: what stays in the browser is a
-// cookie that no script can read.
+// Leads to the OIDC provider, or asks for a token once. The token goes to the server and nowhere
+// else: what stays in the browser is a cookie that no script can read.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { signIn } from "../api";
+import { signIn, type Session } from "../api";
+import { BASE } from "../api/base";
 import { Logo } from "../design/Icon";
 import { SESSION_KEY } from "./key";
 
-export function SignIn() {
+export function SignIn({ offered }: { offered: Session }) {
   const client = useQueryClient();
   const [token, setToken] = useState("");
   const [problem, setProblem] = useState<string>();
@@ -37,8 +38,9 @@ export function SignIn() {
           <Logo />
           needle
         </h1>
+        <Provider offered={offered} />
         <p className="mt-3 text-muted">
-          Sign in with a token. To create one, run{" "}
+          {offered.oidc_url ? "Or use" : "Sign in with"} a token. To create one, run{" "}
           <code className="font-mono">needle token create --scope read</code> on the server.
         </p>
         <label htmlFor="token" className="mt-4 block text-sm font-medium">
@@ -62,12 +64,32 @@ export function SignIn() {
         </p>
         <button
           type="submit"
-          className="button button-primary mt-2"
+          className={offered.oidc_url ? "button mt-2" : "button button-primary mt-2"}
           disabled={!token.trim() || pending}
         >
           Sign in
         </button>
       </form>
     </main>
+  );
+}
+
+function Provider({ offered: { oidc_url: url, problem } }: { offered: Session }) {
+  if (!url) return null;
+  const page = location.pathname.slice(BASE.length) + location.search + location.hash;
+  return (
+    <div className="mt-4 border-b border-line pb-4">
+      <a
+        href={`${url}?${new URLSearchParams({ page })}`}
+        className="button button-primary w-full justify-center"
+      >
+        Continue with single sign-on
+      </a>
+      {problem && (
+        <p role="alert" className="mt-2 text-sm wrap-anywhere text-error">
+          The sign-in failed: {problem}
+        </p>
+      )}
+    </div>
   );
 }

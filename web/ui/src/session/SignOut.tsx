@@ -1,17 +1,14 @@
 // The way out, where there was one in.
 
-import { useQuery, useQueryClient } from "@tanstack/react-query";
-import { session, signOut } from "../api";
+import { useQueryClient } from "@tanstack/react-query";
+import { signOut } from "../api";
 import { clearHistory } from "../query/history";
 import { SESSION_KEY } from "./key";
+import { useSession } from "./useSession";
 
 export function SignOut() {
   const client = useQueryClient();
-  const asked = useQuery({
-    queryKey: SESSION_KEY,
-    queryFn: ({ signal }) => session(signal),
-    staleTime: Infinity,
-  });
+  const asked = useSession();
   const leave = async () => {
     const state = await signOut();
     clearHistory();
@@ -21,8 +18,15 @@ export function SignOut() {
   };
   if (!asked.data?.signed_in) return null;
   return (
-    <button type="button" className="button" onClick={() => void leave()}>
-      Sign out
-    </button>
+    <>
+      <button type="button" className="button" onClick={() => void leave()}>
+        Sign out
+      </button>
+      {asked.data.user && (
+        <p className="w-full text-sm wrap-anywhere text-muted">
+          Signed in as {asked.data.user} ({asked.data.scope}, tenant {asked.data.tenant})
+        </p>
+      )}
+    </>
   );
 }

@@ -9,9 +9,11 @@ import { Failure, Notice } from "../design/Notice";
 import { Meter } from "../design/Meter";
 import { healthOf } from "../shell/HealthDot";
 import { useScope } from "../scope/ScopeProvider";
+import { useSession } from "../session/useSession";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { TimeCell } from "../time/TimeCell";
+import { formatBytes, UsagePanel } from "./UsagePanel";
 
 const POLL_MS = 5_000;
 
@@ -21,6 +23,7 @@ export function StatusPage() {
     queryFn: ({ signal }) => status(signal),
     refetchInterval: POLL_MS,
   });
+  const hasFilter = Boolean(useSession().data?.filter);
   if (!query.data) {
     return (
       <div className="p-4">
@@ -56,8 +59,13 @@ export function StatusPage() {
           <Listeners answer={answer} />
           <Storage answer={answer} />
         </div>
-        <Refused answer={answer} />
-        <Received />
+        {!hasFilter && (
+          <>
+            <Refused answer={answer} />
+            <UsagePanel />
+            <Received />
+          </>
+        )}
       </div>
     </div>
   );
@@ -116,9 +124,6 @@ function Listeners({ answer }: { answer: ServerStatus }) {
   );
 }
 
-const gigabytes = (bytes: number) =>
-  `${(bytes / 1e9).toLocaleString("en", { maximumFractionDigits: bytes < 1e10 ? 1 : 0 })} GB`;
-
 function Storage({ answer: { disk, retention } }: { answer: ServerStatus }) {
   const kept = (ms: number | null) =>
     ms === null ? "for ever" : `for ${formatDuration(ms * 1e6)}`;
@@ -132,7 +137,7 @@ function Storage({ answer: { disk, retention } }: { answer: ServerStatus }) {
             tone={disk.free_bytes < disk.total_bytes * 0.05 ? "error" : "accent"}
             className="h-2 w-40"
           />
-          {gigabytes(disk.free_bytes)} free of {gigabytes(disk.total_bytes)}
+          {formatBytes(disk.free_bytes)} free of {formatBytes(disk.total_bytes)}
         </p>
       )}
       <p className="text-sm text-muted">
@@ -175,6 +180,8 @@ function Refused({ answer: { refused } }: { answer: ServerStatus }) {
 const COUNTED = [
   ["needle_records_stored_total", "Records stored since the start"],
   ["needle_records_rejected_total", "Records rejected"],
+  ["needle_records_dropped_total", "Records dropped by rules"],
+  ["needle_ingest_redacted_values_total", "Values redacted"],
   ["needle_storage_live_records", "Records in memory, not yet in a shard"],
   ["needle_storage_shards", "Shards"],
   ["needle_storage_wal_failures_total", "Failed writes to the log"],
@@ -196,6 +203,12 @@ function Received() {
     <section className="panel p-3" aria-label="Counts">
       <h2 className="panel-title mb-1">Counts</h2>
       {query.error && <Failure error={query.error} />}
+      {query.data?.get("needle_storage_retention_held") === 1 && (
+        <Notice tone="warn">
+          The new retention would delete most records, so it deletes none. Correct it, or start once
+          with --yes.
+        </Notice>
+      )}
       <dl className="grid gap-x-8 text-sm sm:grid-cols-2">
         {known.map((one) => (
           <div key={one.name} className="flex justify-between border-t border-line py-1.5">

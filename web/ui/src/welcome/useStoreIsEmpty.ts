@@ -3,6 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { search } from "../api";
 import { useScope } from "../scope/ScopeProvider";
+import { useSession } from "../session/useSession";
 
 export const STORE_KEY = ["store-is-empty"] as const;
 const POLL_MS = 1_500;
@@ -21,5 +22,6 @@ export function useStoreIsEmpty(): boolean {
     staleTime: Infinity,
     refetchInterval: (query) => (query.state.data === true ? POLL_MS : false),
   });
-  return probe.data === true;
+  // A reader with a filter cannot send the first record.
+  return !useSession().data?.filter && probe.data === true;
 }

@@ -1,6 +1,5 @@
 //! Implements `GET /api/v1/journey/{id}/diff`.
 
-use axum::extract::State;
 use axum::response::Response;
 use needle_query as query;
 use serde::{Deserialize, Serialize};
@@ -93,7 +92,7 @@ pub(crate) struct StepTotals {
     )
 )]
 pub(crate) async fn journey_diff(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     JourneyIdPath(id): JourneyIdPath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<DiffParameters>,

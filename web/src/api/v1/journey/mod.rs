@@ -6,7 +6,7 @@ mod wire;
 
 use std::time::Duration;
 
-use axum::extract::{FromRequestParts, Path, State};
+use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use axum::response::Response;
 use needle_query::model::{CanonicalId, Tenant};
@@ -55,7 +55,7 @@ pub(crate) struct JourneyParameters {
     )
 )]
 pub(crate) async fn skeleton(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     JourneyIdPath(id): JourneyIdPath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<SkeletonParameters>,
@@ -87,7 +87,7 @@ pub(crate) async fn skeleton(
     )
 )]
 pub(crate) async fn journey(
-    State(web): State<Web>,
+    web: Web,
     CurrentTenant(tenant): CurrentTenant,
     JourneyIdPath(id): JourneyIdPath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneyParameters>,
@@ -104,12 +104,12 @@ pub(crate) async fn journey(
 async fn unknown_id(web: &Web, tenant: &Tenant, id: String, timeout: Option<Duration>) -> ApiError {
     let escaped = id.trim().replace('\\', "\\\\").replace('"', "\\\"");
     let Ok(query) = needle_query::Query::parse(&format!("\"{escaped}\"")) else {
-        return ApiError::UnknownId { id };
+        return web.unknown_id(id);
     };
     let request = SearchRequest { query, ..SearchRequest::default() };
     match web.within(timeout, web.engine().count(tenant, request)).await {
         Ok(CountAnswer { count: 1.., .. }) => ApiError::IdInText { id },
-        _ => ApiError::UnknownId { id },
+        _ => web.unknown_id(id),
     }
 }
 

@@ -1,0 +1,76 @@
+//! Decides what is stored of decoded records: drop rules come first, then redaction.
+
+use arrow::array::BooleanArray;
+use arrow::compute::filter_record_batch;
+use needle_storage::DecodedRequest;
+use needle_storage::model::{RecordsView, Tenant};
+use needle_storage::predicate::RecordFilter;
+
+use crate::ids::IdFinder;
+use crate::redaction::{Redaction, RedactionCounts, redact};
+
+/// What is not stored. By default, everything is.
+#[derive(Clone, Debug, Default)]
+pub struct StoragePolicy {
+    /// A record counts for the first rule that matches it.
+    pub drop_rules: Vec<DropRule>,
+    /// What is replaced in the other records.
+    pub redaction: Redaction,
+}
+
+/// Records that are accepted and not stored.
+#[derive(Clone, Debug)]
+pub struct DropRule {
+    /// Its label in the metrics.
+    pub name: String,
+    /// None for all tenants.
+    pub tenant: Option<Tenant>,
+    /// The records.
+    pub filter: RecordFilter,
+}
+
+/// What a policy has done to some records.
+#[derive(Clone, Debug, Default)]
+pub struct PolicyOutcome {
+    /// The number of dropped records, for each rule.
+    pub dropped: Vec<usize>,
+    /// The number of replaced values.
+    pub redacted: RedactionCounts,
+}
+
+impl StoragePolicy {
+    pub(crate) fn apply(
+        &self,
+        tenant: &Tenant,
+        id_keys: &IdFinder,
+        decoded: &mut DecodedRequest,
+    ) -> PolicyOutcome {
+        let dropped = self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded)).collect();
+        let redacted = self.redaction.is_on().then(|| redact(&self.redaction, id_keys, decoded));
+        PolicyOutcome { dropped, redacted: redacted.unwrap_or_default() }
+    }
+
+    /// Whether the log may keep the body of a request. With redaction it never may: rejected
+    /// records and fields that no decoder reads are not searched.
+    pub(crate) fn may_keep_body(&self, outcome: &PolicyOutcome) -> bool {
+        !self.redaction.is_on() && outcome.dropped.iter().all(|count| *count == 0)
+    }
+}
+
+impl DropRule {
+    /// Removes the matching records, and returns their number.
+    fn apply(&self, tenant: &Tenant, decoded: &mut DecodedRequest) -> usize {
+        if self.tenant.as_ref().is_some_and(|own| own != tenant) {
+            return 0;
+        }
+        let view = RecordsView::new(decoded.signal, &decoded.records);
+        let matching = self.filter.predicate().select(&view, &Vec::from_iter(0..view.len() as u32));
+        if !matching.is_empty() {
+            let mut is_kept = vec![true; view.len()];
+            matching.iter().for_each(|row| is_kept[*row as usize] = false);
+            let kept = filter_record_batch(&decoded.records, &BooleanArray::from(is_kept));
+            decoded.records = kept.expect("the filter has the length of the batch");
+        }
+        matching.len()
+    }
+}

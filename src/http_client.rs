@@ -1,0 +1,30 @@
+//! Creates the clients for the calls that the server makes: to receivers of alerts and to the OIDC
+//! provider.
+
+use std::error::Error;
+use std::time::Duration;
+
+use reqwest::redirect::Policy;
+use reqwest::{Client, ClientBuilder};
+use url::Url;
+
+use crate::address::is_this_machine;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A client for the server at this address. It follows no redirect: after 301 to 303, reqwest would
+/// send a GET in place of a POST, and report its success.
+pub(crate) fn client_for(url: &Url) -> ClientBuilder {
+    let client = Client::builder()
+        .user_agent(concat!("needle/", env!("CARGO_PKG_VERSION")))
+        .timeout(TIMEOUT)
+        .redirect(Policy::none());
+    if is_this_machine(&url.origin().ascii_serialization()) { client.no_proxy() } else { client }
+}
+
+/// Why a request has failed. The text has no address, which may be a secret.
+pub(crate) fn cause_of(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
+    causes.last().map(ToString::to_string).unwrap_or_default()
+}

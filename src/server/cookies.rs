@@ -1,0 +1,73 @@
+//! Reads and sets the cookies of this server.
+
+use axum::http::header::{COOKIE, ORIGIN};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+use super::external_url::ExternalUrl;
+
+const SESSION: &str = "needle_session";
+/// Why the last sign-in by OIDC has failed.
+pub(super) const PROBLEM: &str = "needle_problem";
+/// Browsers take a cookie with this prefix only from this host, over TLS, and for the path `/`
+/// (RFC 6265bis, section 4.1.3.2).
+const HOST_PREFIX: &str = "__Host-";
+
+/// The cookies for one browser. Other programs below the same host name do not get them.
+pub(super) struct Cookies {
+    path: String,
+    has_tls: bool,
+    /// A proxy may end TLS.
+    is_secure: bool,
+}
+
+impl Cookies {
+    pub(super) fn of(request: &Parts, has_tls: bool) -> Cookies {
+        let external = request.extensions.get::<ExternalUrl>();
+        // A redirect has no origin.
+        let origin = request.headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
+        let origin = origin.or_else(|| external?.origin());
+        let is_secure = has_tls || origin.is_some_and(|origin| origin.starts_with("https:"));
+        Cookies { path: format!("{}/", external.map_or("", ExternalUrl::path)), has_tls, is_secure }
+    }
+
+    fn name(&self, name: &str, may_have_prefix: bool) -> String {
+        format!("{}{name}", if may_have_prefix && self.path == "/" { HOST_PREFIX } else { "" })
+    }
+
+    /// The `Set-Cookie` header of a session.
+    pub(super) fn set_session(&self, value: &str, seconds: u64) -> HeaderValue {
+        self.set(&self.name(SESSION, self.has_tls), value, "Strict", seconds)
+    }
+
+    /// The header for any text. The browser also sends it when it comes back from another site.
+    pub(super) fn set_text(&self, name: &str, text: &str, seconds: u64) -> HeaderValue {
+        self.set(&self.name(name, self.is_secure), &URL_SAFE_NO_PAD.encode(text), "Lax", seconds)
+    }
+
+    pub(super) fn text(&self, headers: &HeaderMap, name: &str) -> Option<String> {
+        let name = self.name(name, self.is_secure);
+        String::from_utf8(URL_SAFE_NO_PAD.decode(find(headers, |it| it == name)?).ok()?).ok()
+    }
+
+    fn set(&self, name: &str, value: &str, sites: &str, seconds: u64) -> HeaderValue {
+        let (path, secure) = (&self.path, if self.is_secure { "; Secure" } else { "" });
+        let text = format!(
+            "{name}={value}; Path={path}; HttpOnly; SameSite={sites}; Max-Age={seconds}{secure}"
+        );
+        HeaderValue::from_str(&text).expect("base64url and the path of a URL are visible ASCII")
+    }
+}
+
+/// The session cookie of a request.
+pub(super) fn session_cookie(headers: &HeaderMap) -> Option<&str> {
+    find(headers, |name| name.strip_prefix(HOST_PREFIX).unwrap_or(name) == SESSION)
+}
+
+fn find(headers: &HeaderMap, is_wanted: impl Fn(&str) -> bool) -> Option<&str> {
+    let lines = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
+    let mut all = lines.flat_map(|line| line.split(';')).filter_map(|it| it.trim().split_once('='));
+    all.find(|(name, _)| is_wanted(name)).map(|(_, value)| value)
+}

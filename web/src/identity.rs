@@ -1,0 +1,48 @@
+//! Names the client of a request, and logs what it changes.
+
+use std::sync::Arc;
+
+use needle_query::RecordFilter;
+use needle_query::model::Tenant;
+use serde::{Deserialize, Serialize};
+
+/// The target of the events of the audit log.
+pub const AUDIT_TARGET: &str = "audit";
+
+/// Who sends a request. The authentication layer of the program adds it, beside the tenant.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// For the audit log: a token or a user.
+    pub subject: Arc<str>,
+    /// Which records of its tenant it sees; none for all.
+    pub filter: Option<RecordFilter>,
+}
+
+impl Default for Identity {
+    fn default() -> Identity {
+        Identity { subject: "anonymous".into(), filter: None }
+    }
+}
+
+/// An entry of the audit log.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AuditEvent {
+    action: String,
+    who: String,
+    tenant: Option<Tenant>,
+    what: String,
+}
+
+impl AuditEvent {
+    /// `action` is a name such as `token.create`, and `what` describes its object.
+    pub fn new(action: &str, who: &str, tenant: Option<&Tenant>, what: String) -> AuditEvent {
+        AuditEvent { action: action.to_owned(), who: who.to_owned(), tenant: tenant.cloned(), what }
+    }
+
+    /// Writes it to the log of the server.
+    pub fn log(&self) {
+        let AuditEvent { action, who, tenant, what } = self;
+        let tenant = tenant.as_ref().map(Tenant::as_str);
+        tracing::info!(target: AUDIT_TARGET, action, who, tenant, what);
+    }
+}
