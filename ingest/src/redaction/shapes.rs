@@ -50,8 +50,8 @@ pub(super) static CREDENTIALS: LazyLock<Regex> = LazyLock::new(|| {
         r"\bya29\.[\w.-]{20,}|hooks\.slack\.com/services/([\w/]{16,})",
         // SQL, the addresses of Go's MySQL driver and of Oracle, curl, forms, and tables.
         r"\b(?:PASSWORD|(?i:with|encrypted) password|(?i:identified by)) '((?u:[^']|'')+)'",
-        r":([[:graph:]&&[^:]]+)@(?:tcp|unix)\(|jdbc:oracle:\w+:\w+/([[:graph:]&&[^@]]+)@",
-        r" (?:-u|--user) ['\x22]?[[:alpha:]][\w.@-]*:([[:graph:]&&[^'\x22]]+)",
+        r":([[:graph:]--[:]]+)@(?:tcp|unix)\(|jdbc:oracle:\w+:\w+/([[:graph:]--[@]]+)@",
+        r" (?:-u|--user) ['\x22]?[[:alpha:]][\w.@-]*:([[:graph:]--['\x22]]+)",
         r"name=\x22\w*(?:password|token|secret)\x22\s*\n((?u:[^\r\n])+)",
         r"\| \w*(?:[Pp]assword|Pass) +\| ([[:graph:]]+) +\|",
         // Signed addresses of S3, Google Cloud Storage and Azure.
