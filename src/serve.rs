@@ -307,6 +307,7 @@ async fn open_store(
                 Store::join_cluster(&storage, node, &peers, decode, summarize, &mut registry)
             }
             None => {
+                registry.register_collector(Box::new(status::DiskGauges(storage.data.clone())));
                 let (disk, clock) = (Arc::new(LocalDisk), Arc::new(SystemClock::default()));
                 Store::open_with(&storage, decode, disk, clock, Some(summarize), &mut registry)
             }

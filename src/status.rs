@@ -1,12 +1,16 @@
-//! What `GET /api/v1/status` reports of this process.
+//! What `GET /api/v1/status` reports of this process, and the gauges of its disk.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_ingest::SOURCES;
 use needle_web::{DiskSpace, Listener, Protocol, ServerStatus, StatusSource};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
 
 use crate::server::RefusedSenders;
 use crate::settings::Settings;
@@ -42,6 +46,30 @@ pub(crate) fn source(
         disk: disk_space(&data),
         retention: retention.clone(),
     })
+}
+
+/// Reads the space on the file system of a folder for each scrape.
+#[derive(Debug)]
+pub(crate) struct DiskGauges(pub(crate) PathBuf);
+
+impl Collector for DiskGauges {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
+        let Some(DiskSpace { free_bytes, total_bytes }) = disk_space(&self.0) else {
+            return Ok(());
+        };
+        for (name, help, bytes) in [
+            (
+                "needle_disk_free_bytes",
+                "Free space for the data folder of one machine.",
+                free_bytes,
+            ),
+            ("needle_disk_size_bytes", "Size of the file system of that folder.", total_bytes),
+        ] {
+            let gauge = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            ConstGauge::new(bytes as i64).encode(gauge)?;
+        }
+        Ok(())
+    }
 }
 
 fn disk_space(folder: &Path) -> Option<DiskSpace> {

@@ -18,7 +18,7 @@ const PAGE_START: &str = "# Metrics
 
 `GET /metrics` on the `http` listener returns these metrics in the text format of Prometheus, or of
 OpenMetrics if the client asks for it. Some metrics with labels appear only after their first event.
-[Operations](operations.md) says which ones to watch.
+[On call](on-call.md) says which ones to watch.
 ";
 
 /// One connection too many is easy to open.
