@@ -12,7 +12,8 @@ use needle_storage::DecodedRequest;
 use needle_storage::model::{ORIGINAL_KEY, RecordsView, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
-use super::rules::{Kind, Redaction, RedactionCounts};
+use super::copies::RedactedTexts;
+use super::rules::{Kind, MARKER_START, Redaction, RedactionCounts};
 use super::shapes::KeyLines;
 use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
@@ -61,6 +62,8 @@ struct BatchPass<'a> {
     key_lines: KeyLines,
     key_edits: Edits,
     value_edits: Edits,
+    /// The attributes of the current row that had another kind before their marker.
+    new_texts: Vec<usize>,
     /// The request ids of the rows that lose one.
     remaining_ids: HashMap<usize, Vec<&'a str>>,
 }
@@ -84,6 +87,7 @@ impl<'a> BatchPass<'a> {
             key_lines: KeyLines::default(),
             key_edits: Edits::new(),
             value_edits: Edits::new(),
+            new_texts: Vec::new(),
             remaining_ids: HashMap::new(),
         }
     }
@@ -144,6 +148,7 @@ impl<'a> BatchPass<'a> {
         let removed = (!removed.is_empty()).then(|| RemovedValues::new(removed.clone()));
         let context = Context { removed: removed.as_ref(), ..context };
         self.redact_repeats(row, original, context);
+        let of_attributes = self.redactor.removed.len();
         if let Some(at) = original
             && let Some(redacted) = self.redactor.text(self.keys_and_values[1].value(at), context)
         {
@@ -162,6 +167,12 @@ impl<'a> BatchPass<'a> {
                     self.edits.entry(column::BODY_TYPE).or_default().insert(row, None);
                 }
             }
+        }
+        if self.redactor.removed.len() > of_attributes {
+            self.redact_copies(row, original, of_attributes);
+        }
+        if !self.new_texts.is_empty() {
+            self.correct_kinds(row);
         }
         if !self.redactor.removed.is_empty() || !self.resources.is_empty() {
             self.remove_secret_ids(row);
@@ -186,6 +197,40 @@ impl<'a> BatchPass<'a> {
         }
     }
 
+    /// Replaces the attributes that were read out of the parts that the texts of a log have lost.
+    fn redact_copies(&mut self, row: usize, original: Option<usize>, first_part: usize) {
+        let body = self.edits.get(column::BODY).and_then(|edits| edits.get(&row));
+        let line = original.and_then(|at| self.value_edits.get(&at));
+        let texts = Vec::from_iter([body, line].into_iter().filter_map(|it| it?.as_deref()));
+        let parts = &self.redactor.removed[first_part..];
+        let Some(texts) = RedactedTexts::new(parts, texts) else { return };
+        let [keys, values] = self.keys_and_values;
+        let copies = Vec::from_iter(self.entries_of(row).filter_map(|at| {
+            let edited = self.value_edits.get(&at).and_then(Option::as_deref);
+            let is_done =
+                Some(at) == original || edited.is_some_and(|it| it.starts_with(MARKER_START));
+            Some((at, (!is_done).then(|| texts.source_of(keys.value(at), values.value(at)))??))
+        }));
+        for (at, kind) in copies {
+            self.redactor.counts.0[kind as usize] += 1;
+            self.value_edits.insert(at, Some(kind.marker()));
+            self.new_texts.push(at);
+        }
+    }
+
+    /// Gives the attributes that have become texts their new kind.
+    fn correct_kinds(&mut self, row: usize) {
+        let (first, text) = (self.entries_of(row).start, ValueKind::String.letter());
+        let new_texts = self.new_texts.drain(..);
+        let Some(mut letters) = coded_text(self.attribute_kinds, row).map(Vec::from) else {
+            return;
+        };
+        new_texts.for_each(|at| letters[at - first] = text);
+        let is_typed = letters.iter().any(|letter| *letter != text);
+        let letters = is_typed.then(|| letters.into_iter().map(char::from).collect());
+        self.edits.entry(column::ATTRIBUTE_TYPES).or_default().insert(row, letters);
+    }
+
     fn entries_of(&self, row: usize) -> std::ops::Range<usize> {
         let offsets = self.attributes.value_offsets();
         offsets[row] as usize..offsets[row + 1] as usize
@@ -194,7 +239,7 @@ impl<'a> BatchPass<'a> {
     /// Redacts the attributes of a row but its original line, whose place it returns.
     fn attributes_of(&mut self, row: usize, context: Context<'_>) -> Option<usize> {
         let ([keys, values], kinds) = (self.keys_and_values, coded_text(self.attribute_kinds, row));
-        let (mut original, mut new_kinds, mut new_keys) = (None, None, None);
+        let (mut original, mut new_keys) = (None, None);
         for (number, at) in self.entries_of(row).enumerate() {
             let (key, kind) = (keys.value(at), kind_at(kinds, number));
             let meaning = self.clean_keys.get(key).copied().unwrap_or_else(|| {
@@ -214,15 +259,8 @@ impl<'a> BatchPass<'a> {
             let (value, context) = ((kind, values.value(at)), Context { key: meaning, ..context });
             if let Some((new_kind, text)) = self.redactor.column_value(key, value, context) {
                 self.value_edits.insert(at, Some(text));
-                if let Some(kinds) = kinds.filter(|_| new_kind != kind) {
-                    new_kinds.get_or_insert_with(|| Vec::from(kinds))[number] = new_kind.letter();
-                }
+                self.new_texts.extend((new_kind != kind).then_some(at));
             }
-        }
-        if let Some(letters) = new_kinds {
-            let is_typed = letters.iter().any(|letter| *letter != ValueKind::String.letter());
-            let letters = is_typed.then(|| letters.into_iter().map(char::from).collect());
-            self.edits.entry(column::ATTRIBUTE_TYPES).or_default().insert(row, letters);
         }
         original
     }
@@ -237,7 +275,7 @@ impl<'a> BatchPass<'a> {
         };
         let values = self.keys_and_values[1];
         let stays = |id: &&str| {
-            !secrets.clone().any(|(secret, _)| secret.contains(id))
+            !secrets.clone().any(|(secret, kind)| !kind.spares_ids() && secret.contains(id))
                 || self.entries_of(row).any(|at| has(Some(&self.value_edits), at, values, id))
                 || self.texts.iter().any(|(name, texts)| has(self.edits.get(name), row, texts, id))
                 || resource.is_some_and(|(_, rest)| rest.contains(id))

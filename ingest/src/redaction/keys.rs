@@ -16,15 +16,18 @@ pub(super) enum SecretKey {
     Cookie,
     /// `pwd` is also the working directory, and `pass` the result of a test.
     Short,
+    /// `license.key` is also the name of a licence, and `tokens` a number or the words of a text.
+    IfLong,
 }
 
-const ENDINGS: [(&[&str], SecretKey); 4] = [
+const ENDINGS: [(&[&str], SecretKey); 5] = [
     (&["password", "passwords", "passwd", "passphrase", "passcode"], SecretKey::Password),
     (&["token", "secret", "secrets", "credential", "credentials"], SecretKey::Token),
     (&["authorization"], SecretKey::Authorization),
     (&["cookie", "cookies"], SecretKey::Cookie),
+    (&["licensekey", "tokens"], SecretKey::IfLong),
 ];
-const BEFORE_KEY: [&str; 11] = [
+const BEFORE_KEY: [&str; 10] = [
     "api",
     "access",
     "secret",
@@ -34,7 +37,6 @@ const BEFORE_KEY: [&str; 11] = [
     "encryption",
     "master",
     "auth",
-    "license",
     "subscription",
 ];
 /// What may follow the telling word. needle itself adds the first two to a key that is taken.
@@ -107,7 +109,11 @@ impl SecretKey {
         let is_parent = |part: &str| PARENTS.iter().any(|it| it.eq_ignore_ascii_case(part));
         if let Some((_, secret)) = ENDINGS.iter().find(|(words, _)| ends(stem, words)) {
             Some(*secret)
-        } else if stem.strip_suffix("key").is_some_and(|rest| ends(rest, &BEFORE_KEY)) {
+        } else if stem
+            .trim_end_matches('s')
+            .strip_suffix("key")
+            .is_some_and(|rest| ends(rest, &BEFORE_KEY))
+        {
             Some(SecretKey::Password)
         } else if ends_in_word(key, "pwd") || ends_in_word(key, "pass") {
             Some(SecretKey::Short)
@@ -118,7 +124,8 @@ impl SecretKey {
 
     /// Whether a value is no secret, although it has this key.
     pub(super) fn is_harmless(self, value: &str) -> bool {
-        const WORDS: [&str; 8] = ["true", "false", "yes", "no", "null", "nil", "none", "-"];
+        const WORDS: [&str; 9] =
+            ["undefined", "true", "false", "yes", "no", "null", "nil", "none", "-"];
         let is_word = WORDS.iter().any(|word| word.eq_ignore_ascii_case(value));
         // A one-time code has six digits or more.
         let is_measure =
@@ -128,11 +135,17 @@ impl SecretKey {
                 .strip_prefix('/')
                 .is_some_and(|it| it.contains('/') || it.chars().all(char::is_lowercase))
         };
+        let is_random = |word: &str| {
+            word.len() >= 16
+                && word.contains(char::is_numeric)
+                && word.contains(char::is_alphabetic)
+        };
         value.is_empty()
             || match self {
                 SecretKey::Listed => value == "null",
                 SecretKey::Token => is_word || is_measure(),
                 SecretKey::Short => is_word || is_folder() || (value.len() < 4 && is_measure()),
+                SecretKey::IfLong => !value.split(|it| " \"',:=".contains(it)).any(is_random),
                 // That of a flow in OpenFlow.
                 SecretKey::Cookie => {
                     is_word

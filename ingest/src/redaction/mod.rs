@@ -6,6 +6,7 @@
 
 mod batch;
 mod columns;
+mod copies;
 mod escapes;
 mod keys;
 mod pairs;

@@ -25,7 +25,7 @@ fn end_of(text: &str, bytes_max: usize) -> &str {
     &text[text.ceil_char_boundary(text.len().saturating_sub(bytes_max))..]
 }
 
-fn is_word(text: &str) -> bool {
+pub(super) fn is_word(text: &str) -> bool {
     text.len() <= WORD_BYTES_MAX && text.chars().all(char::is_alphabetic)
 }
 
@@ -102,6 +102,9 @@ impl<'t> Pair<'t> {
         // How Python and Rust print a text.
         let wrappers = ["b", "u", "Some("].iter().filter_map(|it| rest.strip_prefix(it));
         let rest = wrappers.into_iter().find(|it| it.starts_with(['"', '\''])).unwrap_or(rest);
+        // How `var_dump` of PHP does.
+        let dumped = rest.strip_prefix("string(").map(|it| it.trim_start_matches(char::is_numeric));
+        let rest = dumped.and_then(|it| it.strip_prefix(") ")).unwrap_or(rest);
         let start = self.text.len() - rest.len();
         let (value, is_bare) = match rest.bytes().next() {
             _ if sign == ">" => (start..start + element_length(rest), false),
@@ -117,8 +120,10 @@ impl<'t> Pair<'t> {
             _ => (start..start + self.bare(rest, secret), true),
         };
         let text = &self.text[value.clone()];
-        let is_sentence =
-            is_bare && sign == ":" && !self.is_quoted && self.is_in_sentence(secret, text);
+        let is_sentence = sign == ":"
+            && !self.is_quoted
+            && (is_bare && self.is_in_sentence(secret, text)
+                || secret == SecretKey::Token && is_cause(text));
         (value, !is_sentence && !secret.is_harmless(text))
     }
 
@@ -184,6 +189,13 @@ impl<'t> Pair<'t> {
         let at = at.min(bytes.len());
         if self.is_quoted { at } else { at + word_length(&rest[at..]) }
     }
+}
+
+/// Whether it is the cause of an error: a class, the number of an error, or an unexpected sign.
+fn is_cause(value: &str) -> bool {
+    ["Exception", "Error"].iter().any(|end| value.trim_end_matches(':').ends_with(end))
+        || ["[Errno ", "[WinError ", "[SSL: "].iter().any(|start| value.starts_with(start))
+        || value.len() < 3
 }
 
 /// The place of the quote that closes the one at the start; the length if there is none.

@@ -33,6 +33,8 @@ const NO_DOMAINS: [&str; 20] = [
 
 /// Credentials with a known beginning. If a group matches, only that is the secret.
 pub(super) static CREDENTIALS: LazyLock<Regex> = LazyLock::new(|| {
+    const NAME: &str = r"[\w.-]*(?i:password|passwd|secret|token|(?:api|access|secret)[_.-]?key)";
+    const VALUE: &str = r"(?u:[^\s\x22',)}\\])+";
     let forms = [
         // A private key in PEM (RFC 7468), also one that is cut off.
         r"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(?:-?[\w\s+/=:,\\])*(?:-----END [A-Z ]*-----)?",
@@ -54,6 +56,15 @@ pub(super) static CREDENTIALS: LazyLock<Regex> = LazyLock::new(|| {
         r" (?:-u|--user) ['\x22]?[[:alpha:]][\w.@-]*:([[:graph:]--['\x22]]+)",
         r"name=\x22\w*(?:password|token|secret)\x22\s*\n((?u:[^\r\n])+)",
         r"\| \w*(?:[Pp]assword|Pass) +\| ([[:graph:]]+) +\|",
+        r"(?i:identified with [!-~]+ (?:by|as)|set password for [!-~]+ =) '((?u:[^']|'')+)'",
+        r"IDENTIFIED BY (?:PASSWORD ')?\x22?([[:graph:]--['\x22;<]]+)",
+        r"\bmysql\w*(?: [[:graph:]]+){0,8}? -p'?([[:graph:]--['\x22]]+)",
+        // A name and a value as Go, YAML, XML and Scala print them.
+        &format!(r"[Nn]ame: ?\x22?{NAME}\x22?[,\s]+[Vv]alue: ?['\x22]?({VALUE})"),
+        &format!(r"(?:name|key)=\x22{NAME}\x22 +value=\x22((?u:[^\x22])+)"),
+        &format!(r"<name>{NAME}</name>\s*<value>((?u:[^<])+)"),
+        &format!(r"\x22value\x22: ?\x22((?u:[^\x22])+)\x22, ?\x22name\x22: ?\x22{NAME}\x22"),
+        &format!(r"(?:\(|, ){NAME} -> ({VALUE})"),
         // Signed addresses of S3, Google Cloud Storage and Azure.
         r"(?:X-(?:Amz|Goog)-Signature|&sig)=([\w%+/=-]{16,})",
     ];

@@ -84,6 +84,9 @@ fn a_secret_goes_from_lists_from_other_attributes_and_from_the_lines_of_a_key() 
     for body in [
         r#"{"env":[{"name":"DB_PASSWORD","value":"Zq1"}],"args":["kept","--token","Zq2"]}"#,
         r#"{"msg":"with Zq1","authorization":"Bearer Zq1","error":"kept Zq1"}"#,
+        r#"kept credentials: {"user":"Zq\u00e4","keys":["Zq1", "Zq2"],"pin":1234}"#,
+        "level=info msg=kept iban=Zq1",
+        r#"{"msg":"GET /kept","cookies":{"last":"kept","sid":"Zq1"}}"#,
         &format!("{}\nZq1+a\nZq2==\n{}\nkept\n", key("BEGIN"), key("END")),
     ] {
         let records = format!("{:?}", stored(BodyFormat::TextLogs, body));

@@ -167,7 +167,8 @@ impl<'r> Redactor<'r> {
             redacted.extend([&text[copied..part.start], quote, &kind.marker(), quote]);
             copied = part.end;
             self.counts.0[*kind as usize] += 1;
-            self.removed.extend((!kind.spares_ids()).then(|| (text[part.clone()].into(), *kind)));
+            let needs_context = !matches!(kind, Kind::Email | Kind::Card);
+            self.removed.extend(needs_context.then(|| (text[part.clone()].into(), *kind)));
         }
         (!found.is_empty()).then(|| redacted + &text[copied..])
     }

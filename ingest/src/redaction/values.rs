@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use needle_storage::model::{Value, ValueKind};
 
 use super::keys::is_key_in_list;
+use super::pairs::is_word;
 use super::rules::Kind;
 use super::text::{Context, Redactor, kind_of};
 
@@ -22,6 +23,10 @@ impl RedactedKeys {
             number => format!("{key}_{number}"),
         }
     }
+}
+
+fn is_ordinary(text: &str) -> bool {
+    text.len() < 6 || text.split(['/', '-', '_', ' ']).all(is_word)
 }
 
 impl Redactor<'_> {
@@ -47,7 +52,8 @@ impl Redactor<'_> {
             let (kind, text) = (kind_of(secret), value.text());
             if !secret.is_harmless(&text) && text != kind.marker() {
                 self.counts.0[kind as usize] += 1;
-                self.note_removed(std::mem::replace(value, Value::String(kind.marker())), kind);
+                let removed = std::mem::replace(value, Value::String(kind.marker()));
+                self.note_removed(removed, kind, path.to_lowercase().contains("cookie"));
                 return true;
             }
         }
@@ -112,11 +118,17 @@ impl Redactor<'_> {
         (redacted != bytes).then_some(redacted)
     }
 
-    fn note_removed(&mut self, value: Value, kind: Kind) {
+    fn note_removed(&mut self, value: Value, kind: Kind, is_cookie: bool) {
         match value {
             Value::Empty | Value::Bool(_) => {}
-            Value::Array(all) => all.into_iter().for_each(|it| self.note_removed(it, kind)),
-            Value::Map(all) => all.into_iter().for_each(|(_, it)| self.note_removed(it, kind)),
+            Value::Array(all) => {
+                all.into_iter().for_each(|it| self.note_removed(it, kind, is_cookie));
+            }
+            Value::Map(all) => {
+                all.into_iter().for_each(|(_, it)| self.note_removed(it, kind, is_cookie));
+            }
+            // Most cookies are preferences, such as `dark` or `500`, which stand in texts by chance.
+            value if is_cookie && is_ordinary(&value.text()) => {}
             value => self.removed.push((value.text(), kind)),
         }
     }
