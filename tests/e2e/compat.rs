@@ -42,6 +42,16 @@ fn compound_shards_of_the_fifth_version_and_their_rollups_can_be_read() {
     assert_eq!(counts.sum::<u64>(), expected.len() as u64);
 }
 
+/// With redaction the write-ahead log holds columns, so a change of their schema needs a reader for
+/// these.
+#[test]
+fn redacted_records_in_the_write_ahead_log_are_replayed() {
+    let (folder, expected) = copy_of("log3-redacted");
+    let server = Server::start_on(folder);
+    server.flush();
+    assert_answers(&server, &expected, "after a flush");
+}
+
 #[test]
 fn a_folder_of_2e06faa_gives_the_answers_of_its_program() {
     let folder = tempfile::tempdir().unwrap();
