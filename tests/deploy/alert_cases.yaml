@@ -5,7 +5,27 @@ NeedleDown:
   fires:
     - up: 1+0x30 0+0x10
     - up: 1+0x20 stale
+    - up: 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1
+    - up: _
+      up{component="ingest"}: 1+0x20 stale
+      up{component="index"}: 1+0x40
+      up{component="query"}: 1+0x40
+    - up: _
+      up{component="ingest"}: 1+0x40
+      up{component="index"}: 1+0x20 stale
+      up{component="query"}: 1+0x40
+    - up: _
+      up{component="ingest"}: 1+0x40
+      up{component="index"}: 1+0x40
+      up{component="query"}: 1+0x20 stale
   silent:
+    - up: _
+      up{component="ingest"}: 1+0x40
+      up{component="index"}: 1+0x40
+      up{component="query"}: 1+0x40
+    - up{component="single"}: 1+0x40
+    - up{pod="removed"}: _x32 0 0 stale
+    - up: 1+0x33 0+0x3 1+0x3
     - up: 1+0x37 0+0x3
 
 NeedleRefusesRecords:
@@ -13,11 +33,15 @@ NeedleRefusesRecords:
     - needle_ingest_refused_requests_total{reason="busy"}: 0+10x40
       needle_ingest_requests_total{signal="logs"}: 0+100x40
     - needle_ingest_refused_requests_total{reason="store"}: 0+10x40
+    - needle_ingest_refused_requests_total{reason="unauthenticated"}: 0+10x40
+    - needle_ingest_refused_requests_total{reason="unauthenticated"}: 0+10x40
+      needle_ingest_requests_total{signal="logs"}: 0+100x40
     - needle_http_requests_total{route="/readyz", status="503"}: 0+12x40
   silent:
     - needle_ingest_refused_requests_total{reason="busy"}: 0+2x40
       needle_ingest_requests_total{signal="logs"}: 0+100x40
-    - needle_ingest_refused_requests_total{reason="unauthenticated"}: 0+100x40
+    - needle_ingest_refused_requests_total{reason="unauthenticated"}: 0+2x40
+      needle_ingest_requests_total{signal="logs"}: 0+100x40
     - needle_http_requests_total{route="/readyz", status="503"}: 0+1x40
       needle_http_requests_total{route="/readyz", status="200"}: 0+11x40
 
@@ -70,7 +94,11 @@ NeedleStorageFillsUp:
     - needle_storage_disk_limit_held: 1+0x40
     - needle_storage_disk_limit_near: 0+0x40
       needle_storage_retention_held: 1+0x40
+    - needle_disk_free_bytes: 9+0x40
+      needle_disk_size_bytes: 100+0x40
   silent:
+    - needle_disk_free_bytes: 11+0x40
+      needle_disk_size_bytes: 100+0x40
     - needle_storage_disk_limit_near: 0+0x35 1+0x5
 
 NeedleAlertingFails:

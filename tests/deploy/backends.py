@@ -37,7 +37,9 @@ def start_postgres(machine: Machine, address: str, database: str, password: str)
     setup = f"CREATE ROLE owner LOGIN CREATEROLE; CREATE DATABASE {database} OWNER owner;"
     run(*psql, "postgres", "postgres", stdin=setup)
     script = f"--file={DEPLOY}/postgres/role.sql"
-    run("env", f"CATALOG_PASSWORD={password}", *psql, script, database, "owner")
+    # The script can be repeated, and the last password applies.
+    for each in (secrets.token_hex(), password):
+        run("env", f"CATALOG_PASSWORD={each}", *psql, script, database, "owner")
     return (data / "server.crt").read_text()
 
 

@@ -5,9 +5,11 @@ import json
 import pytest
 import yaml
 
-from chart import CHART, HELM_ARGUMENTS, PLACES, Namespace, selects
+from chart import CHART, HELM_ARGUMENTS, PLACES, Namespace, render, selects
 from commands import attempt, run
 from machine import PROGRAM, Json, Machine
+
+CLUSTER = "mode=cluster,cluster.catalog.url=postgres://a"
 
 
 def test_the_chart_is_valid_and_has_the_version_of_the_program() -> None:
@@ -22,6 +24,12 @@ def test_the_chart_is_valid_and_has_the_version_of_the_program() -> None:
         ("image.repository=", "build deploy/Dockerfile"),
         ("retension=30d", "retension"),
         ("cluster.query.replicas=-1", "minimum"),
+        ("retention=1y", "retention"),
+        ("retention=1.5d", "retention"),
+        ("retention=0d", "retention"),
+        ("cluster.index.replicas=9,cluster.index.autoscaling.enabled=true", "maxReplicas"),
+        (f"{CLUSTER},cluster.store.url=file:///records", "extraVolumeMounts"),
+        (f"{CLUSTER},cluster.store.url=s3://a,single.maintenance=true", "for one machine"),
         ("redact={phone}", "redact"),
         ("mode=cluster", "set cluster.store.url"),
         ("cluster.store.url=s3://a", "set mode=cluster"),
@@ -34,6 +42,12 @@ def test_invalid_values_are_refused(values: str, message: str) -> None:
     done = attempt("helm", "template", *HELM_ARGUMENTS, f"--set={values}", stdin="{}")
     assert done.returncode != 0
     assert message in done.stderr
+
+
+@pytest.mark.parametrize("retention", ["forever", "30d", "1w2d3h4m5s"])
+def test_chart_and_program_accept_a_retention(retention: str) -> None:
+    render({"retention": retention})
+    run("env", f"NEEDLE_RETENTION={retention}", PROGRAM, "config")
 
 
 def test_an_upgrade_without_changes_restarts_nothing(namespace: Namespace) -> None:
@@ -83,6 +97,24 @@ def test_tokens_ca_and_volume_outlive_the_release(namespace: Namespace) -> None:
     namespace.run("helm", "uninstall", "needle")
     namespace.apply({})
     assert kept() == before
+
+
+def test_generated_objects_can_become_existing_ones(namespace: Namespace) -> None:
+    namespace.apply({})
+    own = {it: {"existingSecret": f"needle-{it}"} for it in ("tls", "tokens")}
+    namespace.apply({**own, "single": {"persistence": {"existingClaim": "needle-data"}}})
+    objects = namespace.objects("secrets,pvc")
+    for name in ("needle-tls", "needle-ca", "needle-tokens", "needle-data"):
+        metadata = objects[name]["metadata"]
+        assert "deletionTimestamp" not in metadata
+        assert metadata["annotations"]["argocd.argoproj.io/sync-options"] == "Prune=false"
+
+
+def test_a_forced_rollback_undoes_scaling_by_hand(namespace: Namespace) -> None:
+    namespace.apply({"mode": "cluster", "cluster": PLACES})
+    namespace.run("kubectl", "scale", "statefulset/needle-index", "--replicas=5")
+    namespace.run("helm", "rollback", "needle", "1", "--force-conflicts")
+    assert namespace.objects("statefulsets")["needle-index"]["spec"]["replicas"] == 2
 
 
 def test_a_canary_is_one_pod_and_a_rollback_replaces_it(

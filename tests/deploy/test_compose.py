@@ -1,5 +1,6 @@
 """Runs the compose files."""
 
+import shutil
 from pathlib import Path
 from string import Template
 
@@ -59,9 +60,10 @@ def test_needle_serves_senders_prometheus_and_grafana(machine: Machine, file: st
         lambda: {it["health"] for it in ask(url, "targets")["activeTargets"]} == {"up"},
     )
     assert {rule["name"] for rule in ask(url, "rules")["groups"][0]["rules"]} == set(RULES)
-    assert [
-        name for name, it in RULES.items() if ask(url, "query", query=it["expr"])["result"]
-    ] == []
+    raised = {name for name, it in RULES.items() if ask(url, "query", query=it["expr"])["result"]}
+    # The disk under the test may really be that full.
+    disk = shutil.disk_usage(machine.folder)
+    assert raised <= ({"NeedleStorageFillsUp"} if disk.free < 0.15 * disk.total else set())
 
     # In the place of Grafana, `env` prints the variables that it would get.
     grafana = project.container("grafana")

@@ -16,6 +16,8 @@ from machine import Json, Machine, fetch
 from prometheus import DASHBOARD, PANEL_QUERIES, RULE_FILE, RULES, ask
 
 CASES = yaml.safe_load(Path(__file__).with_name("alert_cases.yaml").read_text())
+# The nodes of a cluster have no metrics with this prefix.
+ONE_MACHINE = "needle_disk_"
 
 
 @pytest.mark.parametrize("alert", RULES)
@@ -25,17 +27,21 @@ def test_a_case_raises_its_alert_and_no_other(tmp_path: Path, alert: str, outcom
         metric, _, labels = name.rstrip("}").partition("{")
         return {"series": f'{metric}{{job="needle", instance="a", {labels}}}', "values": values}
 
-    firing = {"labels": f'{{alertname="{alert}", job="needle"}}', "value": 1}
-    check = {
-        "expr": 'count by (alertname, job) (ALERTS{alertstate="firing"})',
-        "eval_time": "40m",
-        "exp_samples": [firing] if outcome == "fires" else [],
-    }
+    def check(case: Json) -> Json:
+        pages = alert in list(RULES)[:4] and "unauthenticated" not in str(case)
+        severity = "critical" if pages else "warning"
+        labels = f'{{alertname="{alert}", job="needle", severity="{severity}"}}'
+        return {
+            "expr": 'count by (alertname, job, severity) (ALERTS{alertstate="firing"})',
+            "eval_time": "40m",
+            "exp_samples": [{"labels": labels, "value": 1}] if outcome == "fires" else [],
+        }
+
     tests = [
         {
             "interval": "1m",
             "input_series": [series(*it) for it in {"up": "1+0x40", **case}.items()],
-            "promql_expr_test": [check],
+            "promql_expr_test": [check(case)],
         }
         for case in CASES[alert][outcome]
     ]
@@ -95,7 +101,8 @@ def test_rules_and_panels_see_a_real_outage(machine: Machine, namespace: Namespa
     machine.poll("the alert", is_refusal_seen)
 
     rules = [rule["expr"] for rule in RULES.values()]
-    for query in PANEL_QUERIES:
+    assert results(RULES["NeedleDown"]["expr"]) == []
+    for query in (it for it in PANEL_QUERIES if ONE_MACHINE not in it):
         machine.poll(query, results, query)
     for query in rules:
         results(query)
@@ -103,11 +110,23 @@ def test_rules_and_panels_see_a_real_outage(machine: Machine, namespace: Namespa
         # The series of failed queries begins with the first one.
         selectors = re.findall(r"\w+\{.*?\}", query.replace('outcome="failed"', 'outcome!=""'))
         labels = set()
-        for selector in selectors:
+        for selector in (it for it in selectors if ONE_MACHINE not in it):
             machine.poll(selector, results, selector)
             labels |= {label for it in results(selector) for label in it["metric"]}
         for group in re.findall(r"by \((.*?)\)", query):
             assert set(group.split(", ")) <= labels, query
+
+
+def test_rule_and_panel_see_the_disk_of_one_machine(machine: Machine, namespace: Namespace) -> None:
+    namespace.apply({})
+    kubelet = Kubelet(machine, namespace)
+    kubelet.start_servers()
+    url = start_prometheus(kubelet, namespace)
+    free, size = (it for it in PANEL_QUERIES if ONE_MACHINE in it)
+    # Every disk is below this threshold.
+    rule = RULES["NeedleStorageFillsUp"]["expr"].replace("0.1 *", "2 *")
+    for query in (free, size, rule):
+        machine.poll(query, lambda it: ask(url, "query", query=it)["result"], query)
 
 
 def start_prometheus(kubelet: Kubelet, namespace: Namespace) -> str:
@@ -118,7 +137,17 @@ def start_prometheus(kubelet: Kubelet, namespace: Namespace) -> str:
     token, tls = endpoint["authorization"]["credentials"], endpoint["tlsConfig"]
     ca = tls["ca"]["secret"]
     (machine.folder / "scrape.crt").write_text(kubelet.secrets[ca["name"]][ca["key"]])
-    targets = [f"127.0.0.1:{kubelet.ports(name)[endpoint['port']]}" for name in kubelet.servers]
+    targets = [
+        {
+            "targets": [f"127.0.0.1:{kubelet.ports(name)[endpoint['port']]}"],
+            "labels": {
+                "__meta_kubernetes_pod_label_" + re.sub(r"\W", "_", key): value
+                for key, value in kubelet.pods[name]["metadata"]["labels"].items()
+            },
+        }
+        for name in kubelet.servers
+    ]
+    role = endpoint["relabelings"][-1]
     job = {
         "job_name": "needle",
         "scrape_interval": "1s",
@@ -126,7 +155,10 @@ def start_prometheus(kubelet: Kubelet, namespace: Namespace) -> str:
         "metrics_path": endpoint["path"],
         "authorization": {"credentials": kubelet.secrets[token["name"]][token["key"]]},
         "tls_config": {"ca_file": "scrape.crt", "server_name": tls["serverName"]},
-        "static_configs": [{"targets": targets}],
+        "static_configs": targets,
+        "relabel_configs": [
+            {"source_labels": role["sourceLabels"], "target_label": role["targetLabel"]}
+        ],
     }
     (machine.folder / "prometheus.yml").write_text(json.dumps({"scrape_configs": [job]}))
     address = f"127.0.0.1:{machine.listen('prometheus:9090')}"

@@ -36,6 +36,24 @@ def test_one_machine_keeps_its_journey_through_upgrade_and_rollback(
     assert "flush_interval_ms = 60000" in restart().execute("needle-0", "config")
 
 
+def test_maintenance_frees_the_data_folder(machine: Machine, namespace: Namespace) -> None:
+    namespace.apply({})
+    Kubelet(machine, namespace).start_servers().assert_works()
+    machine.stop("needle-0")
+
+    namespace.apply({"single": {"maintenance": True}})
+    kubelet = Kubelet(machine, namespace)
+    (container,) = kubelet.pods["needle-0"]["spec"]["containers"]
+    assert [key for key in container if key.endswith("Probe")] == []
+    kubelet.start("needle-0")
+    kubelet.execute("needle-0", "check")
+    kubelet.execute("needle-0", "repair")
+    machine.stop("needle-0", -signal.SIGTERM)
+
+    namespace.apply({})
+    Kubelet(machine, namespace).start_servers().assert_has_journey()
+
+
 def test_the_optional_values_reach_the_program(machine: Machine, namespace: Namespace) -> None:
     namespace.create_secret("own", {it: secrets.token_hex() for it in ("admin", "ingest", "read")})
     namespace.apply(

@@ -151,6 +151,14 @@ def test_the_policy_has_exactly_the_rights_that_a_cluster_uses(
     assert recorder.denied, "the policy must end at the prefix"
 
 
+def test_a_refused_destroy_deletes_nothing(account: Account) -> None:
+    before = run(*account.tofu, "state", "list")
+    done = attempt(*account.tofu, "destroy", "-auto-approve")
+    assert done.returncode != 0
+    assert "deleting RDS DB Instance" in done.stderr
+    assert run(*account.tofu, "state", "list") == before
+
+
 def with_database(values: Json, machine: Machine, namespace: Namespace) -> Json:
     """Take the steps of docs/aws.md, with a real PostgreSQL under the address of RDS."""
     catalog, password = values["cluster"]["catalog"], secrets.token_hex()

@@ -11,7 +11,8 @@ image:
 # `single` is one pod with a volume. `cluster` is three roles over an object store and PostgreSQL.
 mode: single
 
-# How long records are kept, such as 30d. By default forever.
+# How long records are kept, such as 30d. The units are w, d, h, m (minutes) and s.
+# By default forever.
 retention: ""
 # The address under which people reach the UI, such as https://needle.example.
 externalUrl: ""
@@ -49,9 +50,11 @@ single:
   resources:
     requests: { cpu: 500m, memory: 2Gi }
     limits: { memory: 2Gi }
-  # Beyond this size the oldest records are deleted, such as 45GiB. Without it, a full volume stops
-  # the senders.
+  # Beyond this size the oldest records are deleted, such as 40GiB. Without it, a full volume stops
+  # the senders. Keep it below 90 % of persistence.size: the chart does not check that.
   diskLimit: ""
+  # Keeps the pod and its volume, but runs no server (docs/kubernetes.md#maintenance).
+  maintenance: false
   persistence:
     size: 50Gi
     # By default that of the Kubernetes cluster. Use a block device, not NFS.

@@ -31,6 +31,15 @@ resource "aws_db_instance" "catalog" {
   final_snapshot_identifier = "${var.name}-final"
 
   tags = var.tags
+
+  # A destroy goes in reverse order. So a protected database stops it before these are gone.
+  depends_on = [
+    aws_iam_role_policy.records,
+    aws_s3_bucket_lifecycle_configuration.records,
+    aws_s3_bucket_policy.records,
+    aws_s3_bucket_server_side_encryption_configuration.records,
+    aws_vpc_security_group_ingress_rule.clients,
+  ]
 }
 
 resource "aws_db_subnet_group" "catalog" {

@@ -3,16 +3,27 @@
 groups:
   - name: needle
     rules:
+      # The average sees a node that keeps restarting. `and up` leaves out one that was removed.
+      # In a cluster, the chart gives each target its role as the label `component`.
       - alert: NeedleDown
-        expr: up{job="needle"} == 0 or absent(up{job="needle"})
+        expr: |
+          up{job="needle"} == 0
+          or (avg_over_time(up{job="needle"}[10m]) < 0.5 and up{job="needle"})
+          or absent(up{job="needle"})
+          or (
+            absent(up{job="needle", component="ingest"})
+            or absent(up{job="needle", component="index"})
+            or absent(up{job="needle", component="query"})
+          ) and on (job) up{job="needle", component=~"ingest|index|query"}
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Prometheus cannot scrape a node of needle, or finds none.
+          summary: Prometheus cannot scrape a node of needle, or finds none for a role.
           runbook_url: docs/on-call.md#needledown
 
       # A load balancer sends nothing to a node that is not ready, so only its probes show that.
       # A node that has refused everything since its start has no series of decoded requests.
+      # Invalid tokens only warn, because one stray client can send any share of the requests.
       - alert: NeedleRefusesRecords
         expr: |
           (
@@ -29,9 +40,17 @@ groups:
             > 0.5 * sum by (job, instance) (
               rate(needle_http_requests_total{job="needle", route="/readyz"}[5m])
             )
+          ) or (
+            sum by (job, reason) (
+              rate(needle_ingest_refused_requests_total{job="needle", reason="unauthenticated"}[5m])
+            )
+            > on (job) group_left () 0.05 * sum by (job) (
+              rate(needle_ingest_requests_total{job="needle"}[5m]) or 0 * up{job="needle"}
+            )
           )
         for: 5m
-        labels: { severity: critical }
+        labels:
+          severity: '{{ if eq $labels.reason "unauthenticated" }}warning{{ else }}critical{{ end }}'
         annotations:
           summary: A node of needle refuses senders, or is not ready.
           runbook_url: docs/on-call.md#needlerefusesrecords
@@ -94,11 +113,12 @@ groups:
             needle_storage_disk_limit_near{job="needle"} == 1
             or needle_storage_disk_limit_held{job="needle"} == 1
             or needle_storage_retention_held{job="needle"} == 1
+            or needle_disk_free_bytes{job="needle"} < 0.1 * needle_disk_size_bytes{job="needle"}
           )
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: needle is near its disk limit, or a new limit waits for a confirmation.
+          summary: needle has little space left, or a new limit waits for a confirmation.
           runbook_url: docs/on-call.md#needlestoragefillsup
 
       - alert: NeedleAlertingFails

@@ -28,6 +28,12 @@ labels:
   helm.sh/chart: needle-{{ $.Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{/* Argo CD prunes an object despite Helm's policy (github.com/argoproj/argo-cd/issues/17819). */}}
+{{- define "needle.keep" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false
+{{- end }}
+
 {{/* Takes the root and a tag, which may be empty. */}}
 {{- define "needle.container" -}}
 {{- $ := first . -}}

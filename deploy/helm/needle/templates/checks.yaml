@@ -6,6 +6,17 @@
 {{- if and (eq .mode "single") (or .cluster.store.url .cluster.catalog.url) }}
 {{- fail "one machine uses no store and no catalog: set mode=cluster" }}
 {{- end }}
+{{- if and (hasPrefix "file://" .cluster.store.url) (not .extraVolumeMounts) }}
+{{- fail "a file:// store needs a volume that all pods share: set extraVolumes and extraVolumeMounts" }}
+{{- end }}
+{{- if and (eq .mode "cluster") .single.maintenance }}
+{{- fail "single.maintenance is for one machine: in a cluster, run the command in any pod" }}
+{{- end }}
+{{- range $role, $own := pick .cluster "ingest" "index" "query" }}
+{{- if and $own.autoscaling.enabled (gt (int $own.replicas) (int $own.autoscaling.maxReplicas)) }}
+{{- fail (printf "cluster.%s.replicas is above its limit: raise autoscaling.maxReplicas" $role) }}
+{{- end }}
+{{- end }}
 {{- if regexMatch "://[^/@]*:[^/@]*@|[?&]password=" .cluster.catalog.url }}
 {{- fail "cluster.catalog.url has a password: use cluster.catalog.passwordSecret" }}
 {{- end }}

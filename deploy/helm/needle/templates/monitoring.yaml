@@ -25,6 +25,9 @@ spec:
       relabelings:
         - { action: replace, targetLabel: job, replacement: {{ $job }} }
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+        - action: replace
+          targetLabel: component
+          sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.rules }}

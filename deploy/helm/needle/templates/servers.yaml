@@ -57,10 +57,18 @@ spec:
             matchLabels: {{- toYaml $selector | nindent 14 }}
         {{- end }}
       {{- end }}
+      {{- if $own.maintenance }}
+      {{- /* As process 1, `sleep` would ignore SIGTERM (pid_namespaces(7)). */}}
+      shareProcessNamespace: true
+      {{- end }}
       containers:
         - name: needle
           {{- include "needle.container" (list $ $own.imageTag) | nindent 10 }}
+          {{- if $own.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
           args: {{- include "needle.server.args" (list $ $role) | nindent 12 }}
+          {{- end }}
           env: {{- include "needle.server.env" (list $ $role) | nindent 12 }}
           {{- if and $isCluster $.Values.cluster.store.existingSecret }}
           envFrom:
@@ -75,6 +83,7 @@ spec:
             {{- if has $role (list "ingest" "query") }}
             - { name: peer, containerPort: 7118 }
             {{- end }}
+          {{- if not $own.maintenance }}
           startupProbe:
             httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
             periodSeconds: 2
@@ -88,6 +97,7 @@ spec:
             httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- end }}
           {{- if has $role (list "ingest" "query") }}
           {{- /* A pod leaves its Service while it is stopped, not before ("Pod Lifecycle"). */}}
           lifecycle:

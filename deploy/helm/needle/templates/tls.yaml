@@ -31,7 +31,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   {{- include "needle.metadata" (list . "-ca") | nindent 2 }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: {{- include "needle.keep" . | nindent 4 }}
 data:
   tls.crt: {{ b64enc $ca.Cert }}
   tls.key: {{ b64enc $ca.Key }}
@@ -41,6 +41,8 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   {{- include "needle.metadata" (list . "-tls") | nindent 2 }}
-  annotations: { checksum/request: {{ quote $checksum }} }
+  annotations:
+    {{- include "needle.keep" . | nindent 4 }}
+    checksum/request: {{ quote $checksum }}
 data: {{- set $data "ca.crt" (b64enc $ca.Cert) | toYaml | nindent 2 }}
 {{- end }}

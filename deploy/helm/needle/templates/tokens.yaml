@@ -5,7 +5,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   {{- include "needle.metadata" (list . "-tokens") | nindent 2 }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: {{- include "needle.keep" . | nindent 4 }}
 data:
   {{- range list "admin" "ingest" "read" "peer" }}
   {{ . }}: {{ dig "data" . (randAlphaNum 48 | b64enc) $stored }}

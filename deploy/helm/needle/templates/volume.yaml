@@ -4,7 +4,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   {{- include "needle.metadata" (list . "-data") | nindent 2 }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: {{- include "needle.keep" . | nindent 4 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.single.persistence.storageClass }}
