@@ -1,4 +1,5 @@
--- Creates the role `needle`, which owns its schema and has no other right. Each run sets its password.
+-- Creates the role `needle`, which owns its schema and has no other right.
+-- Each run sets its password.
 -- Run it as the administrator of the catalog's database, with psql 15 or newer:
 --
 --     CATALOG_PASSWORD=... psql --file role.sql ADDRESS

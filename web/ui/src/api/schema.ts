@@ -35,5 +35,5 @@ export type BodyOf<M extends Method, P extends keyof paths> = JsonOf<
 >;
 
 export type AnswerOf<M extends Method, P extends keyof paths> = JsonOf<
-  Operation<M, P>["responses"][200]
+  Operation<M, P>["responses"] extends { 200: infer Answer } ? Answer : never
 >;
