@@ -127,7 +127,7 @@ impl Redactor<'_> {
             Value::Map(all) => {
                 all.into_iter().for_each(|(_, it)| self.note_removed(it, kind, is_cookie));
             }
-            // Most cookies are preferences, such as `dark` or `500`, which stand in texts by chance.
+            // Most cookies are preferences, such as `dark`, which stand in texts by chance.
             value if is_cookie && is_ordinary(&value.text()) => {}
             value => self.removed.push((value.text(), kind)),
         }
