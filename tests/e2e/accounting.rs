@@ -1,5 +1,5 @@
-//! Checks the record accounting in the metrics: received = stored + rejected + deduplicated + in
-//! flight, in every scrape.
+//! Checks the record accounting in the metrics: received = stored + rejected + deduplicated +
+//! dropped + in flight, in every scrape.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -21,12 +21,13 @@ struct Terms {
     stored: u64,
     rejected: u64,
     deduplicated: u64,
+    dropped: u64,
     in_flight: u64,
 }
 
 impl Terms {
     fn settled(&self) -> u64 {
-        self.stored + self.rejected + self.deduplicated + self.in_flight
+        self.stored + self.rejected + self.deduplicated + self.dropped + self.in_flight
     }
 }
 
@@ -48,6 +49,7 @@ fn scrape(server: &Server) -> BTreeMap<String, Terms> {
             "stored_total" => &mut terms.stored,
             "rejected_total" => &mut terms.rejected,
             "deduplicated_total" => &mut terms.deduplicated,
+            "dropped_total" => &mut terms.dropped,
             "in_flight" => &mut terms.in_flight,
             "unaccounted" => {
                 assert_eq!(value, "0", "{line}");
@@ -71,6 +73,7 @@ fn sum(accounts: &BTreeMap<String, Terms>) -> Terms {
         stored: sum.stored + terms.stored,
         rejected: sum.rejected + terms.rejected,
         deduplicated: sum.deduplicated + terms.deduplicated,
+        dropped: sum.dropped + terms.dropped,
         in_flight: sum.in_flight + terms.in_flight,
     })
 }
