@@ -80,6 +80,10 @@ async function checkPage(page, visit, entry, scope) {
   await numbers?.(page, scope);
   for (const size of [WIDE, PHONE]) {
     await page.setViewportSize(size);
+    await poll(
+      "the new width",
+      async () => (await page.evaluate(() => window.innerWidth)) === size.width,
+    );
     await visit.settled();
     if (process.env.SHOTS)
       await page.screenshot({ path: `${process.env.SHOTS}/${name}-${title}-${size.width}.png` });

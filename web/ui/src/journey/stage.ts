@@ -90,6 +90,8 @@ export function prepareCanvas(
     canvas.width = pixelWidth;
     canvas.height = pixelHeight;
     canvas.style.width = `${width}px`;
+    // It keeps its width until the frame after a resize, and must not widen the page meanwhile.
+    canvas.style.maxWidth = "100%";
     canvas.style.height = `${height}px`;
   }
   const context = canvas.getContext("2d");
