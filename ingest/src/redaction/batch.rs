@@ -212,6 +212,11 @@ impl<'a> BatchPass<'a> {
             Some((at, (!is_done).then(|| texts.source_of(keys.value(at), values.value(at)))??))
         }));
         for (at, kind) in copies {
+            // A cookie may repeat the id of the request. The id of a session is the secret itself.
+            let key = keys.value(at);
+            if self.redactor.meaning_of(key).is_journey_id && !key.to_lowercase().contains("sess") {
+                continue;
+            }
             self.redactor.counts.0[kind as usize] += 1;
             self.value_edits.insert(at, Some(kind.marker()));
             self.new_texts.push(at);

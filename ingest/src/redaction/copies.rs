@@ -32,7 +32,7 @@ impl<'t> RedactedTexts<'t> {
         Some(RedactedTexts { kind, removed, texts, kept: OnceCell::new() })
     }
 
-    /// The kind of the marker for an attribute that shows what the texts no longer do.
+    /// The kind of the marker for an attribute whose value was removed from the texts.
     pub(super) fn source_of(&self, key: &str, value: &str) -> Option<Kind> {
         let all_kept = || self.texts.iter().flat_map(|text| words(text)).collect();
         let is_kept = |word: &str| self.kept.get_or_init(all_kept).contains(word);

@@ -102,6 +102,9 @@ fn an_id_stays_whatever_its_shape_unless_it_is_only_within_a_secret() {
         assert_eq!(records[0].common().request_ids, [id]);
         assert!(!format!("{records:?}").contains("redacted"), "{records:?}");
     }
+    let line = json!({"msg": "got Cookie: a=1; request_id=req-1234", "request_id": "req-1234"});
+    let records = stored(BodyFormat::JsonLogs, &line.to_string());
+    assert_eq!(records[0].common().request_ids, ["req-1234"]);
     let line = json!({"msg": "a", "request_id": "req-1234", "cookies": {"sessionid": "s-987654"}});
     let records = stored(BodyFormat::JsonLogs, &line.to_string());
     assert_eq!(records[0].common().request_ids, ["req-1234"]);

@@ -30,7 +30,7 @@ type Finding = (Range<usize>, Kind);
 pub(super) struct KeyMeaning {
     pub(super) secret: Option<SecretKey>,
     /// A trace, span or request id.
-    is_journey_id: bool,
+    pub(super) is_journey_id: bool,
     is_other_id: bool,
     is_mail_id: bool,
 }
