@@ -50,7 +50,7 @@ class Server:
         chromium = require(os.environ.get("CHROMIUM", "chromium"), "google-chrome")
         if not (REPOSITORY / "web/ui/node_modules/playwright-core").is_dir():
             pytest.skip("playwright-core is not installed: run `npm ci` in web/ui")
-        variables = [f"CHROMIUM={chromium}", f"NEEDLE_URL={self.url}", "ONLY="]
+        variables = [f"CHROMIUM={chromium}", f"NEEDLE_URL={self.url}"]
         script = REPOSITORY / "tests/packages/journey.mjs"
         run("env", *variables, require("node"), script, request, *texts)
 

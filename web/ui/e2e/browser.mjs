@@ -69,14 +69,28 @@ export const browser = await chromium.launch({
   args: ARGS,
 });
 
-/** ONLY chooses tests: a regular expression of their names. */
-const only = new RegExp(process.env.ONLY ?? "");
+/** STORIES chooses stories: a regular expression of their names. */
+const chosen = new RegExp(process.env.STORIES ?? "");
+
+let storiesPassed = 0;
+
+/** Reports a story that has passed. A script that ends without one fails. */
+export function passed(name) {
+  storiesPassed += 1;
+  console.log(`ok  ${name}`);
+}
+
+process.on("exit", (code) => {
+  if (code !== 0 || storiesPassed > 0) return;
+  console.log("FAILED  no story has run");
+  process.exitCode = 1;
+});
 
 /**
  * Runs `steps` on a fresh page; whatever the browser complains about fails it. The others run on.
  */
 export async function onPage(name, steps, options = {}) {
-  if (!only.test(name)) return;
+  if (!chosen.test(name)) return;
   const began = Date.now();
   const context = await beingPatient(
     await browser.newContext({
@@ -107,7 +121,7 @@ export async function onPage(name, steps, options = {}) {
     return;
   }
   await context.close();
-  console.log(`ok  ${name}, ${((Date.now() - began) / 1000).toFixed(1)} s`);
+  passed(`${name}, ${((Date.now() - began) / 1000).toFixed(1)} s`);
 }
 
 /** No violation of WCAG 2.2 AA that axe can find. */

@@ -7,7 +7,7 @@
 // one journey of all texts. NEEDLE_JOURNEYS names further ids, with commas between. CHROMIUM names
 // the browser (default /usr/bin/chromium).
 import assert from "node:assert/strict";
-import { api, base, beingPatient, browser, poll } from "./browser.mjs";
+import { api, base, beingPatient, browser, passed, poll } from "./browser.mjs";
 
 const journeys = (process.env.NEEDLE_JOURNEYS ?? "").split(",").filter(Boolean);
 const whole = process.env.NEEDLE_JOURNEY;
@@ -162,7 +162,7 @@ try {
     first += count;
   }
   assert.equal(opened, records.length, "every record was opened");
-  console.log(`ok  ${records.length} records`);
+  passed(`${records.length} records`);
 
   await openSearch('body:"script" probe:log*');
   const text = await table.innerText();
@@ -179,7 +179,7 @@ try {
     await rows.first().waitFor();
     await assertInert(`filter ${n}`);
   }
-  console.log("ok  filters");
+  passed("filters");
 
   await page.goto(`${base}/`);
   const box = page.getByRole("textbox", { name: "Search or paste an ID" });
@@ -189,18 +189,18 @@ try {
     await page.getByRole("listbox", { name: "Suggestions" }).getByRole("option").first().waitFor();
     await assertInert(`suggestions for ${prefix}`);
   }
-  console.log("ok  suggestions");
+  passed("suggestions");
 
   await page.goto(`${base}/services?from=all`);
   await page.getByRole("row").nth(1).waitFor();
   await assertInert("services");
-  console.log("ok  services");
+  passed("services");
 
   await page.goto(`${base}/errors?from=all`);
   await page.getByRole("table", { name: "Error groups" }).locator(".table-item").first().waitFor();
   assert.ok((await openAllRows()) > 0, "error groups were opened");
   await assertInert("errors");
-  console.log("ok  errors");
+  passed("errors");
 
   const name = "<img src=x onerror=hostile=1>";
   const panels = ["probe:*", "probe:* | count() by service | limit 20"].flatMap((query) =>
@@ -215,7 +215,7 @@ try {
     await page.getByRole("status", { name: "Loading" }).first().waitFor({ state: "detached" });
     await assertInert(path);
   }
-  console.log("ok  boards");
+  passed("boards");
 
   for (const id of [whole, ...journeys]) {
     await page.goto(`${base}/journey/${encodeURIComponent(id)}`);
@@ -239,7 +239,7 @@ try {
     await page.keyboard.press("End");
     await assertInert(`journey ${id}, the end`);
   }
-  console.log(`ok  ${1 + journeys.length} journeys`);
+  passed(`${1 + journeys.length} journeys`);
 
   for (const path of [
     "/journey/%3Cscript%3Ehostile=1%3C%2Fscript%3E",
@@ -260,7 +260,7 @@ try {
     );
     await assertInert(path);
   }
-  console.log("ok  addresses");
+  passed("addresses");
 } finally {
   await browser.close();
 }

@@ -132,6 +132,7 @@ try {
     ...(await pagesOfData(kind.service, times)),
     ...(kind.allPages ? otherPages(kind.service) : []),
   ].filter(({ title }) => chosen.test(title));
+  assert.ok(entries.length > 0, "PAGES matches no page");
   const scope = { records: "", times, service: kind.service };
   await onPage(
     `${entries.length} pages on ${name}`,

@@ -43,7 +43,7 @@ async function serve(settings = "") {
 
 let server = await serve();
 process.env.NEEDLE_URL = server.url;
-const { assertAccessible, beingPatient, browser, poll } = await import("./browser.mjs");
+const { assertAccessible, beingPatient, browser, passed, poll } = await import("./browser.mjs");
 const context = await beingPatient(await browser.newContext());
 const page = await context.newPage();
 
@@ -157,7 +157,7 @@ try {
     aSessionExpiresWithItsTail,
   ]) {
     await test();
-    console.log(`ok  ${test.name}`);
+    passed(test.name);
   }
 } finally {
   await browser.close();
