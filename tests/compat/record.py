@@ -1,0 +1,80 @@
+"""Saves what a released program writes and answers: `record.py PROGRAM`.
+
+The new folder of `tests/compat` has the name of the program's commit. Its tokens open nothing but
+its own files.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import catalog_server
+from cases import HERE, SCENARIOS
+from differences import Report
+from gaps import gaps_of
+from replay import Release, scratch_driver
+from saved_files import machine_details, missing_formats
+
+# These files belong to a process or name a path, and hold no data.
+LOCAL_FILES = ["*lock", "*-shm", "backup-source"]
+
+
+def save(program: str, release: Release, is_cluster: bool) -> None:
+    """Runs the section `fill`, and copies what the program has written to the release."""
+    with scratch_driver(program, is_cluster) as driver:
+        release.play(driver, "recording", "setup fill")
+        for name in ["store"] if is_cluster else ["data", "backup"]:
+            ignored = shutil.ignore_patterns(*LOCAL_FILES)
+            shutil.copytree(driver.folder / name, release.folder / name, ignore=ignored)
+        if is_cluster:
+            dump = catalog_server.dump(driver.program.catalog)
+            (release.folder / "catalog.sql").write_text(dump, encoding="utf-8")
+        variables = json.dumps(driver.variables, indent=2)
+        (release.folder / f"{driver.kind}.json").write_text(variables + "\n")
+
+
+def record(program: str, folder: Path) -> bool:
+    """Fills a folder. Each scenario must then give the answers of the first that has the case."""
+    release = Release(folder, {}, Report(folder.name, []), is_recording=True)
+    try:
+        save(program, release, is_cluster=False)
+        save(program, release, is_cluster=True)
+        for scenario in SCENARIOS:
+            release.replay(program, scenario)
+    finally:
+        lines = [json.dumps(entry, ensure_ascii=False) + "\n" for entry in release.answers.items()]
+        (folder / "answers.jsonl").write_text("".join(lines), encoding="utf-8")
+    for problem in [*missing_formats(folder), *machine_details(folder)]:
+        release.report.fail(problem, "recording")
+    return release.report.show()
+
+
+def main(program: str) -> None:
+    version = subprocess.check_output([program, "--version"], text=True)
+    commit = re.search(r"\b[0-9a-f]{7,}\b", version)
+    if not commit:
+        sys.exit(f"`{version.strip()}` names no commit: record a released program")
+    target = HERE / commit[0][:7]
+    if target.exists():
+        sys.exit(f"{target} exists: a release is recorded once")
+    if missing := gaps_of(program):
+        sys.exit("\n".join(missing))
+    draft = Path(tempfile.mkdtemp()) / target.name
+    draft.mkdir()
+    if not record(program, draft):
+        sys.exit(f"nothing is saved: the draft is in {draft}")
+    shutil.move(draft, target)
+    draft.parent.rmdir()
+    print(f"saved {target}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(sys.argv[1])
