@@ -153,6 +153,69 @@ fn the_attributes_of_logs_are_read_by_their_names() {
     }
 }
 
+/// Keys with capitals whose lower case is the name of another field.
+pub(crate) const CAPITALISED_KEYS: [&str; 18] = [
+    "Path",
+    "Status",
+    "Method",
+    "Host",
+    "URL",
+    "Version",
+    "Environment",
+    "hostName",
+    "Level",
+    "Duration",
+    "Time",
+    "Name",
+    "Service",
+    "Message",
+    "Kind",
+    "Event",
+    "ID",
+    "Request",
+];
+
+#[test]
+fn a_key_with_capitals_is_found_as_it_is_written() {
+    let rows_of = |key| [log(key, "503"), log(key, "503"), log(key, "200")];
+    let all = Vec::from_iter(CAPITALISED_KEYS.into_iter().flat_map(rows_of));
+    let store = TestStore::of(&all);
+    for key in CAPITALISED_KEYS {
+        let conditions = [":503", ":200", ">500"].map(|test| format!("{key}{test}"));
+        let with_key = format!("attr.{key}:*");
+        let counts = conditions.map(|condition| store.count(&condition).count);
+        assert_eq!(counts, [2, 1, 2], "{key}");
+        let values = BTreeMap::from([("200".to_owned(), 1), ("503".to_owned(), 2)]);
+        assert_eq!(groups(&store, &with_key, key), values, "{key}");
+        assert_eq!(facet(&store, key).get("503"), Some(&2), "{key}");
+        assert_eq!(rows(&store, &format!("{with_key} | sum({key})")), [["1206"]], "{key}");
+        let filtered = rows(&store, &format!("| where {key}:503 | count()"));
+        assert_eq!(filtered, [["2"]], "{key}");
+    }
+}
+
+#[test]
+fn a_name_with_capitals_means_the_usual_field_in_a_record_without_that_key() {
+    let both = Row {
+        attributes: [log("Path", "\"/a\"").attributes, log("path", "\"/b\"").attributes].concat(),
+        ..log("", "0")
+    };
+    let store =
+        TestStore::of(&[both, log("url.path", "\"/c\""), log("status", "503"), span(2_000)]);
+    for (query, count) in [
+        ("Path:/a", 1),
+        ("path:/a", 0),
+        ("Path:/c", 1),
+        ("Status:5xx", 1),
+        ("Level:info", 3),
+        ("Service:till", 1),
+        ("Duration>1us", 1),
+    ] {
+        assert_eq!(store.count(query).count, count, "{query}");
+    }
+    assert_eq!(rows(&store, "Path:* | count() by Path"), [["/a", "1"], ["/c", "1"]]);
+}
+
 #[test]
 fn null_and_nan_are_no_values() {
     let values = ["9", "null", "\"NaN\"", r#"{"$double":"NaN"}"#, "\"\""];

@@ -22,7 +22,13 @@ pub(crate) fn of_name(
         // An attribute keeps its name and its type: `time` may be a number of seconds.
         let has_numbers = || kinds(&key, known).iter().any(|kind| is_number(*kind));
         let is_typed = |field: &Field| field.is_time() || matches!(field, Field::Id(..));
+        let has_capital = name.contains(|c: char| c.is_ascii_uppercase());
         match places.as_slice() {
+            [Field::Anywhere(keys)] if keys.len() == 1 => {}
+            // The texts of other fields would take the type from `"Status"`.
+            [.., last] if has_capital && (has_numbers() || *last == Field::Duration) => {
+                places = vec![key];
+            }
             [Field::Duration] if signal == Signal::Spans || !has_numbers() => {}
             [Field::Anywhere(_), ..] if !places.iter().any(is_typed) => {}
             [Field::Status, ..] => {}

@@ -234,7 +234,7 @@ pub(super) fn target(name: &str) -> Target {
         "request" | "request_id" | "requestid" | "request.id" | "x-request-id"
         | "correlation_id" | "correlationid" | "x-correlation-id" => Target::Id(IdKind::Request),
         _ => one(Field::Anywhere(match SHORT_NAMES.iter().find(|(short, _)| *short == lower) {
-            Some((_, keys)) => keys.iter().map(|key| (*key).to_owned()).collect(),
+            Some((_, keys)) => beginning_with(name, keys),
             None => all_names(name),
         })),
     }
@@ -243,11 +243,12 @@ pub(super) fn target(name: &str) -> Target {
 /// The places of the value that groups, functions, facets and SQL read under a name: the first one
 /// that a record has. A condition on the name tests the same places, and one match is enough.
 pub(crate) fn places(name: &str) -> Result<Vec<Field>, String> {
-    let attribute = own_attribute(name);
+    let written = capitalised_key(name);
+    let attribute = own_attribute(name).filter(|_| written.is_none());
     let places: Vec<Field> = match target(name) {
         Target::Fields(fields) if [Field::Time, Field::Duration].contains(&fields[0]) => fields,
         Target::Fields(fields) => fields.into_iter().chain(attribute).collect(),
-        Target::Status => vec![Field::Status, Field::Anywhere(status_code_keys())],
+        Target::Status => vec![Field::Status, Field::Anywhere(status_code_keys("status"))],
         // Every record is a log or a span, and nearly every one has some id.
         Target::Kind => attribute.into_iter().chain([Field::Signal]).collect(),
         Target::Id(IdKind::Any) => {
@@ -256,23 +257,35 @@ pub(crate) fn places(name: &str) -> Result<Vec<Field>, String> {
         Target::Id(kind) if may_be_no_id(name) => {
             std::iter::once(Field::Id(kind, None)).chain(attribute).collect()
         }
-        Target::Id(kind) => vec![Field::Id(kind, Some(name.to_owned()))],
+        Target::Id(kind) => return Ok(vec![Field::Id(kind, Some(name.to_owned()))]),
+        Target::Has | Target::Is if written.is_some() => Vec::new(),
         Target::Has | Target::Is => {
             return Err(format!("`{name}` is a test, not a field: use it in a condition"));
         }
     };
     let moved = json_log_field(name).map(|field| Field::OfPlainLog(Box::new(field)));
-    Ok(places.into_iter().chain(moved).collect())
+    Ok(written.into_iter().chain(places).chain(moved).collect())
 }
 
-/// How the steps after a pipe read a name from stored records.
-pub(super) fn stored(name: &str) -> Result<StoredField, String> {
+/// How the steps after a pipe read a name from stored records: the first of these with a value.
+pub(super) fn stored(name: &str) -> Result<Vec<StoredField>, String> {
     let places = places(name)?;
+    Ok(match places.as_slice() {
+        // A time or a duration has its type only in a field of its own.
+        [_, Field::Time | Field::Duration] => {
+            places.into_iter().map(|place| stored_in(name, vec![place])).collect()
+        }
+        _ => vec![stored_in(name, places)],
+    })
+}
+
+fn stored_in(name: &str, places: Vec<Field>) -> StoredField {
     let numbers = match places.as_slice() {
         [Field::Id(..), ..] | [_, Field::Body, Field::Name] => Vec::new(),
         [Field::Severity, ..] => vec![Field::Severity],
         // A span has a status and a status code.
         [Field::Status, codes @ ..] => codes.to_vec(),
+        [written, Field::Status, codes] => vec![written.clone(), codes.clone()],
         [attribute, Field::Signal | Field::Id(..)] => vec![attribute.clone()],
         all => all.to_vec(),
     };
@@ -280,7 +293,7 @@ pub(super) fn stored(name: &str) -> Result<StoredField, String> {
         Target::Id(_) => TableColumn::Id(places),
         _ => TableColumn::Text(Facet::First(places)),
     };
-    Ok(StoredField { name: name.to_owned(), values, numbers })
+    StoredField { name: name.to_owned(), values, numbers }
 }
 
 /// The facet for a field name. Records are grouped by its values.
@@ -304,10 +317,12 @@ pub(super) fn may_be_no_id(name: &str) -> bool {
     ["id", "trace", "request", "span"].iter().any(|short| short.eq_ignore_ascii_case(name))
 }
 
-/// Whether a name means the attribute with this key in the first place.
+/// Whether a list of fields shows the attribute with this key under the key alone.
 pub(crate) fn is_attribute(name: &str) -> bool {
-    matches!(target(name), Target::Fields(fields)
-        if matches!(fields.as_slice(), [Field::Anywhere(keys)] if keys[0] == name))
+    let is_variant = |short: &str| short != name && short.eq_ignore_ascii_case(name);
+    !SHORT_NAMES.iter().any(|(short, _)| is_variant(short))
+        && matches!(target(name), Target::Fields(fields)
+            if matches!(fields.as_slice(), [Field::Anywhere(keys)] if keys[0] == name))
 }
 
 /// The fields of scopes, events and links that are not attributes.
@@ -323,6 +338,9 @@ const OWN_KEYS: [&str; 6] = [
 /// The attribute with exactly this name, if the name primarily means something else. For example,
 /// `name` is the name of a span, but a log may have an attribute `name`.
 pub(super) fn own_attribute(name: &str) -> Option<Field> {
+    if let Some(written) = capitalised_key(name) {
+        return Some(written);
+    }
     let is_attribute = match target(name) {
         Target::Fields(fields) => !matches!(
             fields.last(),
@@ -334,6 +352,17 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
     let lower = name.to_ascii_lowercase();
     (is_attribute && lower != LINE && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
+}
+
+/// The attribute with exactly this name, if the name has a capital and means a field in lower case.
+/// The user has probably copied it from a record, so it comes before that field.
+pub(super) fn capitalised_key(name: &str) -> Option<Field> {
+    let is_key = |field: &Field| {
+        matches!(field, Field::Anywhere(_) | Field::Attribute(_) | Field::Resource(_))
+    };
+    let is_hidden = name.contains(|c: char| c.is_ascii_uppercase())
+        && !matches!(target(name), Target::Fields(fields) if is_key(&fields[0]));
+    is_hidden.then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 
 /// The field to which ingest moves a value with this name in a JSON log.
@@ -348,14 +377,14 @@ fn all_names(key: &str) -> Vec<String> {
     if let Some(only) = key.strip_prefix(EXACT).filter(|only| exact_key(only) == key) {
         return vec![only.to_owned()];
     }
-    let others = SAME_ATTRIBUTE
-        .iter()
-        .find(|names| names.contains(&key))
-        .into_iter()
-        .flat_map(|names| names.iter());
-    let mut keys = vec![key.to_owned()];
-    keys.extend(others.filter(|name| **name != key).map(|name| (*name).to_owned()));
-    keys
+    let same = SAME_ATTRIBUTE.into_iter().find(|names| names.contains(&key));
+    beginning_with(key, same.unwrap_or_default())
+}
+
+/// A key as written, followed by the others of some keys.
+fn beginning_with(written: &str, keys: &[&str]) -> Vec<String> {
+    let others = keys.iter().copied().filter(|key| *key != written);
+    std::iter::once(written).chain(others).map(str::to_owned).collect()
 }
 
 /// How a query names the attribute with this key, and none with another name for the same.
@@ -381,9 +410,9 @@ pub(super) fn unit_of_key_ns(key: &str) -> Option<f64> {
     UNITS.into_iter().find_map(|(names, nanos)| names.contains(&last.as_str()).then_some(nanos))
 }
 
-/// The attributes that contain HTTP status codes. `status:500` searches them.
-pub(super) fn status_code_keys() -> Vec<String> {
-    STATUS_CODES.map(str::to_owned).to_vec()
+/// The attributes that contain HTTP status codes, for `status` as the query writes it.
+pub(super) fn status_code_keys(written: &str) -> Vec<String> {
+    beginning_with(written, &STATUS_CODES)
 }
 
 /// By the semantic conventions, and as Express, pino-http, Envoy and others write them into logs.

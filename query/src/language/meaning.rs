@@ -25,10 +25,17 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
         Target::Fields(fields) if as_written.is_some() && fields == &[Field::Time] => {
             on_fields(fields, operand).ok()
         }
-        Target::Fields(fields) => Some(on_fields(fields, operand)?),
+        Target::Fields(fields) => match on_fields(fields, operand) {
+            // `Duration>100` has no unit, so it can only mean the key.
+            Err(_) if is_typed(fields) && fields::capitalised_key(name).is_some() => {
+                return field_predicate(&Field::Attribute(vec![name.to_owned()]), operand);
+            }
+            predicate => Some(predicate?),
+        },
         Target::Id(kind) => id(*kind, name, operand)?,
         Target::Kind => kind(operand)?,
-        Target::Status => status(operand)?,
+        Target::Status => status(name, operand)?,
+        Target::Is if fields::capitalised_key(name).is_some() => is(operand).ok(),
         Target::Has => Some(has(operand)?),
         Target::Is => Some(is(operand)?),
     };
@@ -50,13 +57,17 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     let is_text = matches!(&target, Target::Fields(fields) if fields == &[Field::Body]);
     places.extend(attribute.map(|field| on_attribute(field, operand, is_text)).transpose()?);
     if target == Target::Status {
-        let code = field_predicate(&Field::Anywhere(fields::status_code_keys()), operand)?;
+        let code = field_predicate(&Field::Anywhere(fields::status_code_keys("status")), operand)?;
         places.push(Predicate::And(vec![Predicate::Signal(Signal::Logs), code]));
     }
     // Ingest keeps a value as an attribute if it is not a valid time. So an invalid time in the
     // query is no error here.
     places.extend(json_log_field.and_then(|field| in_json_log(name, &field, operand).ok()));
     Ok(joined(places, Predicate::Or).expect("a name has at least one meaning"))
+}
+
+fn is_typed(fields: &[Field]) -> bool {
+    matches!(fields, [Field::Time | Field::Duration])
 }
 
 /// A regular expression on the line of a record. The first test uses the index, and also finds a
@@ -98,7 +109,7 @@ fn may_be_attribute(target: &Target, name: &str, operand: &Operand) -> bool {
         Target::Id(_) => name.eq_ignore_ascii_case("id") || !is_whole_id(operand.as_written()),
         Target::Kind => !["log", "logs", "span", "spans"].contains(&operand.as_written()),
         Target::Status => !operand.as_written().starts_with(|c: char| c.is_ascii_digit()),
-        Target::Has | Target::Is => false,
+        Target::Has | Target::Is => true,
     }
 }
 
@@ -212,7 +223,7 @@ fn kind(operand: &Operand) -> Result<Option<Predicate>, LanguageError> {
 
 /// The predicate for `status:`: `status:error` is the status of a span, `status>=500` an HTTP
 /// status code. `None` if the value is neither.
-fn status(operand: &Operand) -> Result<Option<Predicate>, LanguageError> {
+fn status(name: &str, operand: &Operand) -> Result<Option<Predicate>, LanguageError> {
     let text = operand.as_written();
     let is_code = text.starts_with(|c: char| c.is_ascii_digit())
         && !matches!(operand.text, SearchText::Regex { .. });
@@ -220,7 +231,8 @@ fn status(operand: &Operand) -> Result<Option<Predicate>, LanguageError> {
     let is_status =
         is_code || STATUSES.contains(&lower.as_str()) || nearest(&lower, &STATUSES).is_some();
     let is_pattern = matches!(&operand.text, SearchText::Regex { .. }) || text.contains('*');
-    let field = if is_code { Field::Anywhere(fields::status_code_keys()) } else { Field::Status };
+    let field =
+        if is_code { Field::Anywhere(fields::status_code_keys(name)) } else { Field::Status };
     (is_status || is_pattern).then(|| field_predicate(&field, operand)).transpose()
 }
 

@@ -2,7 +2,7 @@
 //! query language, and JSON.
 
 use super::*;
-use crate::name_tests::{log, span};
+use crate::name_tests::{CAPITALISED_KEYS, log, span};
 use crate::test_store::{Row, TestStore, texts};
 
 /// Checks the results of statements. Rows are separated by `;`, and cells by `,`.
@@ -19,6 +19,20 @@ fn check(store: &TestStore, cases: &[(&str, &str)]) {
 
 fn store_of(key: &'static str, values: &[&str]) -> TestStore {
     TestStore::of(&values.iter().map(|json| log(key, json)).collect::<Vec<_>>())
+}
+
+#[test]
+fn a_key_with_capitals_is_read_as_it_is_written() {
+    let rows_of = |key| [log(key, "503"), log(key, "200")];
+    let mut all = Vec::from_iter(CAPITALISED_KEYS.into_iter().flat_map(rows_of));
+    all.push(log("path", "\"/other\""));
+    let store = TestStore::of(&all);
+    for key in CAPITALISED_KEYS {
+        let statement = format!(r#"SELECT "{key}", "{key}" + 1 FROM logs WHERE "{key}" > 500"#);
+        check(&store, &[(&statement, "503,504")]);
+    }
+    let store = TestStore::of(&[log("Path", "\"/cart\""), log("path", "\"/other\"")]);
+    check(&store, &[(r#"SELECT count(*) FROM logs WHERE "Path" = '/cart'"#, "1")]);
 }
 
 #[test]

@@ -125,7 +125,7 @@ impl Scope {
     pub(super) fn value(&self, name: &str, position: usize) -> Result<Expression, LanguageError> {
         let Places { mut made, is_stored } = self.places(name);
         match fields::stored(name) {
-            Ok(stored) if is_stored => made.push(Expression::Stored(stored)),
+            Ok(stored) if is_stored => made.extend(stored.into_iter().map(Expression::Stored)),
             Err(problem) if is_stored && made.is_empty() => {
                 return Err(LanguageError::new(position, problem));
             }
@@ -227,7 +227,7 @@ pub(super) fn value_test(name: &str, operand: &Operand) -> Result<Predicate, Lan
         "body" => Field::Body,
         "level" => Field::Severity,
         // With these keys, `5xx` is a class of status codes.
-        "status" | "status_code" => Field::Attribute(fields::status_code_keys()),
+        "status" | "status_code" => Field::Attribute(fields::status_code_keys("status")),
         key => Field::Attribute(vec![key.to_owned()]),
     };
     if operand.operator != Operator::NotEqual && usual_name(name) == "timestamp" {

@@ -214,7 +214,7 @@ fn stored(plan: &mut Plan, field: &StoredField) -> Value {
         TableColumn::Text(Facet::First(fields))
             if !matches!(
                 fields.as_slice(),
-                [Field::Severity, ..] | [Field::Service | Field::Body]
+                [Field::Severity, ..] | [_, Field::Severity] | [Field::Service | Field::Body]
             ) =>
         {
             TableColumn::Scalar(fields.clone())
