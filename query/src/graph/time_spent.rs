@@ -79,14 +79,18 @@ impl Steps {
         let nodes = journey.nodes.iter().filter(|node| !node.missing);
         let busy_ns = nodes.clone().map(|node| node.self_time_ns).fold(0, i64::saturating_add);
         let idle_ns = journey.end.since(journey.start).saturating_sub(busy_ns).max(0);
-        let steps =
-            nodes.map(|node| (&*node.service, &*node.name, !node.is_span, node.self_time_ns));
-        let idle = (idle_ns > 0).then_some(("", BETWEEN_STEPS, true, idle_ns));
-        for (service, name, inferred, self_time_ns) in steps.chain(idle) {
+        let steps = nodes.map(|node| {
+            let key = (&*node.service, &*node.name, !node.is_span);
+            (key, node.self_time_ns, node.exclusive_time_ns)
+        });
+        let idle = (idle_ns > 0).then_some((("", BETWEEN_STEPS, true), idle_ns, 0));
+        for (key, self_time_ns, exclusive_time_ns) in steps.chain(idle) {
+            let (service, name, inferred) = key;
             let step = self.0.entry((service.to_owned(), name.to_owned(), inferred)).or_default();
             step.calls += 1;
-            step.journeys += u64::from(met.insert((service, name, inferred)));
+            step.journeys += u64::from(met.insert(key));
             step.self_time_ns = step.self_time_ns.saturating_add(self_time_ns);
+            step.exclusive_time_ns = step.exclusive_time_ns.saturating_add(exclusive_time_ns);
         }
         busy_ns + idle_ns
     }

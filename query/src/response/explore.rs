@@ -142,6 +142,8 @@ pub struct TimeSpentStep {
     pub journeys: u64,
     /// The self times of its nodes, in nanoseconds, over all journeys.
     pub self_time_ns: i64,
+    /// The exclusive times of its nodes together, in nanoseconds.
+    pub exclusive_time_ns: i64,
 }
 
 /// The first error of a journey.

@@ -86,6 +86,8 @@ pub struct JourneyService {
     /// The self times of its nodes together, in nanoseconds. For a service
     /// that only logs, it is estimated from the times of its lines.
     pub self_time_ns: i64,
+    /// The exclusive times of its nodes together, in nanoseconds.
+    pub exclusive_time_ns: i64,
     /// Whether the service sent no span, so that its position in the tree is inferred.
     pub inferred: bool,
 }
@@ -158,6 +160,8 @@ pub struct Node {
     pub duration_ns: i64,
     /// Its share of the journey's time, without waiting for children and calls, in nanoseconds.
     pub self_time_ns: i64,
+    /// The part of its duration in which none of its children ran, in nanoseconds.
+    pub exclusive_time_ns: i64,
     /// The status that the service set. If it set none, this is `error` if an error was recorded in
     /// the span.
     pub status: StatusCode,

@@ -155,8 +155,9 @@ pub(crate) fn stitch(
     let (start, end) = summary.shown_range((&nodes, &records), &clocks, options.corrected);
     let annotations = TreeAnnotations::of(&nodes, &records, end.since(start));
     for service in &mut summary.services {
-        let self_time_ns = annotations.self_times_ns.get(service.name.as_str());
-        service.self_time_ns = self_time_ns.copied().unwrap_or(0);
+        let times = annotations.times.get(service.name.as_str()).copied().unwrap_or_default();
+        service.self_time_ns = times.self_ns;
+        service.exclusive_time_ns = times.exclusive_ns;
     }
     let TreeAnnotations { gaps, groups, pauses, .. } = annotations;
     let journey = Journey {

@@ -19,8 +19,15 @@ pub(crate) struct TreeAnnotations<'a> {
     pub(crate) pauses: Vec<Pause>,
     /// In tree order of their first members.
     pub(crate) groups: Vec<SiblingGroup>,
-    /// By service, in nanoseconds.
-    pub(crate) self_times_ns: HashMap<&'a str, i64, ahash::RandomState>,
+    /// By service.
+    pub(crate) times: HashMap<&'a str, ServiceTimes, ahash::RandomState>,
+}
+
+/// The sums over the nodes of a service.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ServiceTimes {
+    pub(crate) self_ns: i64,
+    pub(crate) exclusive_ns: i64,
 }
 
 impl<'a> TreeAnnotations<'a> {
@@ -31,16 +38,17 @@ impl<'a> TreeAnnotations<'a> {
         duration_ns: i64,
     ) -> TreeAnnotations<'a> {
         let parents = parents(nodes);
-        let mut self_times_ns: HashMap<&str, i64, ahash::RandomState> = HashMap::default();
+        let mut times: HashMap<&str, ServiceTimes, ahash::RandomState> = HashMap::default();
         for node in nodes.iter().filter(|node| !node.missing) {
-            let total_ns: &mut i64 = self_times_ns.entry(&node.service).or_default();
-            *total_ns = total_ns.saturating_add(node.self_time_ns);
+            let total = times.entry(&node.service).or_default();
+            total.self_ns = total.self_ns.saturating_add(node.self_time_ns);
+            total.exclusive_ns = total.exclusive_ns.saturating_add(node.exclusive_time_ns);
         }
         TreeAnnotations {
             gaps: gaps(nodes, records, &parents, duration_ns),
             pauses: pauses(nodes, records),
             groups: groups(nodes, &parents),
-            self_times_ns,
+            times,
         }
     }
 }

@@ -8,7 +8,7 @@ use needle_storage::model::{RecordId, StatusCode};
 
 use super::critical_path::critical_path;
 use super::failure::shows_failure;
-use super::self_time::self_times_ns;
+use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
@@ -50,6 +50,9 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
     let visited = order.pre_order();
     let top_down: Vec<usize> = visited.iter().map(|(index, _)| *index).collect();
     let self_times_ns = self_times_ns(&tree, &top_down);
+    let exclusive = |(node, children): (_, &Vec<usize>)| exclusive_time_ns(&tree, node, children);
+    let exclusive_times_ns: Vec<i64> =
+        tree.nodes.iter().zip(&order.children).map(exclusive).collect();
     let ids = node_ids(&tree, &visited);
     // This index of a million spans takes as much memory as their nodes.
     tree.by_span = HashMap::default();
@@ -77,6 +80,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             corrected_by_ns: if corrected { node.offset_ns } else { 0 },
             duration_ns: span.as_ref().map_or(node.duration_ns(), |span| span.duration_ns),
             self_time_ns: self_times_ns[index],
+            exclusive_time_ns: exclusive_times_ns[index],
             status,
             failure: None,
             exceptions: Vec::new(),

@@ -53,6 +53,18 @@ pub(crate) fn self_times_ns(tree: &Tree, top_down: &[usize]) -> Vec<i64> {
     self_times_ns
 }
 
+/// The part of a node's duration in which none of its children ran, in nanoseconds. Nodes that work
+/// at the same time each count that time in full.
+pub(crate) fn exclusive_time_ns(tree: &Tree, node: &TreeNode, children: &[usize]) -> i64 {
+    if node.node_kind == NodeKind::MissingParent {
+        return 0;
+    }
+    let range_of = |node: &TreeNode| (node.corrected_start(), node.corrected_end());
+    let mut busy: Vec<Range> = children.iter().map(|child| range_of(&tree.nodes[*child])).collect();
+    merge(&mut busy);
+    without(&[range_of(node)], &busy).into_iter().map(|(from, to)| to.since(from)).sum()
+}
+
 /// What nodes wait for. All lists of ranges are sorted, and their ranges do not touch.
 struct Waits {
     /// The times of each node's children.

@@ -190,6 +190,21 @@ fn self_time_is_what_no_child_covers() {
 }
 
 #[test]
+fn parallel_calls_share_their_self_time_and_each_has_its_whole_exclusive_time() {
+    let mut shop = Shop::default();
+    shop.span("a", SERVER, 1, 0, 0, 120);
+    for span in 2..6 {
+        shop.span("b", SpanKind::INTERNAL, span, 1, 10, 110);
+    }
+    let journey = shop.stitched();
+    let in_ms = |self_ns: i64, exclusive_ns: i64| (self_ns / 1_000_000, exclusive_ns / 1_000_000);
+    let nodes = journey.nodes.iter().map(|it| in_ms(it.self_time_ns, it.exclusive_time_ns));
+    assert_eq!(Vec::from_iter(nodes), [(20, 20), (25, 100), (25, 100), (25, 100), (25, 100)]);
+    let services = journey.services.iter().map(|it| in_ms(it.self_time_ns, it.exclusive_time_ns));
+    assert_eq!(Vec::from_iter(services), [(20, 20), (100, 400)]);
+}
+
+#[test]
 fn completeness_tells_what_may_come_and_what_could_not_be_read() {
     let stitched = |now_ms: i64, failures: Vec<String>| {
         stitched_as(&checkout().records, StitchOptions { now: at(now_ms), ..options() }, failures)

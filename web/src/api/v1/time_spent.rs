@@ -61,6 +61,8 @@ pub(crate) struct TimeSpentStep {
     journeys: u64,
     /// Time without waiting for other steps. Parallel steps share their time equally.
     self_time_ns: i64,
+    /// The exclusive times of its nodes together, in nanoseconds.
+    exclusive_time_ns: i64,
 }
 
 /// Where the time of the journeys with a match goes: self time by service and operation, added up.
@@ -104,7 +106,15 @@ impl From<query::TimeSpentAnswer> for TimeSpentAnswer {
 
 impl From<query::TimeSpentStep> for TimeSpentStep {
     fn from(step: query::TimeSpentStep) -> TimeSpentStep {
-        let query::TimeSpentStep { service, name, inferred, calls, journeys, self_time_ns } = step;
-        TimeSpentStep { service, name, inferred, calls, journeys, self_time_ns }
+        let query::TimeSpentStep {
+            service,
+            name,
+            inferred,
+            calls,
+            journeys,
+            self_time_ns,
+            exclusive_time_ns,
+        } = step;
+        TimeSpentStep { service, name, inferred, calls, journeys, self_time_ns, exclusive_time_ns }
     }
 }

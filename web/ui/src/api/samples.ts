@@ -34,6 +34,7 @@ export const NODE: JourneyNode = {
   corrected_by_ns: 0,
   duration_ns: 1,
   self_time_ns: 0,
+  exclusive_time_ns: 0,
   status: "unset",
   critical: false,
   inferred: null,

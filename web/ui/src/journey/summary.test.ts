@@ -9,6 +9,7 @@ const service = (name: string, ms: number, inferred = false) => ({
   errors: inferred ? 1 : 0,
   inferred,
   self_time_ns: ms * 1e6,
+  exclusive_time_ns: ms * 1e6,
 });
 
 it("names the request, its first error, where its time went and its ids", () => {

@@ -79,6 +79,8 @@ pub(crate) struct JourneyService {
     errors: usize,
     /// The self times of its nodes together, in nanoseconds.
     self_time_ns: i64,
+    /// The exclusive times of its nodes together, in nanoseconds.
+    exclusive_time_ns: i64,
     /// Whether the service sent no span, so that its position in the tree is inferred.
     inferred: bool,
 }
@@ -152,6 +154,8 @@ pub(crate) struct Node {
     duration_ns: i64,
     /// Its share of the journey's time, without waiting for children and calls, in nanoseconds.
     self_time_ns: i64,
+    /// The part of its duration in which none of its children ran, in nanoseconds.
+    exclusive_time_ns: i64,
     /// `unset`, `ok`, `error`: the status that the service set. If it set none, this is `error` if
     /// an error was recorded in the span.
     status: &'static str,
@@ -342,8 +346,16 @@ impl From<query::Journey> for JourneyHead {
 
 impl From<query::JourneyService> for JourneyService {
     fn from(service: query::JourneyService) -> JourneyService {
-        let query::JourneyService { name, spans, logs, errors, self_time_ns, inferred } = service;
-        JourneyService { name, spans, logs, errors, self_time_ns, inferred }
+        let query::JourneyService {
+            name,
+            spans,
+            logs,
+            errors,
+            self_time_ns,
+            exclusive_time_ns,
+            inferred,
+        } = service;
+        JourneyService { name, spans, logs, errors, self_time_ns, exclusive_time_ns, inferred }
     }
 }
 
@@ -360,6 +372,7 @@ impl From<query::Node> for Node {
             duration_ns,
             corrected_by_ns,
             self_time_ns,
+            exclusive_time_ns,
             status,
             failure,
             exceptions,
@@ -386,6 +399,7 @@ impl From<query::Node> for Node {
             duration_ns,
             corrected_by_ns,
             self_time_ns,
+            exclusive_time_ns,
             status: status.name(),
             failure: failure.map(Failure::from),
             exceptions: exceptions.into_iter().map(RecordedException::from).collect(),
