@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::retention::Retention;
+use crate::shard::LineColumns;
 
 /// Settings of the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +68,9 @@ pub struct StoreSettings {
     /// both files.
     #[serde(alias = "garbage_grace_ms")]
     pub delete_grace_ms: u64,
+    /// Whether new shards also have the column `attributes.log.record.original`, for other programs
+    /// that read them. Text lines then take more space.
+    pub original_line_column: bool,
     /// How long records are kept.
     pub retention: Retention,
     /// Whether a shorter retention, or the disk limit, may delete more than half of the stored
@@ -115,6 +119,7 @@ impl Default for StoreSettings {
             merge_bytes_max: 96 << 20,
             merge_rows_max: MERGE_ROWS_DEFAULT,
             delete_grace_ms: 0,
+            original_line_column: false,
             retention: Retention::default(),
             allow_shorter_retention: false,
             memory_limit_bytes: None,
@@ -156,6 +161,10 @@ impl StoreSettings {
     pub(crate) fn segment_limits(&self) -> (u64, u64) {
         let bytes_max = self.merged_bytes_max().min(MERGE_INPUT_BYTES_MAX);
         (self.merge_rows_max.min(SEGMENT_ROWS_MAX), bytes_max)
+    }
+
+    pub(crate) fn line_columns(&self) -> LineColumns {
+        if self.original_line_column { LineColumns::TemplateAndText } else { LineColumns::Template }
     }
 
     /// Checks that the disk limit is large enough.

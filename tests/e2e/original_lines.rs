@@ -2,6 +2,7 @@
 //! and their templates.
 
 use needle_test_support::text_lines::Form;
+use parquet::arrow::arrow_reader::ParquetRecordBatchReader;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, json_lines, needle, run, stdout_of};
@@ -36,7 +37,31 @@ fn assert_lines(server: &Server, sent: &[String], when: &str) {
 
 #[test]
 fn every_route_returns_the_lines_byte_for_byte() {
-    let (mut server, mut sent) = (Server::start(), Vec::new());
+    check_lines(Server::start());
+}
+
+#[test]
+fn a_setting_also_writes_the_lines_as_a_column_and_changes_no_answer() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = folder.path().join("needle.toml");
+    std::fs::write(&settings, "[storage]\noriginal_line_column = true\n").unwrap();
+    let server = check_lines(Server::start_with(&["--config", settings.to_str().unwrap()]));
+    let days = std::fs::read_dir(server.data().join("default/logs")).unwrap();
+    let shards = days.flat_map(|day| std::fs::read_dir(day.unwrap().path()).unwrap());
+    let mut lines = 0;
+    for shard in shards {
+        let file = std::fs::File::open(shard.unwrap().path()).unwrap();
+        for batch in ParquetRecordBatchReader::try_new(file, 1_000).unwrap().map(Result::unwrap) {
+            let column = batch.column_by_name(&format!("attributes.{ORIGINAL}")).unwrap();
+            lines += column.len() - column.null_count();
+        }
+    }
+    assert_eq!(lines, Form::ALL.len() * LINES as usize);
+}
+
+/// Checks lines of every form after a flush and after a merge. Returns the stopped server.
+fn check_lines(mut server: Server) -> Server {
+    let mut sent = Vec::new();
     for form in Form::ALL {
         let lines: Vec<String> = (0..LINES).map(|number| form.line(1, number)).collect();
         server.post("/api/v1/logs", "text/plain", lines.join("\n")).expect(200);
@@ -49,6 +74,7 @@ fn every_route_returns_the_lines_byte_for_byte() {
     assert_lines(&server, &sent, "after a merge");
     assert_eq!(server.stop(), Some(0));
     stdout_of(&run(needle(&["check", "--data"]).arg(server.data())));
+    server
 }
 
 #[test]

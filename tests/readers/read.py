@@ -2,11 +2,13 @@
 
 import json
 import random
+import re
 import subprocess
 import sys
 import tempfile
 import urllib.request
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import duckdb
@@ -18,6 +20,7 @@ import pyspark.sql
 
 ROWS = 3_000
 Row = tuple[int, int, int | None]
+MANUAL = Path(__file__).parents[2] / "docs/operations.md"
 
 
 def send(url: str, part: int) -> Iterator[Row]:
@@ -67,18 +70,63 @@ def rows_of(table: pandas.DataFrame, time: str) -> Iterator[Row]:
         yield whole, wide, None if pandas.isna(code) else int(code)
 
 
-def main(program: str, temporary: Path) -> None:
-    """Writes a compound shard whose segments have different columns, and a plain shard."""
-    data, settings = temporary / "data", temporary / "needle.toml"
-    settings.write_text("[storage]\nmerge_bytes_max = 1000000\ndelete_grace_ms = 0\n")
+@contextmanager
+def serving(program: str, data: Path, storage_settings: str) -> Iterator[str]:
+    """Runs a server, and gives its address."""
+    settings = data.with_suffix(".toml")
+    settings.write_text(f"[storage]\ndelete_grace_ms = 0\n{storage_settings}\n")
     ports = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-grpc", "otlp-http")]
     command = [program, "serve", "--data", str(data), "--config", str(settings), *ports]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as server:
         try:
             line = next(line for line in server.stderr or () if "listening on http " in line)
-            sent = [row for part in range(3) for row in send(f"http://{line.split()[-1]}", part)]
+            yield f"http://{line.split()[-1]}"
         finally:
             server.terminate()
+
+
+def text_lines(day: int) -> Iterator[str]:
+    """Lines whose templates have every kind of reference, and braces of their own."""
+    chance = random.Random(day)
+    for number in range(600):
+        clock = f"{number % 24:02}:{number % 60:02}:07"
+        trace = f"trace_id={chance.getrandbits(128):032x} span_id={chance.getrandbits(64):016x}"
+        pairs = f"took={chance.uniform(-9, 9):.3f} n={chance.getrandbits(62)} ok=true a/b=Zoë"
+        yield f"2026-03-0{day}T{clock}.{number:03}+05:30 WARN cart {{{number}}} {pairs} {trace}"
+        yield f"ts={1_772_323_200 + day * 86_400 + number}.{number:09} level=info msg=paid {pairs}"
+
+
+def check_lines(program: str, data: Path) -> None:
+    """Checks the view of the manual, and the setting that writes the lines as a column."""
+    sent: list[str] = []
+    for day, setting in (1, "false"), (3, "true"):
+        lines = list(text_lines(day))
+        sent += lines
+        with serving(program, data, f"original_line_column = {setting}") as url:
+            body = "\n".join(lines).encode()
+            headers = {"content-type": "text/plain"}
+            request = urllib.request.Request(f"{url}/api/v1/logs", body, headers)
+            urllib.request.urlopen(request).close()
+    view = re.findall(r"```sql\n(.*?)```", MANUAL.read_text(), re.DOTALL)[0]
+    duckdb.sql(view.replace("DIR", str(data)))
+
+    def texts(column: str) -> list[str]:
+        rows = duckdb.sql(f'SELECT "{column}" FROM lines WHERE "{column}" IS NOT NULL').fetchall()
+        return sorted(text for (text,) in rows)
+
+    templates = "".join(texts("line_template"))
+    references = [":clock}", ":fraction}", "{seconds}", "{trace_id}", "{span_id}", "{body}"]
+    for reference in *references, "{3:attributes.took}", "{attributes.n}", "{attributes.ok}":
+        assert reference in templates, f"no template has {reference}"
+    assert texts("line") == sorted(sent), "the view has other lines"
+    assert texts("attributes.log.record.original") == sorted(lines), "the column has other lines"
+    print(f"DuckDB {duckdb.__version__} rebuilds all lines")
+
+
+def check_tables(program: str, data: Path) -> None:
+    """Writes a compound shard whose segments have different columns, and a plain shard."""
+    with serving(program, data, "merge_bytes_max = 1000000") as url:
+        sent = [row for part in range(3) for row in send(url, part)]
     builder = pyspark.sql.SparkSession.builder.master("local[1]").config("spark.ui.enabled", False)
     spark = builder.config("spark.driver.host", "127.0.0.1").getOrCreate()
     for signal, time in ("logs", "timestamp"), ("spans", "start"):
@@ -89,4 +137,5 @@ def main(program: str, temporary: Path) -> None:
 
 
 with tempfile.TemporaryDirectory() as temporary:
-    main(sys.argv[1], Path(temporary))
+    check_lines(sys.argv[1], Path(temporary) / "lines")
+    check_tables(sys.argv[1], Path(temporary) / "tables")

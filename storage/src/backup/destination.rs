@@ -268,8 +268,11 @@ impl Destination {
                 let id =
                     ShardName { first: flushed.next(), last: flushed.next(), rewrite: None }.id();
                 let flush_ids = FlushIdSet::one(next_flush_id);
-                let (shard, bytes, _) = NewShard { id, tenant, signal, flush_ids }
-                    .build(&batches, &|_| Ok(Vec::new()))?;
+                let (shard, bytes, _) = NewShard { id, tenant, signal, flush_ids }.build(
+                    &batches,
+                    &|_| Ok(Vec::new()),
+                    crate::shard::LineColumns::Template,
+                )?;
                 self.announce(std::slice::from_ref(&shard))?;
                 self.put(shard.path.clone(), bytes)?;
                 contents.shards.push(shard);

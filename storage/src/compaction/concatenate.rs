@@ -158,7 +158,8 @@ impl ShardWriter {
             flush_ids: segment.flush_ids.clone(),
         };
         // With its own columns, it still fits to the other segments.
-        let (rewritten, bytes, _) = place.build(&batches, &|_| Ok(columns.clone()))?;
+        let (rewritten, bytes, _) =
+            place.build(&batches, &|_| Ok(columns.clone()), self.line_columns)?;
         Ok(Some((rewritten, bytes.into())))
     }
 

@@ -48,6 +48,7 @@ pub(crate) struct ShardWriter {
     pub(crate) dedup_window_ms: u64,
     /// From the settings.
     pub(crate) merge_bytes_max: u64,
+    pub(crate) line_columns: shard::LineColumns,
     pub(crate) numbers: Arc<dyn ShardNumbers>,
     /// Finds the flushes that may have an id.
     pub(crate) id_index: Arc<MeteredIdIndex>,
@@ -144,7 +145,7 @@ impl ShardWriter {
         let agree = |wanted: Vec<ColumnType>| {
             self.column_types(&tenant, &wanted).map_err(|error| ShardError::Form(error.to_string()))
         };
-        let (shard, bytes, keys) = place.build(batches, &agree)?;
+        let (shard, bytes, keys) = place.build(batches, &agree, self.line_columns)?;
         self.numbers.announce(&shard.path)?;
         block_on(self.objects.put(&Path::from(shard.path.as_str()), bytes))?;
         Ok((shard, keys))
@@ -192,10 +193,11 @@ impl NewShard {
         self,
         batches: &[RecordBatch],
         agree: &AgreeOnTypes<'_>,
+        lines: shard::LineColumns,
     ) -> Result<(ShardMeta, object_store::PutPayload, Vec<IdHash>), FlushError> {
         let NewShard { id, tenant, signal, flush_ids } = self;
         let name = || format!("{tenant}/{signal}/{id}", tenant = tenant.as_str());
-        let built = shard::build_with(&id, &tenant, signal, &flush_ids, batches, agree)
+        let built = shard::build_with(&id, &tenant, signal, &flush_ids, batches, agree, lines)
             .map_err(|error| FlushError::Build { path: name(), error })?;
         let path = shard_path(&tenant, signal, built.time_min, &id);
         let bytes = built.bytes.len() as u64;

@@ -46,6 +46,7 @@ pub(crate) use file::ReadAhead;
 pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
 pub use inspect::{ColumnReport, ShardReport};
+pub(crate) use line_templates::LineColumns;
 pub(crate) use meta::{CacheKey, ShardMeta};
 pub(crate) use outliers::OutlierRows;
 pub(crate) use parquet_metadata::Page;

@@ -20,7 +20,7 @@ use super::fingerprint_index::FingerprintIndexLayout;
 use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
-use super::line_templates::{LineDescription, TemplateWriter};
+use super::line_templates::{LineColumns, LineDescription, TemplateWriter};
 use super::meta::ShardMeta;
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
@@ -136,7 +136,7 @@ pub(crate) fn build(
     flush_ids: &FlushIdSet,
     batches: &[RecordBatch],
 ) -> Result<BuiltShard, ShardError> {
-    build_with(id, tenant, signal, flush_ids, batches, &Ok)
+    build_with(id, tenant, signal, flush_ids, batches, &Ok, LineColumns::Template)
 }
 
 /// Builds the shard `id` of these records.
@@ -147,12 +147,13 @@ pub(crate) fn build_with(
     flush_ids: &FlushIdSet,
     batches: &[RecordBatch],
     agree: &AgreeOnTypes<'_>,
+    line_columns: LineColumns,
 ) -> Result<BuiltShard, ShardError> {
     let views: Vec<RecordsView<'_>> =
         batches.iter().map(|batch| RecordsView::new(signal, batch)).collect();
     let order = sort_order::by_journey(&views);
     let layout = ColumnLayout::choose(signal, &views, agree)?;
-    let mut lines = TemplateWriter::default();
+    let mut lines = TemplateWriter::new(line_columns);
     let empty = RecordBatch::new_empty(layout.schema());
     let schema = stored_form::split(signal, &empty, &mut lines)?.schema();
     let (mut index, mut outliers) = (IndexBuilder::new(order.len()), OutliersBuilder::default());

@@ -215,6 +215,7 @@ pub(crate) fn recover(
         catalog: catalog.clone(),
         clock,
         dedup_window_ms: settings.dedup_window_ms,
+        line_columns: settings.line_columns(),
         merge_bytes_max: settings.merge_bytes_max as u64,
         numbers: Arc::new(LocalNumbers::new(next_flush_id)),
         id_index,

@@ -46,15 +46,29 @@ pub(super) struct LineDescription {
     pub(super) bytes: u64,
 }
 
+/// The columns in which a shard stores original lines.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LineColumns {
+    #[default]
+    Template,
+    /// For other readers of Parquet, also the line itself.
+    TemplateAndText,
+}
+
 /// Replaces the lines by templates in the batches of one shard, which have the same columns.
 #[derive(Default)]
 pub(super) struct TemplateWriter {
+    columns: LineColumns,
     /// The more often used ones first.
     recent: Vec<Template>,
     description: LineDescription,
 }
 
 impl TemplateWriter {
+    pub(super) fn new(columns: LineColumns) -> TemplateWriter {
+        TemplateWriter { columns, ..TemplateWriter::default() }
+    }
+
     /// The batch as it is stored.
     pub(super) fn split(
         &mut self,
@@ -70,7 +84,12 @@ impl TemplateWriter {
             self.description.bytes += line.map_or(0, str::len) as u64;
             templates.append_option(line.map(|line| self.template_of(line, &mut fields, row)));
         }
-        replace(batch, at, TEMPLATE_COLUMN, Arc::new(templates.finish()))
+        let templates = Arc::new(templates.finish());
+        if self.columns == LineColumns::Template {
+            return replace(batch, at, TEMPLATE_COLUMN, templates);
+        }
+        let twice: Vec<usize> = (0..=at).chain(at..batch.num_columns()).collect();
+        replace(&batch.project(&twice)?, at, TEMPLATE_COLUMN, templates)
     }
 
     fn template_of(&mut self, line: &str, fields: &mut Fields<'_>, row: usize) -> &str {
@@ -104,10 +123,14 @@ impl TemplateWriter {
 
 /// The batch with the lines in the place of their templates. It has the columns that these refer
 /// to, and its times are joined.
-pub(super) fn join(signal: Signal, batch: RecordBatch) -> Result<RecordBatch, ArrowError> {
+pub(super) fn join(signal: Signal, mut batch: RecordBatch) -> Result<RecordBatch, ArrowError> {
     let Some((at, _)) = batch.schema_ref().column_with_name(TEMPLATE_COLUMN) else {
         return Ok(batch);
     };
+    if batch.column_by_name(&attribute_column(ORIGINAL_KEY)).is_some() {
+        batch.remove_column(at);
+        return Ok(batch);
+    }
     let (stored, mut fields) = (DictionaryView::new(batch.column(at)), Fields::of(signal, &batch));
     // The dictionary may be that of many more rows.
     let mut templates: Vec<Option<Template>> = vec![None; stored.texts()];

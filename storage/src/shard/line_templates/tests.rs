@@ -100,6 +100,17 @@ fn lines_of_one_form_share_a_template() {
 }
 
 #[test]
+fn a_batch_with_both_columns_is_read_as_it_was_written() {
+    let batch = batch_of(&[row("10:00:07 cart 7 is empty"), Row { line: None, ..row("") }]);
+    let stored = TemplateWriter::new(LineColumns::TemplateAndText).split(Signal::Logs, &batch);
+    let stored = stored.unwrap();
+    let lines = attribute_column(ORIGINAL_KEY);
+    assert_eq!(stored.column_by_name(&lines), batch.column_by_name(&lines));
+    assert_eq!(stored.column_by_name(TEMPLATE_COLUMN).unwrap().null_count(), 1);
+    assert_eq!(join(Signal::Logs, stored).unwrap(), batch);
+}
+
+#[test]
 fn a_damaged_template_is_an_error() {
     let batch = batch_of(&[row("")]);
     let fields = Fields::of(Signal::Logs, &batch);

@@ -71,6 +71,7 @@ pub(crate) fn open(
             catalog: catalog.clone(),
             clock,
             dedup_window_ms: settings.dedup_window_ms,
+            line_columns: settings.line_columns(),
             merge_bytes_max: settings.merge_bytes_max as u64,
             numbers: catalog,
             id_index: Arc::new(id_index),
