@@ -29,11 +29,11 @@ pub(crate) fn start(filter: &str) -> Result<(), ConfigError> {
         .map_err(|error| ConfigError(format!("cannot start logging: {error}")))
 }
 
-/// Prints the warnings about the catalog's address in a command that has no log.
+/// Prints the warnings about the addresses of a cluster in a command that has no log.
 pub(crate) fn show_address_warnings() {
     // This fails only if there is a log already.
     let _ = tracing_subscriber::fmt()
-        .with_env_filter("needle_storage::store::cluster::address=warn")
+        .with_env_filter(format!("{}=warn", needle_storage::ADDRESS_WARNING_TARGET))
         .without_time()
         .with_target(false)
         .with_ansi(false)

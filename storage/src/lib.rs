@@ -65,6 +65,7 @@ pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;
 pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, RecordCounts};
 #[doc(hidden)]
+pub use store::cluster::address_warning::ADDRESS_WARNING_TARGET;
 pub use store::cluster::contract;
 pub use store::cluster::{
     AccessMarks, AccessRecord, ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings,

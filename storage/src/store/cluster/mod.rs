@@ -15,6 +15,7 @@
 //! the object store alone is enough to rebuild the catalog (`journal.rs`).
 
 pub(crate) mod access;
+pub(crate) mod address_warning;
 mod admin;
 mod backlog;
 mod cache;

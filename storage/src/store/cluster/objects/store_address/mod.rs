@@ -18,6 +18,7 @@ use url::Url;
 
 use crate::disk::LocalDisk;
 use crate::local_object_store::DurableLocalStore;
+use crate::store::cluster::address_warning::warn_once;
 use variables::{Variables, client_options, endpoint};
 
 const FORMS: &str = "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or \
@@ -25,7 +26,9 @@ const FORMS: &str = "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/
 
 /// Opens a client without sending a request.
 pub(crate) fn client(address: &str) -> Result<Arc<dyn ObjectStore>, String> {
-    StoreAddress::parse(address)?.client(&Variables::of_process())
+    let address = StoreAddress::parse(address)?;
+    address.warnings.iter().cloned().for_each(warn_once);
+    address.client(&Variables::of_process())
 }
 
 #[derive(Debug)]
@@ -38,6 +41,8 @@ struct StoreAddress {
     region: Option<String>,
     profile: Option<String>,
     env_prefix: Option<String>,
+    /// One for each parameter that has no effect.
+    warnings: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,27 +68,23 @@ impl StoreAddress {
                 .to_owned());
         }
         let (mut endpoint_url, mut region, mut profile, mut env_prefix) = (None, None, None, None);
+        let mut warnings = Vec::new();
         for (name, value) in url.query_pairs() {
             let parameter = match (name.as_ref(), kind) {
-                (_, StoreKind::Folder) => {
-                    return Err("file:// has no parameters: write ? as %3F".to_owned());
-                }
-                ("endpoint", _) => &mut endpoint_url,
-                ("env_prefix", _) => &mut env_prefix,
+                ("endpoint", _) if kind != StoreKind::Folder => &mut endpoint_url,
+                ("env_prefix", _) if kind != StoreKind::Folder => &mut env_prefix,
                 ("region", StoreKind::S3) => &mut region,
                 ("profile", StoreKind::S3) => &mut profile,
                 _ => {
-                    return Err(format!(
-                        "the parameter {name:?} of the object store is not supported: use \
-                         endpoint or env_prefix, and with s3:// also region or profile"
-                    ));
+                    warnings.push(ignored_parameter(&name, kind));
+                    continue;
                 }
             };
             *parameter = Some(value.into_owned());
         }
         url.set_query(None);
         let endpoint = endpoint_url.as_deref().map(endpoint).transpose()?;
-        Ok(StoreAddress { url, kind, prefix, endpoint, region, profile, env_prefix })
+        Ok(StoreAddress { url, kind, prefix, endpoint, region, profile, env_prefix, warnings })
     }
 
     fn client(&self, variables: &Variables) -> Result<Arc<dyn ObjectStore>, String> {
@@ -119,6 +120,16 @@ impl StoreAddress {
         };
         built.map_err(|error| error.to_string())
     }
+}
+
+/// The warning about a parameter without effect. It leaves out the value, which may be a secret.
+fn ignored_parameter(name: &str, kind: StoreKind) -> String {
+    let advice = match kind {
+        StoreKind::Folder => "file:// has no parameters, so write a ? of the path as %3F",
+        StoreKind::S3 => "use endpoint, region, profile or env_prefix",
+        StoreKind::Google | StoreKind::Azure => "use endpoint or env_prefix",
+    };
+    format!("the parameter {name:?} of the object store is ignored: {advice}")
 }
 
 /// The kind of a store that keeps its objects, and the prefix in it.

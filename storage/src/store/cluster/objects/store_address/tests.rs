@@ -122,9 +122,6 @@ fn what_cannot_work_is_refused_by_name_and_without_its_secret() {
         ("s3:///prefix", "", "s3://BUCKET"),
         ("s3://id:hush@b/p", "", "password"),
         ("s3://id:hush/more@b/p", "", "invalid"),
-        ("s3://b?secret_key=hush", "", "secret_key"),
-        ("az://c?profile=a", "", "profile"),
-        ("file:///a?endpoint=b", "", "no parameters"),
         ("s3://b?endpoint=http://id:hush@127.0.0.1:1", "", "endpoint is invalid"),
         ("s3://b", "AWS_ENDPOINT_URL=127.0.0.1:1", "endpoint is invalid"),
         ("s3://b?endpoint=http://127.0.0.1:1", "AWS_ALLOW_HTTP=false", "AWS_ALLOW_HTTP"),
@@ -143,5 +140,19 @@ fn what_cannot_work_is_refused_by_name_and_without_its_secret() {
         let opened = with(variables, |variables| StoreAddress::parse(address)?.client(variables));
         let error = opened.expect_err(address);
         assert!(error.contains(named) && !error.contains("hush"), "{address} {variables}: {error}");
+    }
+}
+
+#[test]
+fn an_unknown_parameter_gets_a_warning_without_its_value() {
+    for (address, name, place) in [
+        ("s3://b/p?secret_key=hush&region=r", "secret_key", "s3://b/p"),
+        ("az://c?profile=hush", "profile", "az://c"),
+        ("file:///a?endpoint=hush", "endpoint", "file:///a"),
+    ] {
+        let parsed = StoreAddress::parse(address).expect(address);
+        let [warning] = parsed.warnings.as_slice() else { panic!("{parsed:?}") };
+        assert!(warning.contains(name) && !warning.contains("hush"), "{warning}");
+        assert_eq!(parsed.url.as_str(), place);
     }
 }

@@ -24,10 +24,11 @@ use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, Socket};
 
+use crate::store::cluster::address_warning::warn_once;
 pub(crate) use error::ConnectError;
 use hosts::{Host, Place};
 use order::Order;
-use parameters::{Parameters, warn_once};
+use parameters::Parameters;
 pub use syntax::catalog_without_password;
 use tls::{Mode, TlsSettings};
 

@@ -1,16 +1,15 @@
 //! Collects the parameters of a connection. The address overrides its service, which overrides the
 //! environment (<https://www.postgresql.org/docs/current/libpq-pgservice.html>).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::ErrorKind;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 
-use parking_lot::Mutex;
-
 use super::keywords::{KEYWORDS, Support, canonical};
 use super::syntax;
+use crate::store::cluster::address_warning::warn_once;
 
 /// Where distributions keep `pg_service.conf`: Debian, Red Hat, and a build from source.
 const SYSTEM_FOLDERS: [&str; 4] =
@@ -163,12 +162,4 @@ fn is_absent(error: &std::io::Error) -> bool {
         error.kind(),
         ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::PermissionDenied
     )
-}
-
-/// Logs a warning once in the life of the process, though each connection finds its cause again.
-pub(super) fn warn_once(warning: String) {
-    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    if LOGGED.lock().insert(warning.clone()) {
-        tracing::warn!("{warning}");
-    }
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use tokio_postgres::Config;
 
 use super::hosts::{Host, Place};
-use super::parameters::warn_once;
+use crate::store::cluster::address_warning::warn_once;
 
 /// The password for this host, and the user and the database of `config`.
 pub(super) fn password(file: &Path, host: &Host, config: &Config) -> Option<Vec<u8>> {

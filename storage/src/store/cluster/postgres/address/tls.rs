@@ -18,7 +18,8 @@ use x509_cert::crl::CertificateList;
 use x509_cert::der::Decode as _;
 
 use super::certificate::{Trust, Verifier};
-use super::parameters::{Parameters, warn_once};
+use super::parameters::Parameters;
+use crate::store::cluster::address_warning::warn_once;
 
 /// The values of `sslmode`, from the weakest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
