@@ -31,13 +31,15 @@ struct Node {
     name: String,
     roles: String,
     version: String,
+    commit: Option<String>,
     silent_s: f64,
     claims: u64,
     cache_hits: u64,
     cache_misses: u64,
 }
 
-const HEADER: [&str; 6] = ["NODE", "ROLES", "VERSION", "LAST SIGN", "FLUSHING", "CACHE HITS"];
+const HEADER: [&str; 7] =
+    ["NODE", "ROLES", "VERSION", "LAST SIGN", "FLUSHING", "CACHE HITS", "COMMIT"];
 
 /// Runs the command.
 pub(crate) fn run(command: &ClusterCommand) -> anyhow::Result<ExitStatus> {
@@ -66,7 +68,7 @@ pub(crate) fn run(command: &ClusterCommand) -> anyhow::Result<ExitStatus> {
     Ok(ExitStatus::Found)
 }
 
-fn cells(node: &Node) -> [String; 6] {
+fn cells(node: &Node) -> [String; 7] {
     let reads = node.cache_hits + node.cache_misses;
     let hits = match reads {
         0 => "-".to_owned(),
@@ -79,5 +81,8 @@ fn cells(node: &Node) -> [String; 6] {
         format!("{:.0} s ago", node.silent_s),
         node.claims.to_string(),
         hits,
+        node.commit
+            .as_deref()
+            .map_or_else(|| "-".to_owned(), |commit| visible(commit).into_owned()),
     ]
 }

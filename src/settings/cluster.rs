@@ -41,6 +41,7 @@ impl Settings {
         self.cluster.check().map_err(|problem| ConfigError(format!("cluster.{problem}")))?;
         self.cluster.store = store.clone();
         self.cluster.catalog = catalog.clone();
+        self.cluster.program = env!("NEEDLE_VERSION").to_owned();
         if let Some(role) = &self.role {
             self.cluster.roles =
                 role.parse().map_err(|error| ConfigError(format!("--role: {error}")))?;

@@ -148,6 +148,28 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
 }
 
 #[test]
+fn nodes_of_different_commits_share_no_work() {
+    let (cluster, _) = filled();
+    let [asked, _other] = [(); 2].map(|()| query_node(&cluster));
+    let expected = scan(&asked, SCANS[3]);
+    let shared = asked.metric(PARTS);
+    assert!(shared > 0);
+    let version = env!("CARGO_PKG_VERSION");
+    cluster.postgres.sql(&format!(
+        "update needle.nodes set program = '{version} (0123456789ab)'
+        where session = (select max(session) from needle.nodes)"
+    ));
+    poll("a scan on one node", || {
+        let before = asked.metric(PARTS);
+        assert_eq!(scan(&asked, SCANS[3]), expected);
+        (asked.metric(PARTS) == before).then_some(())
+    });
+    let report = asked.get("/api/v1/cluster", &[]).expect(200);
+    let last = report["nodes"].as_array().unwrap().last().unwrap();
+    assert_eq!([&last["version"], &last["commit"]], [version, "0123456789ab"]);
+}
+
+#[test]
 fn queries_with_a_short_timeout_notice_a_frozen_node() {
     let (cluster, _) = filled();
     let [asked, other] = [(); 2].map(|()| query_node(&cluster));

@@ -84,10 +84,13 @@ impl Node {
 
     pub(super) fn set_query_nodes(&self, mut nodes: Vec<QueryNode>) {
         let Some(address) = self.session.advertised.clone() else { return };
+        // Plans and scans are not portable between commits.
+        nodes.retain(|node| node.program == self.settings.program);
         nodes.retain(|node| node.address != address && node.silent_for < self.settings.lease() / 2);
         nodes.retain(|node| !self.query_nodes.is_silent_since_failure(node));
         let session = self.catalog.session() as u64;
-        nodes.insert(0, QueryNode { session, address, silent_for: Duration::ZERO });
+        let program = self.settings.program.clone();
+        nodes.insert(0, QueryNode { session, address, silent_for: Duration::ZERO, program });
         *self.query_nodes.known.lock() = nodes;
     }
 }

@@ -91,6 +91,8 @@ pub struct NodeReport {
     pub roles: String,
     /// The version of needle that it runs.
     pub version: String,
+    /// The commit of that program, if it names one.
+    pub commit: Option<String>,
     /// Seconds since its last sign of life.
     pub silent_s: f64,
     /// Log objects that it is flushing.
@@ -203,7 +205,8 @@ impl PostgresCatalog {
         peer: Option<&str>,
     ) -> Result<u64, CatalogError> {
         let (name, roles) = (settings.node_name(), settings.roles.to_string());
-        let (program, seconds) = (env!("CARGO_PKG_VERSION"), settings.lease().as_secs_f64());
+        let program = &settings.program;
+        let seconds = settings.lease().as_secs_f64();
         let session = self.transaction(async |connection| {
             // The time, because a catalog that lost commits would give a counted number out again.
             let opening = "insert into nodes
@@ -274,11 +277,11 @@ impl PostgresCatalog {
     /// The nodes, and what is not flushed yet.
     pub(crate) fn report(&self) -> Result<ClusterReport, CatalogError> {
         self.for_client(async |connection| {
-            let nodes = "select session, name, roles, program,
+            let nodes = "select session, name, roles, split_part(program, ' ', 1),
                     extract(epoch from now() - renewed)::float8,
                     (select coalesce(sum(log_objects), 0)::bigint from claims
                         where claims.session = nodes.session),
-                    cache_hits, cache_misses
+                    cache_hits, cache_misses, substring(program from '[(](.*)[)]')
                 from nodes where closed is null and roles <> '' order by name, session";
             let nodes = connection.query(nodes, &[]).await?;
             let unflushed = "select coalesce(sum(records), 0)::bigint,
@@ -293,6 +296,7 @@ impl PostgresCatalog {
                         name: row.get(1),
                         roles: row.get(2),
                         version: row.get(3),
+                        commit: row.get(8),
                         silent_s: row.get(4),
                         claims: unsigned(row, 5),
                         cache_hits: unsigned(row, 6),

@@ -20,6 +20,9 @@ pub struct ClusterSettings {
     pub catalog_connections_max: usize,
     /// What this node does.
     pub roles: NodeRoles,
+    /// The version and the commit of this program, as `needle --version` prints them.
+    #[serde(skip)]
+    pub program: String,
     /// The name that `needle cluster` shows; the host name if it is empty.
     pub name: String,
     /// How long, in milliseconds, a node may be silent before others take over its work.
@@ -45,6 +48,7 @@ impl Default for ClusterSettings {
             catalog: String::new(),
             catalog_connections_max: 8,
             roles: NodeRoles::ALL,
+            program: env!("CARGO_PKG_VERSION").to_owned(),
             name: String::new(),
             lease_ms: 60_000,
             cache_bytes_max: 10 << 30,

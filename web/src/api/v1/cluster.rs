@@ -31,6 +31,10 @@ pub(crate) struct ClusterNode {
     roles: String,
     /// The version of needle that it runs.
     version: String,
+    /// The commit of that program, or null if it names none. Nodes share the work of a query only
+    /// if they have the same version and commit.
+    #[schema(required)]
+    commit: Option<String>,
     /// Seconds since its last sign of life.
     silent_s: f64,
     /// Log objects that it is flushing.
@@ -62,9 +66,19 @@ fn answer(report: Option<ClusterReport>) -> ClusterAnswer {
         return ClusterAnswer { nodes: Vec::new(), unflushed_records: 0, unflushed_s: 0.0 };
     };
     let node = |node: NodeReport| {
-        let NodeReport { session, name, roles, version, .. } = node;
+        let NodeReport { session, name, roles, version, commit, .. } = node;
         let NodeReport { silent_s, claims, cache_hits, cache_misses, .. } = node;
-        ClusterNode { session, name, roles, version, silent_s, claims, cache_hits, cache_misses }
+        ClusterNode {
+            session,
+            name,
+            roles,
+            version,
+            commit,
+            silent_s,
+            claims,
+            cache_hits,
+            cache_misses,
+        }
     };
     ClusterAnswer { nodes: nodes.into_iter().map(node).collect(), unflushed_records, unflushed_s }
 }
