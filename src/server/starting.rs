@@ -22,8 +22,10 @@ pub(crate) fn routes(reason: watch::Receiver<String>) -> ProtectedRouter {
         let body = json!({"error": {"code": "storage", "message": message}});
         (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], Json(body))
     };
+    let health = get(async || Json(json!({"status": "ok"})));
     let routes = Router::new()
-        .route("/healthz", get(async || Json(json!({"status": "ok"}))))
+        .route("/healthz", health.clone())
+        .route("/health", health)
         .route("/readyz", get(readiness))
         .fallback(refusal);
     ProtectedRouter::checked(routes)

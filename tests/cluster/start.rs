@@ -19,6 +19,7 @@ fn assert_waits(node: &Process, reason: &str) {
         node.stderr().contains("listening on http ").then_some(())?;
         let get = |path| try_get(&format!("http://{}{path}", node.address("http")), &[]).unwrap();
         get("/healthz").expect(200);
+        get("/health").expect(200);
         get("/readyz").expect(503)["reasons"][0].as_str()?.contains(reason).then_some(())
     });
 }
@@ -138,4 +139,17 @@ fn wrong_settings_end_the_start() {
     ] {
         assert_refused(cluster.serve("all").env("NEEDLE_CATALOG", address), reason);
     }
+}
+
+#[test]
+fn a_command_warns_of_an_unknown_parameter_of_the_store_and_goes_on() {
+    let cluster = Cluster::on_files();
+    let _node = cluster.node("ingest");
+    let store = cluster.environment().into_iter().find(|(name, _)| *name == "NEEDLE_STORE");
+    let store = format!("{}?acl=hush", store.unwrap().1);
+    let checked = cluster.run(&["check", "--store", &store]);
+    let stderr = String::from_utf8_lossy(&checked.stderr);
+    assert!(checked.status.success(), "{checked:?}");
+    assert_eq!(stderr.matches("\"acl\" of the object store is ignored").count(), 1, "{stderr}");
+    assert!(!stderr.contains("hush"), "{stderr}");
 }

@@ -357,7 +357,7 @@ fn every_response_has_a_completeness() {
         (&json!([]), &json!("complete")),
         "{answer}"
     );
-    for path in ["/healthz", "/readyz", "/metrics", "/api/openapi.json"] {
+    for path in ["/health", "/healthz", "/readyz", "/metrics", "/api/openapi.json"] {
         assert_eq!(server.get(path, &[]).status, 200, "{path}");
     }
     let openapi = server.get("/api/openapi.json", &[]).expect(200);

@@ -110,7 +110,8 @@ mod tests {
 
     #[test]
     fn every_route_has_a_scope_or_is_known_to_need_none() {
-        const OPEN: [&str; 5] = [
+        const OPEN: [&str; 6] = [
+            "/health",
             "/healthz",
             "/readyz",
             "/api/v1/session",

@@ -18,6 +18,7 @@ use crate::state::Web;
 pub(crate) fn routes(routes: Routes) -> Routes {
     routes
         .route(Access::Open, routes!(healthz))
+        .route(Access::Open, routes!(health))
         .route(Access::Open, routes!(readyz))
         .route(Access::Read, routes!(metrics))
 }
@@ -52,6 +53,13 @@ struct Readiness {
     responses((status = 200, description = "The process is running", body = Health)))]
 async fn healthz() -> Json<Health> {
     Json(Health { status: "ok" })
+}
+
+/// An alias of `/healthz`.
+#[utoipa::path(get, path = "/health", tag = "operation",
+    responses((status = 200, description = "The process is running", body = Health)))]
+async fn health() -> Json<Health> {
+    healthz().await
 }
 
 /// Checks whether the server accepts records and queries.
