@@ -51,6 +51,7 @@ use crate::response::{
 use crate::table::Table;
 use crate::{fields, graph, histogram, neighbor_clocks, search, services, sql};
 use context::QueryContext;
+use deadline::AskedRange;
 use report::Answer;
 use tails::TailDispatchers;
 pub use unstored::{StepRows, StepRunner};
@@ -135,8 +136,8 @@ impl QueryEngine {
         }
     }
 
-    /// The same engine for a client that waits so long from now on. Shortly before that time is
-    /// over, a query that needs only one scan answers with what it has read.
+    /// The same engine for a client that waits so long from now on, and accepts a partial answer.
+    /// Shortly before that time is over, a query answers for a part of its time range.
     pub fn with_timeout(&self, timeout: Duration) -> QueryEngine {
         let deadline = Instant::now().checked_add(timeout - timeout / TIMEOUT_RESERVE_SHARE);
         QueryEngine { deadline, ..self.clone() }
@@ -190,14 +191,17 @@ impl QueryEngine {
             let mut answer = if selection.query.steps.is_empty() {
                 let wanted = search::plan(&request, selection.filter.clone())?;
                 let found = context.until_deadline().search(&wanted, &context.cancelled())?;
+                // Another node may have stopped at the cursor.
+                if found.coverage.covered.is_some_and(|covered| !wanted.advances_with(covered)) {
+                    return Err(QueryError::TimedOut);
+                }
                 search::answer(found, request.order)
             } else {
                 selection.page(&request)?
             };
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
-            let has_time = answer.completeness.covered.is_none();
-            if answer.next_cursor.is_none() && request.cursor.is_none() && has_time {
+            if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
@@ -308,7 +312,8 @@ impl QueryEngine {
         request: ServicesRequest,
     ) -> Result<ServicesAnswer, QueryError> {
         let ServicesRequest { query, start, end, approximate } = request;
-        self.answer_in_time("services", tenant, (start, end), move |context, start| {
+        let range = AskedRange::of(&query, start, end);
+        self.answer_in_time("services", tenant, range, move |context, start| {
             let predicate = context.select(&query, start, end)?.stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
@@ -324,7 +329,8 @@ impl QueryEngine {
         request: GraphRequest,
     ) -> Result<GraphAnswer, QueryError> {
         let GraphRequest { query, start, end, approximate } = request;
-        self.answer_in_time("graph", tenant, (start, end), move |context, start| {
+        let range = AskedRange::of(&query, start, end);
+        self.answer_in_time("graph", tenant, range, move |context, start| {
             let predicate = context.select(&query, start, end)?.stored()?;
             let scope = GraphScope { predicate, start, end, is_late: context.is_late() };
             let cancelled = context.cancelled();
@@ -395,12 +401,12 @@ impl QueryEngine {
         self.run(kind, tenant, move |context| context.report.complete(query(&context))).await
     }
 
-    /// The same for a query of several scans. At the deadline it gets a later start.
+    /// Runs a query of several scans, which may get a later start at the deadline.
     async fn answer_in_time<T: Answer>(
         &self,
         kind: &'static str,
         tenant: &Tenant,
-        range: (Option<UnixNanos>, Option<UnixNanos>),
+        range: AskedRange,
         query: impl Fn(&QueryContext, Option<UnixNanos>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
         self.answer(kind, tenant, move |context| context.newest_in_time(range, &query)).await

@@ -36,6 +36,9 @@ pub enum QueryError {
         /// What was not searched.
         reasons: Vec<String>,
     },
+    /// The time was over before a search had reached beyond its cursor.
+    #[error("timed out: use a more specific query, or a longer timeout")]
+    TimedOut,
     /// The data could not be read.
     #[error("{0}")]
     Storage(String),

@@ -86,6 +86,7 @@ pub use needle_storage::{
 pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
+pub use search::TIMED_OUT;
 pub use span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
 pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};

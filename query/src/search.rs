@@ -9,6 +9,9 @@ use crate::error::QueryError;
 use crate::limits::SEARCH_LIMIT_MAX;
 use crate::response::{Completeness, CompletenessState, Order, SearchAnswer, SearchRequest};
 
+/// The beginning of the reason of an answer that has covered only a part of its time range.
+pub const TIMED_OUT: &str = "timed out, so only the time";
+
 /// The search that a request describes.
 pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Search, QueryError> {
     let limit = limit_of(request)?;
@@ -62,15 +65,14 @@ pub(crate) fn before(
     }
 }
 
-/// The response for the found records.
+/// The response for the found records. After a timeout, the next page begins at the border of the
+/// covered time.
 pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
-    let last = found
-        .records
-        .last()
-        .filter(|_| found.more)
-        .map(|record| (record.common().time, record.common().record_id));
+    let last = found.records.last().filter(|_| found.more);
+    let last = last.map(|record| (record.common().time, record.common().record_id));
+    let end = last.or(found.coverage.covered.map(CoveredTime::border));
     SearchAnswer {
-        next_cursor: last.map(|place| cursor::of_record(order, place)),
+        next_cursor: end.map(|place| cursor::of_record(order, place)),
         records: found.records,
         notes: Vec::new(),
         completeness: completeness(&found.coverage),
@@ -99,8 +101,8 @@ pub(crate) fn timed_out(covered: CoveredTime) -> String {
     };
     let time = jiff::Timestamp::from_nanosecond(time.0.into()).expect("jiff has the year 2554");
     format!(
-        "timed out, so only the time {side} {time} is searched completely: use a shorter time \
-         range or a longer timeout"
+        "{TIMED_OUT} {side} {time} is searched completely: use a shorter time range or a longer \
+         timeout"
     )
 }
 

@@ -26,6 +26,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// more.
 const ADDRESS_BYTES_MAX: usize = 65_534;
 
+/// A released server refuses these parameters by their name, and is asked again without them.
+const OPTIONAL_PARAMETERS: [&str; 2] = ["allow_partial", "approximate"];
+
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
 
@@ -122,6 +125,28 @@ impl Client {
         self.get(path, parameters)?.with_context(|| {
             format!("{} does not know {path}: is it a needle server of this version?", self.url)
         })
+    }
+
+    /// Asks for counts or a table. At a timeout, the server answers for a part of the time range.
+    pub(crate) fn ask_allowing_part<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        let mut parameters = [parameters, &[("allow_partial", true.to_string())]].concat();
+        loop {
+            let error = match self.ask(path, &parameters) {
+                Err(error) => error,
+                answer => return answer,
+            };
+            let message = format!("{error:#}");
+            let is_refused = |(name, _): &(&str, String)| {
+                OPTIONAL_PARAMETERS.contains(name)
+                    && message.contains(&format!("unknown field `{name}`"))
+            };
+            let Some(refused) = parameters.iter().position(is_refused) else { return Err(error) };
+            parameters.remove(refused);
+        }
     }
 
     /// `GET path`, parsed, of a route that runs no query and takes no `timeout`.
@@ -292,6 +317,11 @@ impl Client {
         Ok(self.remaining()?.map(|left| ("timeout", format!("{}ms", left.as_millis().max(1)))))
     }
 
+    /// Whether `--timeout` is given.
+    pub(crate) fn has_deadline(&self) -> bool {
+        self.deadline.is_some()
+    }
+
     /// Whether `--timeout` is over.
     pub(crate) fn is_overdue(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
@@ -375,6 +405,10 @@ pub(crate) struct Pages<'a> {
     page: std::vec::IntoIter<Box<RawValue>>,
     /// Where the next page begins; none before the first and after the last one.
     pub(crate) cursor: Option<String>,
+    /// Whether it asks for the next page after one that has timed out.
+    pub(crate) resumes: bool,
+    /// Where a further search can begin, if a timeout has ended this one.
+    pub(crate) timeout_cursor: Option<String>,
     started: bool,
     page_records: usize,
     /// For sorted records: how many are wanted on their only page.
@@ -396,6 +430,8 @@ impl Client {
             parameters,
             page: Vec::new().into_iter(),
             cursor: None,
+            resumes: false,
+            timeout_cursor: None,
             started: false,
             page_records: expected.map_or(PAGE_RECORDS, |expected| expected.clamp(1, PAGE_RECORDS)),
             sorted_records: search
@@ -408,7 +444,7 @@ impl Client {
 
     /// How many records match.
     pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Count> {
-        self.ask("/api/v1/count", &search.parameters())
+        self.ask_allowing_part("/api/v1/count", &search.parameters())
     }
 
     /// The journey of an id with all its nodes, and its JSON; `None` if no record has
@@ -465,9 +501,11 @@ impl Pages<'_> {
         self.turn()?;
         let page: Vec<Box<RawValue>> = std::mem::take(&mut self.page).collect();
         // Pages of large records have fewer of them, so that memory does not grow with the records.
-        let bytes = page.iter().map(|raw| raw.get().len()).sum::<usize>().max(1);
-        self.page_records =
-            page.len().saturating_mul(PAGE_BYTES).div_ceil(bytes).clamp(1, PAGE_RECORDS);
+        let bytes = page.iter().map(|raw| raw.get().len()).sum::<usize>();
+        if bytes > 0 {
+            self.page_records =
+                page.len().saturating_mul(PAGE_BYTES).div_ceil(bytes).clamp(1, PAGE_RECORDS);
+        }
         Ok(Some(page))
     }
 
@@ -475,7 +513,7 @@ impl Pages<'_> {
         let mut parameters = self.parameters.clone();
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-        let page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
+        let mut page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
         // A server may allow only small pages, so a large one is requested only if it is needed.
         let wanted = self.sorted_records.filter(|wanted| *wanted > self.page_records);
         if let Some(wanted) = wanted.filter(|_| page.records.len() == self.page_records) {
@@ -483,6 +521,12 @@ impl Pages<'_> {
             return self.turn();
         }
         self.started = true;
+        if page.completeness.covered.is_some() && page.next_cursor.is_some() {
+            match self.resumes {
+                true => page.completeness.forget_timeout(),
+                false => self.timeout_cursor = page.next_cursor.take(),
+            }
+        }
         self.cursor = page.next_cursor;
         self.page = page.records.into_iter();
         self.completeness.merge(page.completeness);

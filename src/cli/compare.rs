@@ -64,7 +64,7 @@ pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     parameters.push(("q", query));
     parameters.extend(baseline.map(|query| ("baseline", query)));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: Compared = client.ask("/api/v1/compare", &parameters)?;
+    let answer: Compared = client.ask_allowing_part("/api/v1/compare", &parameters)?;
     rows::print(&command.output, &rows::parse::<Field>(&answer.fields)?, |rows, _| table(rows))?;
     notes(command, &answer);
     command.output.notes(&answer.notes);

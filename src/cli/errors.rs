@@ -79,7 +79,8 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     parameters
         .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: Answer = Client::new(&command.server)?.ask("/api/v1/errors", &parameters)?;
+    let answer: Answer =
+        Client::new(&command.server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, Group>], paint: TextStyler| {
         let all = groups.iter().map(|(_, group)| group.lines(&now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())

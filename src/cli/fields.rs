@@ -57,7 +57,7 @@ fn list_fields(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
-    let answer: Fields = client.ask("/api/v1/fields", parameters)?;
+    let answer: Fields = client.ask_allowing_part("/api/v1/fields", parameters)?;
     rows::print(&command.output, &rows::parse::<Field>(&answer.fields)?, |rows, _| table(rows))?;
     if answer.more {
         command.output.note("not all fields are listed: narrow them with --query or --since");
@@ -74,8 +74,8 @@ fn list_values(
 ) -> anyhow::Result<ExitStatus> {
     parameters.extend(command.prefix.clone().map(|prefix| ("prefix", prefix)));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: FieldValues =
-        client.ask(&format!("/api/v1/fields/{}/values", path_segment(name)), &parameters)?;
+    let answer: FieldValues = client
+        .ask_allowing_part(&format!("/api/v1/fields/{}/values", path_segment(name)), &parameters)?;
     let values = rows::parse::<FieldValue>(&answer.values)?;
     rows::print(&command.output, &values, |rows, _| table(rows))?;
     if answer.other > 0 {

@@ -150,8 +150,12 @@ impl LiveServer {
         let start = Timestamp::now().checked_sub(24.hours()).ok();
         let mut recent = TimeRange { start, end: None }.parameters();
         recent.extend(parameters.iter().cloned());
-        let answer = self.0.get::<T>(path, &recent).ok()??;
-        if is_empty(&answer) { self.0.get(path, parameters).ok()? } else { Some(answer) }
+        let answer = self.0.ask_allowing_part::<T>(path, &recent).ok()?;
+        if is_empty(&answer) {
+            self.0.ask_allowing_part(path, parameters).ok()
+        } else {
+            Some(answer)
+        }
     }
 
     /// Values of a field that begin with `prefix`.

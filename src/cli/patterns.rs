@@ -67,7 +67,7 @@ pub(crate) fn print(
     arguments: &OutputArguments,
     allow_partial: bool,
 ) -> anyhow::Result<ExitStatus> {
-    let answer: Patterns = client.ask("/api/v1/patterns", parameters)?;
+    let answer: Patterns = client.ask_allowing_part("/api/v1/patterns", parameters)?;
     print_answer(&answer, arguments, allow_partial)
 }
 

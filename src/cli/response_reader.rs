@@ -85,6 +85,15 @@ impl Completeness {
         self.state == State::Partial
     }
 
+    /// Removes the timeout of a page whose next page is read.
+    pub(crate) fn forget_timeout(&mut self) {
+        self.covered = None;
+        self.reasons.retain(|reason| !reason.starts_with(needle_query::TIMED_OUT));
+        if self.reasons.is_empty() {
+            self.state = State::Complete;
+        }
+    }
+
     /// Merges the completeness of a further page.
     pub(crate) fn merge(&mut self, page: Completeness) {
         let rank = |state| match state {

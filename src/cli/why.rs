@@ -108,7 +108,8 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
         let time = text.as_deref().map(|text| parse_time(text, &now).context(flag)).transpose()?;
         parameters.extend(time.map(|time| (name, time.to_string())));
     }
-    let answer: Answer = Client::new(&command.server)?.ask("/api/v1/why", &parameters)?;
+    let answer: Answer =
+        Client::new(&command.server)?.ask_allowing_part("/api/v1/why", &parameters)?;
     let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
         let all = causes.iter().map(|(_, cause)| cause.lines(&now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())

@@ -66,6 +66,7 @@ mod systemd;
 mod tail;
 mod tenants;
 mod terminal;
+mod timeouts;
 mod traces;
 mod typed_queries;
 mod ui;

@@ -147,6 +147,7 @@ impl ApiError {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
             }
             ApiError::Query(QueryError::StaleCursor(_)) => (StatusCode::CONFLICT, "stale_cursor"),
+            ApiError::Query(QueryError::TimedOut) => (StatusCode::GATEWAY_TIMEOUT, "timeout"),
             ApiError::Query(QueryError::IdNotSearched { .. }) => {
                 (StatusCode::NOT_FOUND, "not_found")
             }

@@ -282,17 +282,36 @@ impl Web {
         Ok(self.engine().parse(kind, text.to_owned()).await?)
     }
 
-    /// The engine for a query that gives a partial answer if its time does not suffice.
-    pub(crate) fn engine_within(&self, timeout: Option<Duration>) -> QueryEngine {
-        self.engine().with_timeout(self.shared.settings.query_timeout(timeout))
+    /// The engine for a query. It stops shortly before the timeout if the client accepts a part.
+    pub(crate) fn engine_within(&self, timeout: Timeout) -> QueryEngine {
+        if !timeout.allows_partial {
+            return self.engine().clone();
+        }
+        self.engine().with_timeout(self.shared.settings.query_timeout(timeout.asked))
     }
 
     /// Runs a query with the timeout in its request, or by default with `query_timeout_ms`.
     pub(crate) async fn within<T>(
         &self,
-        timeout: Option<Duration>,
+        timeout: Timeout,
         query: impl Future<Output = Result<T, QueryError>>,
     ) -> Result<T, ApiError> {
-        middleware::in_time(self.shared.settings.query_timeout(timeout), query).await
+        middleware::in_time(self.shared.settings.query_timeout(timeout.asked), query).await
+    }
+}
+
+/// How long a client waits for a query, and what it gets if the query takes longer.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Timeout {
+    /// None for the default of the server.
+    pub(crate) asked: Option<Duration>,
+    /// Whether the client accepts an answer for a part of the time range in place of an error.
+    pub(crate) allows_partial: bool,
+}
+
+impl Timeout {
+    /// The same time, for a response that cannot be mistaken for the whole answer.
+    pub(crate) fn allowing_partial(self) -> Timeout {
+        Timeout { allows_partial: true, ..self }
     }
 }

@@ -15,6 +15,7 @@ use super::forecast::Forecast;
 use super::now;
 use super::report::Answer;
 use crate::error::QueryError;
+use crate::language::Query;
 use crate::response::CompletenessState;
 use crate::search::timed_out;
 
@@ -34,6 +35,21 @@ const POLL: Duration = Duration::from_millis(10);
 pub(super) type Compute<'a, T> =
     dyn Fn(&QueryContext, Option<UnixNanos>) -> Result<T, QueryError> + 'a;
 
+/// The time range that a client asks for.
+#[derive(Clone, Copy)]
+pub(super) struct AskedRange {
+    start: Option<UnixNanos>,
+    end: Option<UnixNanos>,
+    /// Whether an answer for a later start is a part of the whole answer.
+    may_shorten: bool,
+}
+
+impl AskedRange {
+    pub(super) fn of(query: &Query, start: Option<UnixNanos>, end: Option<UnixNanos>) -> Self {
+        AskedRange { start, end, may_shorten: query.matches_regardless_of_range() }
+    }
+}
+
 /// Why an attempt was stopped.
 enum Stop {
     Cancelled,
@@ -46,10 +62,11 @@ impl QueryContext {
     /// The answer for a time range, or else for one of its newest parts that there is time for.
     pub(super) fn newest_in_time<T: Answer>(
         &self,
-        (start, end): (Option<UnixNanos>, Option<UnixNanos>),
+        AskedRange { start, end, may_shorten }: AskedRange,
         compute: &Compute<'_, T>,
     ) -> Result<T, QueryError> {
-        let Some((deadline, (first, last))) = self.deadline.zip(self.snapshot.time_bounds()) else {
+        let deadline = self.deadline.filter(|_| may_shorten);
+        let Some((deadline, (first, last))) = deadline.zip(self.snapshot.time_bounds()) else {
             return compute(self, start);
         };
         let first = start.map_or(first, |start| start.max(first));

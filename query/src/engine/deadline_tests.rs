@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use needle_storage::model::{RecordsView, Tenant, UnixNanos};
+use needle_storage::model::{RecordId, RecordsView, Tenant, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, CoveredTime};
+use proptest::prelude::*;
 
 use crate::name_tests::log;
 use crate::response::{
@@ -13,6 +14,7 @@ use crate::response::{
     ServicesRequest,
 };
 use crate::test_store::{Row, SECOND, START, TestStore, texts};
+use crate::{Query, QueryEngine};
 
 fn at(second: u64) -> UnixNanos {
     UnixNanos(START + second * SECOND)
@@ -25,22 +27,105 @@ fn store() -> TestStore {
 }
 
 #[test]
-fn a_search_names_the_time_that_it_has_covered_and_has_no_next_page() {
+fn a_search_names_the_time_that_it_has_covered_and_has_only_its_records() {
     let store = store();
     let search = |order, limit| {
         let request = SearchRequest { order, limit, ..SearchRequest::default() };
         let engine = store.engine().with_timeout(Duration::ZERO);
         store.runtime.block_on(engine.search(&Tenant::default(), request)).unwrap()
     };
-    for (order, seconds, covered) in [
-        (Order::Descending, [9, 6], CoveredTime::From(at(7).saturating_add_signed(1))),
-        (Order::Ascending, [1, 4], CoveredTime::Until(at(3))),
+    for (order, second, covered) in [
+        (Order::Descending, 9, CoveredTime::From(at(7).saturating_add_signed(1))),
+        (Order::Ascending, 1, CoveredTime::Until(at(3))),
     ] {
         let answer = search(order, 2);
-        assert!(answer.records.iter().map(|it| it.common().time).eq(seconds.map(at)));
-        assert_eq!((answer.completeness.covered, answer.next_cursor), (Some(covered), None));
+        assert!(answer.records.iter().map(|it| it.common().time).eq([at(second)]));
+        assert_eq!(answer.completeness.covered, Some(covered));
+        assert!(answer.next_cursor.is_some());
         assert_eq!(answer.completeness.state, CompletenessState::Partial);
         assert!(answer.completeness.reasons[0].contains("2026-03-01T03:00:0"));
+    }
+}
+
+/// The ids of the records on all pages of a search, and the number of pages that timed out.
+fn all_pages(
+    store: &TestStore,
+    engine: &QueryEngine,
+    mut request: SearchRequest,
+) -> (Vec<RecordId>, usize) {
+    let mut ids = Vec::new();
+    let mut timeouts = 0;
+    loop {
+        let page = store.runtime.block_on(engine.search(&Tenant::default(), request.clone()));
+        let page = page.unwrap();
+        ids.extend(page.records.iter().map(|record| record.common().record_id));
+        timeouts += usize::from(page.completeness.covered.is_some());
+        if page.next_cursor.is_none() {
+            return (ids, timeouts);
+        }
+        assert_ne!(page.next_cursor, request.cursor, "a page must advance");
+        request.cursor = page.next_cursor;
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #[test]
+    fn pages_that_time_out_have_the_records_of_the_whole_answer(
+        shards in prop::collection::vec(
+            (0..30_u64, prop::collection::vec((0..8_u64, any::<bool>()), 1..8)),
+            2..7,
+        ),
+        limit in 1..9_usize,
+    ) {
+        let rows = |(first, records): &(u64, Vec<(u64, bool)>)| {
+            let row = |(after, matches): &(u64, bool)| {
+                Row { second: first + after, ..log("k", if *matches { "1" } else { "2" }) }
+            };
+            Vec::from_iter(records.iter().map(row))
+        };
+        let mut shards = Vec::from_iter(shards.iter().map(rows));
+        // With a shard at each end, the first page of either order leaves one unread.
+        shards.extend([0, 50].map(|second| vec![Row { second, ..log("k", "1") }]));
+        let store = TestStore::of_shards(&Vec::from_iter(shards.iter().map(Vec::as_slice)));
+        let hurried = store.engine().with_timeout(Duration::ZERO);
+        let mut all_timeouts = 0;
+        for order in [Order::Descending, Order::Ascending] {
+            for text in ["*", "k:1", "k:1 | where k < 2"] {
+                let query = Query::parse(text).unwrap();
+                let request = SearchRequest { query, order, limit, ..SearchRequest::default() };
+                let (whole, _) = all_pages(&store, &store.engine(), request.clone());
+                let (paged, timeouts) = all_pages(&store, &hurried, request);
+                prop_assert_eq!(paged, whole, "{} {:?}", text, order);
+                all_timeouts += timeouts;
+            }
+        }
+        prop_assert!(limit == 1 || all_timeouts > 0);
+    }
+}
+
+#[test]
+fn a_timeout_invents_no_match() {
+    let row = |second, text, order| Row { second, text, ..log("order", order) };
+    let store = TestStore::of_shards(&[
+        &[row(1, "placed", "1"), row(2, "placed", "2")],
+        &[row(5, "paid", "1")],
+        &[row(8, "paid", "2"), row(9, "sent", "2")],
+    ]);
+    let table = |engine: &QueryEngine, text| {
+        let query = Query::parse(text).unwrap();
+        let request = AggregateRequest { query, ..AggregateRequest::default() };
+        let table = store.runtime.block_on(engine.aggregate(&Tenant::default(), request)).unwrap();
+        (texts(&table), table.completeness.covered)
+    };
+    let hurried = store.engine().with_timeout(Duration::ZERO);
+    assert!(table(&hurried, "| count()").1.is_some());
+    for text in [
+        "paid | where -same(order, placed) | count()",
+        "| count() as n by order | where n < 2",
+        "| sort timestamp | limit 2 | count() by body",
+    ] {
+        assert_eq!(table(&hurried, text), table(&store.engine(), text), "{text}");
     }
 }
 
@@ -71,7 +156,7 @@ fn services_the_graph_and_tables_are_right_for_the_newest_records() {
     assert_eq!(services.completeness.state, CompletenessState::Partial);
     let graph = store.runtime.block_on(engine.graph(&tenant, GraphRequest::default())).unwrap();
     assert_eq!((graph.nodes[0].logs, graph.completeness.covered), (1, covered));
-    let query = crate::Query::parse("| count()").unwrap();
+    let query = Query::parse("| count()").unwrap();
     let request = AggregateRequest { query, ..AggregateRequest::default() };
     let table = store.runtime.block_on(engine.aggregate(&tenant, request)).unwrap();
     assert_eq!((texts(&table), table.completeness.covered), (vec![vec!["1".to_owned()]], covered));

@@ -2,6 +2,7 @@
 
 use needle_storage::model::Tenant;
 
+use super::deadline::AskedRange;
 use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::graph::{self, GraphScope};
@@ -68,7 +69,8 @@ impl QueryEngine {
         request: TimeSpentRequest,
     ) -> Result<TimeSpentAnswer, QueryError> {
         let end = request.end;
-        self.answer_in_time("time_spent", tenant, (request.start, end), move |reading, start| {
+        let range = AskedRange::of(&request.query, request.start, end);
+        self.answer_in_time("time_spent", tenant, range, move |reading, start| {
             let predicate = reading.select(&request.query, start, end)?.stored()?;
             let wanted = GraphScope { predicate, start, end, is_late: reading.is_late() };
             let options = StitchOptions { inferred: true, corrected: false, now: now() };

@@ -1,6 +1,6 @@
 //! Gives `is:request` and `is:failed` their records, in the filter and in the steps of a query.
 
-use needle_sql::steps::{Expression, Part, Step};
+use needle_sql::steps::{Expression, Step};
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::Predicate;
 
@@ -47,14 +47,7 @@ impl QueryContext {
 }
 
 fn has_relation(query: &Query) -> bool {
-    let mut found = false;
-    for step in &query.steps {
-        step.visit(&mut |part| {
-            found |= matches!(part, Part::Value(Expression::Related(_)));
-            true
-        });
-    }
-    found
+    query.steps.iter().any(|step| step.has_value(|value| matches!(value, Expression::Related(_))))
 }
 
 /// How far before the time range a step reads, because of `ago` and `over`.

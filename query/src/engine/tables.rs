@@ -10,6 +10,7 @@ use needle_storage::model::Tenant;
 
 use super::QueryEngine;
 use super::context::QueryContext;
+use super::deadline::AskedRange;
 use crate::error::{QueryError, in_order};
 use crate::reader::Reader;
 use crate::requests;
@@ -27,12 +28,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: AggregateRequest,
     ) -> Result<Table, QueryError> {
-        self.answer_in_time(
-            "aggregate",
-            tenant,
-            (request.start, request.end),
-            move |context, start| context.table(&AggregateRequest { start, ..request.clone() }),
-        )
+        let range = AskedRange::of(&request.query, request.start, request.end);
+        self.answer_in_time("aggregate", tenant, range, move |context, start| {
+            context.table(&AggregateRequest { start, ..request.clone() })
+        })
         .await
     }
 }

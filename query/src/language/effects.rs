@@ -2,7 +2,9 @@
 //! client how to show them.
 
 use jiff::tz::TimeZone;
-use needle_sql::steps::{AggregateFunction, Expression, Function, Output, Part, Step, TextFormat};
+use needle_sql::steps::{
+    AggregateFunction, Expression, Function, Output, Part, Relation, Step, TextFormat,
+};
 use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
@@ -54,6 +56,22 @@ impl Query {
     /// Whether the result for a record depends on that record alone.
     pub fn is_row_by_row(&self) -> bool {
         self.steps.iter().all(Step::is_row_by_row)
+    }
+
+    /// Whether its matches in a part of a time range are also matches in the whole range. Otherwise
+    /// the records outside of the part decide which rows pass, and a timeout gives no part.
+    pub(crate) fn matches_regardless_of_range(&self) -> bool {
+        let aggregation = self.steps.iter().position(|step| matches!(step, Step::Aggregate(_)));
+        let (before, rest) = self.steps.split_at(aggregation.unwrap_or(self.steps.len()));
+        let selects_by_others = |step: &Step| matches!(step, Step::Limit { .. } | Step::Append(_));
+        // The numbers of a group are smaller in a part, so a test of them may pass only there.
+        let only_shows = |step: &Step| {
+            matches!(step, Step::Set(_) | Step::Fields(_) | Step::Sort(_) | Step::Limit { .. })
+        };
+        !self.asks_for_requests()
+            && !self.steps.iter().any(has_same)
+            && !before.iter().any(|step| selects_by_others(step) || has_total(step))
+            && rest.iter().skip(1).all(only_shows)
     }
 
     /// Whether it has `is:request` or `is:failed`.
@@ -153,6 +171,16 @@ impl Query {
         }
         Predicate::And(tests)
     }
+}
+
+fn has_same(step: &Step) -> bool {
+    step.has_value(|value| {
+        matches!(value, Expression::Related(it) if matches!(it.relation, Relation::Same(_)))
+    })
+}
+
+fn has_total(step: &Step) -> bool {
+    step.has_value(|value| matches!(value, Expression::Total(_)))
 }
 
 fn tests_request(predicate: &Predicate) -> bool {

@@ -26,7 +26,8 @@ use columns::ParquetRecords;
 Writes every record that matches, oldest first. Without a time, all times are searched. Memory does
 not grow with the number of records.
 
-If an export stops, it prints a cursor. The same command with --cursor writes the rest.
+If an export stops, also at --timeout, it prints a cursor. The same command with --cursor writes the
+rest.
 
 Formats: json is the API's record, one a line. csv has the columns of `grep -o csv`. parquet has
 attributes and other objects as JSON text. otlp has one request a line, as the file exporter of the
@@ -103,6 +104,8 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     let search = Search { query, range, newest_first: false };
     let mut pages = client.search(&search, (!search.is_sorted()).then_some(FIRST_PAGE_RECORDS));
     pages.cursor.clone_from(&command.cursor);
+    // The timeout of the server limits one page, and `--timeout` the whole export.
+    pages.resumes = !client.has_deadline();
     let mut export = Export {
         output,
         writer: RecordWriter::new(command)?,
@@ -113,14 +116,21 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     let outcome = export.write_all(&mut pages);
     export.progress.finish_and_clear();
     let records = plural(export.records, "record");
+    let is_parquet = command.output == ExportFormat::Parquet;
+    let stopped = |cursor| {
+        let rest = if is_parquet { "write the rest to another file" } else { "append the rest" };
+        format!("stopped after {records}; to {rest}, add --cursor {cursor}")
+    };
     if let Err(error) = outcome {
-        let is_resumable = export.records > 0 && command.output != ExportFormat::Parquet;
+        // A Parquet file without its footer cannot be read.
+        let is_resumable = pages.cursor != command.cursor && !is_parquet;
         return Err(match pages.cursor.take().filter(|_| is_resumable) {
-            Some(cursor) => error.context(format!(
-                "stopped after {records}; to append the rest, add --cursor {cursor}"
-            )),
+            Some(cursor) => error.context(stopped(cursor)),
             None => error,
         });
+    }
+    if let Some(cursor) = pages.timeout_cursor.take() {
+        note(&stopped(cursor));
     }
     if search.is_sorted() && !pages.notes.is_empty() {
         let matches = client.count(&search)?.count;

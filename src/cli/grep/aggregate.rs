@@ -18,7 +18,8 @@ pub(super) fn run(
 ) -> anyhow::Result<ExitStatus> {
     refuse_flags_of_records(command)?;
     let parameters = [range(command)?.parameters(), parameters(command, query)].concat();
-    let status = print(command, query, client.ask("/api/v1/aggregate", &parameters)?)?;
+    let status =
+        print(command, query, client.ask_allowing_part("/api/v1/aggregate", &parameters)?)?;
     hints::print_searched_time(command);
     Ok(status)
 }

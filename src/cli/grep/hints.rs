@@ -120,7 +120,7 @@ fn unknown_services(client: &Client, query: &str) -> anyhow::Result<Vec<String>>
         return Ok(unknown);
     }
     let limit = [("limit", SERVICES_COMPARED_MAX.to_string())];
-    let known: FieldValues = client.ask("/api/v1/fields/service/values", &limit)?;
+    let known: FieldValues = client.ask_allowing_part("/api/v1/fields/service/values", &limit)?;
     let known = known.values.iter().map(|raw| serde_json::from_str::<Counted>(raw.get()));
     let known: Vec<String> = known.flatten().map(|counted| counted.value).collect();
     let note = |name: &String| match nearest(name, known.iter().map(String::as_str)) {

@@ -17,7 +17,7 @@ pub(super) fn run(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
-    let graph: Graph = super::ask(client, "/api/v1/services/graph", parameters)?;
+    let graph: Graph = client.ask_allowing_part("/api/v1/services/graph", parameters)?;
     let edges = rows::parse::<GraphEdge>(&graph.edges)?;
     if command.dot {
         let mut output = command.output.paged_stdout()?;

@@ -5,7 +5,6 @@ pub(crate) mod top;
 
 use clap::Args;
 use jiff::Zoned;
-use serde::de::DeserializeOwned;
 
 use super::arguments::{
     Format, OutputArguments, SelectionArguments, ServerArguments, TimeArguments,
@@ -79,7 +78,7 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     if command.graph || command.dot {
         return graph::run(command, &client, &parameters);
     }
-    let answer: Services = ask(&client, "/api/v1/services", &parameters)?;
+    let answer: Services = client.ask_allowing_part("/api/v1/services", &parameters)?;
     rows::print(&command.output, &rows::parse(&answer.services)?, table)?;
     command.output.notes(&answer.notes);
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
@@ -87,22 +86,6 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
 
 fn approximate() -> (&'static str, String) {
     ("approximate", true.to_string())
-}
-
-/// A released server refuses [`approximate`] by its name, and is asked again without it.
-fn ask<T: DeserializeOwned>(
-    client: &Client,
-    path: &str,
-    parameters: &[(&'static str, String)],
-) -> anyhow::Result<T> {
-    match (client.ask(path, parameters), parameters) {
-        (Err(error), [others @ .., last])
-            if *last == approximate() && format!("{error:#}").contains("`approximate`") =>
-        {
-            client.ask(path, others)
-        }
-        (answer, _) => answer,
-    }
 }
 
 /// The parameter for a query. A released server knows none, so an empty query is left out.

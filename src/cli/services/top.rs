@@ -66,7 +66,7 @@ pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
         parameters.extend(query.clone());
         parameters.push(super::approximate());
         let mut output = Output::stdout(command.color);
-        match super::ask::<Services>(&client, "/api/v1/services", &parameters) {
+        match client.ask_allowing_part::<Services>("/api/v1/services", &parameters) {
             Ok(answer) if !output.terminal => {
                 let lines = lines(command, &answer, &output)?;
                 lines.iter().try_for_each(|line| output.line(line))?;

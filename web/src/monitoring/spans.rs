@@ -9,7 +9,7 @@ use needle_query::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
 use crate::api::v1::parameters::CurrentTenant;
 use crate::api::v1::response::blocking;
 use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use crate::state::{Timeout, Web};
 
 /// Returns the rates, errors and durations of the spans of a tenant, and of the calls between its
 /// services, for Prometheus.
@@ -26,7 +26,7 @@ pub(super) async fn span_metrics(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
 ) -> Result<Response, ApiError> {
-    let metrics = web.within(None, web.engine().span_metrics(&tenant)).await?;
+    let metrics = web.within(Timeout::default(), web.engine().span_metrics(&tenant)).await?;
     let text = blocking(move || exposition(&metrics)).await;
     Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
 }

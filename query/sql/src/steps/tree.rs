@@ -440,13 +440,18 @@ impl Step {
 
     /// Whether one of its values is a relation or a total.
     pub fn needs_other_rows(&self) -> bool {
-        let mut needs_others = false;
+        use Expression::{Related, SelfTime, Total};
+        self.has_value(|value| matches!(value, Related(_) | SelfTime | Total(_)))
+    }
+
+    /// Whether one of its values, at any depth, passes a test.
+    pub fn has_value(&self, test: impl Fn(&Expression) -> bool) -> bool {
+        let mut found = false;
         self.visit(&mut |part| {
-            use Expression::{Related, SelfTime, Total};
-            needs_others |= matches!(part, Part::Value(Related(_) | SelfTime | Total(_)));
+            found |= matches!(part, Part::Value(value) if test(value));
             true
         });
-        needs_others
+        found
     }
 
     /// Calls `visit` with its conditions and values.

@@ -17,6 +17,7 @@ use twox_hash::XxHash3_64;
 use super::field_values::first_text;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
+use crate::engine::deadline::AskedRange;
 use crate::error::QueryError;
 use crate::histogram::{self, at_most};
 use crate::language::{listed, regex_text};
@@ -42,7 +43,8 @@ impl QueryEngine {
         let buckets = at_most("buckets", buckets.unwrap_or(PATTERN_BUCKETS), PATTERN_BUCKETS_MAX)?;
         let (start, end) = (scope.start, scope.end);
         let layout = HistogramRequest { start, end, buckets: Some(buckets), ..Default::default() };
-        self.answer_in_time("errors", tenant, (start, end), move |context, start| {
+        let range = AskedRange::of(&scope.query, start, end);
+        self.answer_in_time("errors", tenant, range, move |context, start| {
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
             let errors = Scope { start, ..scope.narrowed(IS_ERROR)? };
             let mut shapes = shapes(context, &errors, buckets.unwrap_or(TimeBuckets::ONE))?;

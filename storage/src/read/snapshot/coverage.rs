@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ReadError;
 use super::scan::ScanError;
-use crate::model::UnixNanos;
+use crate::model::{RecordId, UnixNanos};
 use crate::shard::ShardMeta;
 
 /// The prefix of the error of a shard.
@@ -30,6 +30,23 @@ pub enum CoveredTime {
     From(UnixNanos),
     /// Up to this time, exclusive.
     Until(UnixNanos),
+}
+
+impl CoveredTime {
+    /// The position between the covered records and the others. A search continues after it.
+    pub fn border(self) -> (UnixNanos, RecordId) {
+        match self {
+            CoveredTime::From(time) => (time, RecordId(0)),
+            CoveredTime::Until(time) => (time.saturating_add_signed(-1), RecordId(u64::MAX)),
+        }
+    }
+
+    pub(super) fn contains(self, time: UnixNanos) -> bool {
+        match self {
+            CoveredTime::From(start) => time >= start,
+            CoveredTime::Until(end) => time < end,
+        }
+    }
 }
 
 impl Coverage {

@@ -100,12 +100,27 @@ pub struct Search {
     pub limit: usize,
 }
 
+impl Search {
+    /// Whether a page that has covered this time ends after its beginning.
+    pub fn advances_with(&self, covered: CoveredTime) -> bool {
+        let is_ahead = |begin| match covered {
+            CoveredTime::From(_) => covered.border() < begin,
+            CoveredTime::Until(_) => covered.border() > begin,
+        };
+        let outside = match covered {
+            CoveredTime::From(_) => CoveredTime::From(self.end.unwrap_or(UnixNanos(u64::MAX))),
+            CoveredTime::Until(_) => CoveredTime::Until(self.start.unwrap_or_default()),
+        };
+        is_ahead(outside.border()) && self.after.is_none_or(is_ahead)
+    }
+}
+
 /// Records found.
 #[derive(Clone, Debug, Default)]
 pub struct FoundRecords {
     /// In the requested order, which is total: by time and record id.
     pub records: Vec<Record>,
-    /// Whether there are more.
+    /// Whether more records were found. At a deadline, the time that is not covered may have more.
     pub more: bool,
     /// What was read.
     pub coverage: Coverage,
@@ -287,11 +302,14 @@ impl Snapshot {
         search: &Search,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<FoundRecords, ReadError> {
-        let (hits, more, mut coverage) = self.nearest(search, cancelled)?;
+        let (mut hits, mut more, mut coverage) = self.nearest(search, cancelled)?;
+        // An unread source may have records that belong before a hit outside of the covered time.
+        if let Some(covered) = coverage.covered {
+            hits.retain(|hit| covered.contains(hit.place.0));
+            more &= hits.len() == search.limit;
+        }
         let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
-        // A next page would skip the records that were not searched.
-        let more = (more || fetched < hits.len()) && coverage.covered.is_none();
-        Ok(FoundRecords { records, more, coverage })
+        Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
     }
 
     /// The places of the matches of a search, and whether there are more.

@@ -42,6 +42,10 @@ pub(super) trait Total {
     fn take_compound(&mut self, _shard: &ShardMeta, _fields: &FieldCounts) -> bool {
         false
     }
+    /// Whether the scan may stop at its deadline when it has covered this time.
+    fn may_stop_with(&self, _covered: CoveredTime) -> bool {
+        true
+    }
     fn empty_part(&self) -> Self::Part;
     /// The approximate memory of a part; none if it has reached a limit and cannot be merged.
     fn bytes_of(part: &Self::Part) -> Option<usize>;
@@ -245,9 +249,10 @@ impl Snapshot {
         let mut listed = self.listed(sources, total);
         listed.retain(|source| sharing.is_some() || !self.is_asked_for(source));
         let mut rest = listed.into_iter();
-        let (has_read, is_late) = (Cell::new(false), Cell::new(false));
+        let may_stop = Cell::new(false);
+        let is_late = Cell::new(false);
         let stops = || {
-            let deadline = self.deadline.filter(|_| has_read.get());
+            let deadline = self.deadline.filter(|_| may_stop.get());
             is_late.set(deadline.is_some_and(|deadline| Instant::now() >= deadline));
             cancelled() || is_late.get()
         };
@@ -258,14 +263,24 @@ impl Snapshot {
             let wave = next_wave(&mut rest, compounds, total);
             let wave = self.with_segments(wave, sources, cancelled, total, coverage)?;
             let later_rows = rows_of(rest.as_slice()) / sources.share.of as u64;
+            let next_of_rest = rest.as_slice().first();
             let mut read_here = |mut own: Vec<Source>, total: &mut T| {
                 running.set_unread(rows_of(&own) + later_rows);
+                // A page must reach beyond its cursor, or the next page would be the same.
+                let is_required = |source: &Source| {
+                    covered_without([source].into_iter(), sources.order)
+                        .is_some_and(|covered| !total.may_stop_with(covered))
+                };
+                let required = match next_of_rest.is_some_and(is_required) {
+                    true => usize::MAX,
+                    false => own.partition_point(is_required),
+                };
                 let mut finished = 0;
                 let read = self.read_each(&own, reads, &stops, total, &mut |at, outcome| {
                     note(coverage, &own[at], outcome)?;
                     running.add_read(own[at].stored_rows());
                     finished = at + 1;
-                    has_read.set(true);
+                    may_stop.set(may_stop.get() || finished >= required);
                     Ok(())
                 });
                 match read {
@@ -473,12 +488,20 @@ fn note_unread<'s>(
     let unread: Vec<&Source> = unread.collect();
     let shards: BTreeSet<usize> = unread.iter().filter_map(|source| source.shard()).collect();
     coverage.shards_searched = coverage.shards_searched.saturating_sub(shards.len());
-    let bounds = unread.iter().map(|source| source.bounds());
-    coverage.covered = match order {
+    coverage.covered = covered_without(unread.into_iter(), order);
+}
+
+/// The time in which none of some sources has a record; none without sources.
+fn covered_without<'s>(
+    sources: impl Iterator<Item = &'s Source>,
+    order: ScanOrder,
+) -> Option<CoveredTime> {
+    let bounds = sources.map(Source::bounds);
+    match order {
         ScanOrder::Oldest => bounds.map(|(time_min, _)| time_min).min().map(CoveredTime::Until),
         _ => {
             let latest = bounds.map(|(_, time_max)| time_max).max();
             latest.map(|time| CoveredTime::From(time.saturating_add_signed(1)))
         }
-    };
+    }
 }

@@ -10,7 +10,7 @@ use crate::read::record_place::{RecordPlace, RecordSource};
 use super::scan::{RowNumbers, RowSink};
 use super::shared::{PartSources, SharedScan};
 use super::sweep::Total;
-use super::{Coverage, ReadError, Search, Snapshot};
+use super::{Coverage, CoveredTime, ReadError, Search, Snapshot};
 
 /// The position of a record in the total order.
 pub(super) type OrderKey = (UnixNanos, RecordId);
@@ -137,6 +137,10 @@ impl<'a> Total for TopK<'a> {
 
     fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         self.wants(time_min, time_max)
+    }
+
+    fn may_stop_with(&self, covered: CoveredTime) -> bool {
+        self.search.advances_with(covered)
     }
 
     fn empty_part(&self) -> Self::Part {

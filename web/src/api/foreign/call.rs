@@ -11,10 +11,10 @@ use needle_query::{
     QueryError, SampleTimes, SearchRequest, Table,
 };
 
-use crate::api::v1::parameters::{CurrentTenant, number};
+use crate::api::v1::parameters::{CurrentTenant, boolean, number};
 use crate::api::v1::response::blocking;
 use crate::error::ApiError;
-use crate::state::Web;
+use crate::state::{Timeout, Web};
 
 /// The spans on the first page of a search for traces, for each trace that is wanted.
 const SPANS_PER_TRACE: usize = 16;
@@ -31,8 +31,10 @@ pub(in crate::api) struct Call {
     pub(in crate::api) web: Web,
     pub(in crate::api) tenant: Tenant,
     pub(in crate::api) parts: Parts,
-    /// It answers with what it has read shortly before the timeout.
+    /// With `allow_partial=true`, it answers with a part shortly before the timeout.
     pub(in crate::api) engine: QueryEngine,
+    /// It ends a page shortly before the timeout.
+    search_engine: QueryEngine,
     pub(super) timeout: Duration,
     /// Those of the path, of the query string and of a form.
     parameters: Vec<(String, String)>,
@@ -60,11 +62,17 @@ impl Call {
                 Form::<Pairs>::from_request(Request::from_parts(parts.clone(), body), &()).await;
             parameters.extend(form.map_err(|error| ApiError::QueryString(error.body_text()))?.0);
         }
-        let (engine, timeout) = (web.engine().clone(), Duration::ZERO);
-        let mut call = Call { web, tenant, parts, engine, timeout, parameters };
+        let engine = web.engine().clone();
+        let search_engine = engine.clone();
+        let timeout = Duration::ZERO;
+        let mut call = Call { web, tenant, parts, engine, search_engine, timeout, parameters };
         let asked = call.duration_ns("timeout")?.map(|it| Duration::from_nanos(it.unsigned_abs()));
         call.timeout = call.web.settings().query_timeout(asked);
-        call.engine = call.web.engine_within(asked);
+        let allows_partial = call.get("allow_partial").map(str::to_owned);
+        let allows_partial = boolean("allow_partial", allows_partial, false)?;
+        let timeout = Timeout { asked, allows_partial };
+        call.engine = call.web.engine_within(timeout);
+        call.search_engine = call.web.engine_within(timeout.allowing_partial());
         Ok(call)
     }
 
@@ -155,7 +163,7 @@ impl Call {
     }
 
     /// Passes the pages of a search to `take`, which returns how many records it wants next.
-    /// Returns why some are missing, and whether it has seen all.
+    /// Returns why some are missing, and whether a further page has records of the covered time.
     pub(in crate::api) async fn search(
         &self,
         (query, (start, end), order): (Query, Range, Order),
@@ -166,13 +174,13 @@ impl Call {
         let mut warnings = Vec::new();
         loop {
             request.limit = request.limit.min(self.web.settings().search_limit_max);
-            let page = self.engine.search(&self.tenant, request.clone()).await?;
+            let page = self.search_engine.search(&self.tenant, request.clone()).await?;
             warnings.extend(reasons(&page.completeness));
             (request.limit, request.cursor) = (take(page.records), page.next_cursor);
-            if request.limit == 0 || request.cursor.is_none() || page.completeness.covered.is_some()
-            {
+            let is_last = request.cursor.is_none() || page.completeness.covered.is_some();
+            if request.limit == 0 || is_last {
                 warnings.dedup();
-                return Ok((warnings, request.cursor.is_none()));
+                return Ok((warnings, !is_last));
             }
         }
     }

@@ -105,8 +105,8 @@ pub(super) async fn lines(
         records.extend(page);
         0
     };
-    let (mut warnings, has_all) = call.search((query, range, order), limit, take).await?;
-    if !has_all && records.len() < limit {
+    let (mut warnings, has_more) = call.search((query, range, order), limit, take).await?;
+    if has_more && records.len() < limit {
         let count = records.len();
         warnings.push(format!("{count} lines fill storage.page_bytes_max: shorten the time range"));
     }

@@ -11,7 +11,7 @@ use super::text::Text;
 use crate::api::v1::parameters::number;
 use crate::api::v1::time;
 use crate::error::ApiError;
-use crate::state::Web;
+use crate::state::{Timeout, Web};
 
 const RANGE_DEFAULT_NS: i64 = 3_600_000_000_000;
 const LIMIT_MAX: usize = 1000;
@@ -123,7 +123,15 @@ impl Call {
 
     /// The engine, for a query that gives a partial answer if its time does not suffice.
     pub(super) fn engine(&self) -> QueryEngine {
-        self.web.engine_within(None)
+        self.web.engine_within(Timeout::default().allowing_partial())
+    }
+
+    /// Runs a query with the default timeout of the server.
+    pub(super) async fn within<T>(
+        &self,
+        query: impl Future<Output = Result<T, QueryError>>,
+    ) -> Result<T, ApiError> {
+        self.web.within(Timeout::default(), query).await
     }
 
     /// An answer that names the time range, and links to a page of the UI with the query.

@@ -34,7 +34,7 @@ pub(super) async fn journey(call: Call) -> Result<String, ApiError> {
     let id = call.text("id").unwrap_or_default().to_owned();
     let (limit, cursor) = (Some(NODES_MAX), None);
     let request = JourneyRequest { id: id.clone(), inferred: true, corrected: true, limit, cursor };
-    let journey = call.web.within(None, call.engine().journey(&call.tenant, request)).await?;
+    let journey = call.within(call.engine().journey(&call.tenant, request)).await?;
     let journey = journey.ok_or_else(|| ApiError::UnknownId { id: id.clone() })?;
     let text = Text::new(call.web.external_url(), &journey_link(&id));
     Ok(crate::api::v1::response::blocking(move || write(&journey, text)).await)

@@ -26,7 +26,7 @@ pub(super) async fn search(call: Call) -> Result<String, ApiError> {
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let limit = call.limit.unwrap_or(RECORDS_DEFAULT);
     let request = SearchRequest { query, start, end, limit, ..SearchRequest::default() };
-    let answer = call.web.within(None, call.engine().search(&call.tenant, request)).await?;
+    let answer = call.within(call.engine().search(&call.tenant, request)).await?;
     let mut text = call.answer("/explore?view=records");
     text.line(&format!("{} records", answer.records.len()));
     for record in &answer.records {
@@ -58,7 +58,7 @@ pub(super) fn with_attributes(record: &Record) -> String {
 async fn table(call: Call) -> Result<String, ApiError> {
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let request = AggregateRequest { query, start, end, ..AggregateRequest::default() };
-    let table = call.web.within(None, call.engine().aggregate(&call.tenant, request)).await?;
+    let table = call.within(call.engine().aggregate(&call.tenant, request)).await?;
     let (mut text, limit) =
         (call.answer("/explore?view=chart"), call.limit.unwrap_or(ROWS_DEFAULT));
     text.line(&format!("{} rows", table.len()));
@@ -74,7 +74,7 @@ pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let limit = call.limit.or(Some(PATTERNS_DEFAULT));
     let request = PatternsRequest { query, start, end, limit, ..PatternsRequest::default() };
-    let answer = call.web.within(None, call.engine().patterns(&call.tenant, request)).await?;
+    let answer = call.within(call.engine().patterns(&call.tenant, request)).await?;
     let mut text = call.answer("/explore?view=patterns");
     text.line(&format!("{} patterns in {} logs", answer.total, answer.records));
     text.row(["count", "levels", "services", "first", "last", "example id", "pattern"]);

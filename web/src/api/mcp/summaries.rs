@@ -21,7 +21,7 @@ pub(super) async fn why(call: Call) -> Result<String, ApiError> {
         baseline_start: call.time("baseline_since")?,
         baseline_end: call.time("baseline_until")?,
     };
-    let answer = call.web.within(None, call.engine().why(&call.tenant, request)).await?;
+    let answer = call.within(call.engine().why(&call.tenant, request)).await?;
     let (mut text, limit) = (call.answer("/overview"), call.limit.unwrap_or(LISTED_DEFAULT));
     text.line(&answer.summary);
     answer.causes.iter().take(limit).for_each(|cause| write_cause(&mut text, cause));
@@ -66,7 +66,7 @@ fn write_cause(text: &mut Text, cause: &Cause) {
 pub(super) async fn services(call: Call) -> Result<String, ApiError> {
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let request = ServicesRequest { query, start, end, approximate: true };
-    let mut answer = call.web.within(None, call.engine().services(&call.tenant, request)).await?;
+    let mut answer = call.within(call.engine().services(&call.tenant, request)).await?;
     answer.services.sort_by_key(|service| Reverse(service.errors));
     let (mut text, limit) = (call.answer("/services"), call.limit.unwrap_or(LISTED_DEFAULT));
     text.line(&format!("{} services", answer.services.len()));
@@ -95,7 +95,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
     if let Some(name) = call.text("field").map(str::to_owned) {
         text.row([name.as_str(), "records"]);
         let request = FieldValuesRequest { name, of, prefix: String::new(), limit: Some(limit) };
-        let answer = call.web.within(None, engine.field_values(tenant, request)).await?;
+        let answer = call.within(engine.field_values(tenant, request)).await?;
         answer.values.iter().for_each(|(value, count)| text.row([value, &count.to_string()]));
         text.remark(&format!("{} records lack the field", answer.without));
         if answer.other > 0 {
@@ -106,7 +106,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
         }
         return Ok(text.finish(&answer.notes, &answer.completeness));
     }
-    let answer = call.web.within(None, engine.fields(tenant, of)).await?;
+    let answer = call.within(engine.fields(tenant, of)).await?;
     text.row(["field", "records", "types"]);
     for field in answer.fields.iter().take(limit) {
         let types = Vec::from_iter(field.types.iter().map(|(name, _)| *name)).join(", ");
@@ -126,7 +126,7 @@ pub(super) async fn compare(call: Call) -> Result<String, ApiError> {
     };
     let (query, start, end, limit) = (call.query.clone(), call.start, call.end, call.limit);
     let request = CompareRequest { query, baseline, start, end, limit };
-    let answer = call.web.within(None, call.engine().compare(&call.tenant, request)).await?;
+    let answer = call.within(call.engine().compare(&call.tenant, request)).await?;
     // The page compares the records of its query that match `pick` with the rest of them.
     let picked = call.query.text();
     let both = call.text("baseline").map(|baseline| format!("({picked}) OR ({baseline})"));

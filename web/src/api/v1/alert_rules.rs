@@ -268,7 +268,7 @@ pub(crate) async fn preview(
         end: end.map_or(now, |end| end.min(now)),
         // The engine refuses what is no cursor.
         cursor: cursor.map(|cursor| URL_SAFE_NO_PAD.decode(cursor).unwrap_or_default()),
-        timeout: web.settings().query_timeout(timeout),
+        timeout: web.settings().query_timeout(timeout.asked),
     };
     let page = web.engine().preview_rule(request).await?;
     Ok(response::json(move || AlertPreviewAnswer {

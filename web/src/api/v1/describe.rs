@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use super::parameters::{CurrentTenant, Parameters, number};
 use super::response;
 use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use crate::state::{Timeout, Web};
 
 /// The query to describe.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -211,7 +211,9 @@ pub(crate) async fn describe(
     }
     let ids = match caret {
         Some(_) => None,
-        None => Some(web.within(None, web.engine().query_ids(&tenant, text.clone())).await?),
+        None => Some(
+            web.within(Timeout::default(), web.engine().query_ids(&tenant, text.clone())).await?,
+        ),
     };
     let id = |query::QueryId { id, is_certain, is_carried }| QueryId {
         id,
@@ -221,7 +223,7 @@ pub(crate) async fn describe(
     let ids = ids.map(|ids| ids.into_iter().map(id).collect());
     // LogQL and TraceQL have braces. A client may keep their translation, or start a tail with it.
     let keys = match text.contains('{') {
-        true => web.within(None, web.engine().known_keys(&tenant, true)).await?,
+        true => web.within(Timeout::default(), web.engine().known_keys(&tenant, true)).await?,
         false => query::KnownKeys::default(),
     };
     let described = move || query::describe_with(&text, caret, &keys);

@@ -15,6 +15,7 @@ use utoipa::IntoParams;
 use super::time;
 use crate::error::ApiError;
 use crate::settings::WebSettings;
+use crate::state::Timeout;
 
 /// The parsed query string. Unknown and repeated parameters are rejected with their names.
 pub(crate) struct Parameters<T>(pub(crate) T);
@@ -30,16 +31,20 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Parameters<T> 
 /// The parsed query string of a query: its own parameters and the timeout.
 pub(crate) struct QueryWithTimeout<T> {
     pub(crate) parameters: T,
-    pub(crate) timeout: Option<Duration>,
+    pub(crate) timeout: Timeout,
 }
 
-/// The parameter that all queries have.
+/// The parameters that all queries have.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TimeoutParameter {
     /// Maximum time for the response, such as `5s`. After that, the request fails. The server has a
     /// default and a maximum.
     timeout: Option<String>,
+    /// Whether a count or a table that times out may answer for a part of its time range, in place
+    /// of status 504. `completeness.covered` names that part. False by default.
+    #[param(value_type = Option<bool>)]
+    allow_partial: Option<String>,
 }
 
 /// The parameters of a query without any.
@@ -51,14 +56,20 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryWithTimeo
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let TimeoutParameter { timeout } = read(&parts.uri)?;
+        let TimeoutParameter { timeout, allow_partial } = read(&parts.uri)?;
         let query = parts.uri.query().unwrap_or_default();
-        let own: Vec<&str> =
-            query.split('&').filter(|pair| pair.split('=').next() != Some("timeout")).collect();
+        let is_own =
+            |pair: &&str| !matches!(pair.split('=').next(), Some("timeout" | "allow_partial"));
+        let own: Vec<&str> = query.split('&').filter(is_own).collect();
         let own: Uri = format!("/?{}", own.join("&"))
             .parse()
             .map_err(|error| ApiError::QueryString(format!("{error}")))?;
-        Ok(QueryWithTimeout { parameters: read(&own)?, timeout: duration("timeout", timeout)? })
+        let parameters = read(&own)?;
+        let timeout = Timeout {
+            asked: duration("timeout", timeout)?,
+            allows_partial: boolean("allow_partial", allow_partial, false)?,
+        };
+        Ok(QueryWithTimeout { parameters, timeout })
     }
 }
 
@@ -354,7 +365,7 @@ mod tests {
         ] {
             let timed =
                 timed::<NoParameters>(uri).await.unwrap_or_else(|error| panic!("{uri}: {error}"));
-            assert_eq!(timed.timeout, expected.map(Duration::from_secs), "{uri}");
+            assert_eq!(timed.timeout.asked, expected.map(Duration::from_secs), "{uri}");
         }
     }
 

@@ -20,7 +20,8 @@ use crate::state::Web;
 pub(crate) struct SearchAnswer {
     /// The records, in the requested order.
     records: Vec<Record>,
-    /// `cursor` for the next page, or null on the last one.
+    /// `cursor` for the next page, or null on the last one. After a timeout, the next page has the
+    /// time that is not covered.
     #[schema(required)]
     next_cursor: Option<String>,
     /// Warnings that the query may not mean what the user intended. Absent if there are none.
@@ -62,7 +63,8 @@ pub(crate) async fn search(
     let query = web.parse("search", parameters.q.as_deref()).await?;
     let names = names(parameters.fields.as_deref());
     let request = parameters.request(query, web.settings())?;
-    let engine = web.engine_within(timeout);
+    // A page that times out has a cursor, so a client that pages misses nothing.
+    let engine = web.engine_within(timeout.allowing_partial());
     let found = async {
         match engine.search(&tenant, request).await? {
             answer if names.is_empty() => Ok((answer, Vec::new())),

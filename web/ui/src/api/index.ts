@@ -5,6 +5,7 @@ export * from "./boards";
 export * from "./errors";
 export * from "./http";
 export * from "./journeys";
+export { completenessOfPages, OR_PART } from "./partial";
 export * from "./query";
 export * from "./records";
 export type { Schemas, Value } from "./schema";

@@ -2,7 +2,7 @@ import { QueryObserver } from "@tanstack/react-query";
 import { afterEach, expect, test, vi } from "vitest";
 import { client } from "./client";
 import { get } from "./http";
-import { partialReasons } from "./partial";
+import { completenessOfPages, partialReasons } from "./partial";
 
 afterEach(() => vi.unstubAllGlobals());
 
@@ -22,4 +22,25 @@ test("a query is partial while it is shown, also from the cache, until it is com
   await observer.refetch();
   expect(reasons()).toEqual([]);
   hide();
+});
+
+test("the timeout of a page counts only until the next page is read", () => {
+  const page = (reasons: string[], covered?: { start: string }) => ({
+    completeness: {
+      state: reasons.length > 0 ? ("partial" as const) : ("complete" as const),
+      reasons,
+      shards_searched: 1,
+      shards_failed: 0,
+      ...(covered && { covered }),
+    },
+  });
+  const covered = { start: "2026-03-01T00:00:00Z" };
+  const late = page(["timed out, so only the time since"], covered);
+  const damaged = page(["shard 7 is damaged", "timed out, so only the time since"], covered);
+  expect(completenessOfPages([late])?.state).toBe("partial");
+  expect(completenessOfPages([late, page([])])).toMatchObject({ state: "complete", reasons: [] });
+  expect(completenessOfPages([damaged, page([])])).toMatchObject({
+    state: "partial",
+    reasons: ["shard 7 is damaged"],
+  });
 });

@@ -1,10 +1,16 @@
-// Remembers which cached queries were computed from partial answers. A query may join several
-// answers and drop their remarks, so its requests are recognised by their abort signal.
+// Handles partial answers, and remembers which cached queries were computed from them. A query may
+// join several answers and drop their remarks, so its requests are recognised by their abort signal.
 
 import type { Query, QueryCache, QueryFunction, QueryFunctionContext } from "@tanstack/react-query";
 import type { Schemas } from "./schema";
 
 type Completeness = Schemas["Completeness"];
+
+/** The parameter with which a count or a table that times out answers for a part of its time. */
+export const OR_PART = { allow_partial: true };
+
+/** The reason that the server gives for an answer with `covered` begins with this. */
+const TIMED_OUT = "timed out";
 
 const bySignal = new WeakMap<AbortSignal, Completeness[]>();
 const byQuery = new WeakMap<object, Completeness[]>();
@@ -45,4 +51,25 @@ export function partialReasons(cache: QueryCache): string[] {
     .flatMap((query) => byQuery.get(query) ?? [])
     .toSorted((a, b) => start(b).localeCompare(start(a)));
   return [...new Set(partial.flatMap((one) => one.reasons ?? []))];
+}
+
+/** The completeness of the pages of a search. A next page has the time that a timeout left out. */
+export function completenessOfPages(
+  pages: readonly { completeness: Completeness }[],
+): Completeness | null {
+  const states = pages.map(({ completeness }, at) =>
+    at < pages.length - 1 ? withoutTimeout(completeness) : completeness,
+  );
+  const worst =
+    states.find((c) => c.state === "partial") ??
+    states.find((c) => c.state === "arriving") ??
+    states[0];
+  if (!worst) return null;
+  return { ...worst, reasons: [...new Set(states.flatMap((c) => c.reasons))] };
+}
+
+function withoutTimeout({ covered, ...rest }: Completeness): Completeness {
+  if (!covered) return rest;
+  const reasons = rest.reasons.filter((reason) => !reason.startsWith(TIMED_OUT));
+  return { ...rest, reasons, state: reasons.length > 0 ? rest.state : "complete" };
 }

@@ -1,6 +1,7 @@
 // Log records and spans: what they have, how many there are, what they have in common.
 
 import { address, get, type Scoped, type Times } from "./http";
+import { OR_PART } from "./partial";
 import type { ParametersOf, Schemas } from "./schema";
 
 export type Attributes = Schemas["Attributes"];
@@ -53,7 +54,7 @@ export function searchAddress({ q, start, end }: Scoped): string {
 }
 
 export function count(p: Scoped, signal?: AbortSignal): Promise<Schemas["CountAnswer"]> {
-  return get("/api/v1/count", { q: p.q, start: p.start, end: p.end }, signal);
+  return get("/api/v1/count", { q: p.q, start: p.start, end: p.end, ...OR_PART }, signal);
 }
 
 export interface HistogramParameters extends Scoped {
@@ -64,7 +65,7 @@ export interface HistogramParameters extends Scoped {
 
 export function histogram(p: HistogramParameters, signal?: AbortSignal): Promise<HistogramAnswer> {
   const { q, start, end, by, buckets } = p;
-  return get("/api/v1/histogram", { q, start, end, by, buckets }, signal);
+  return get("/api/v1/histogram", { q, start, end, by, buckets, ...OR_PART }, signal);
 }
 
 export function latency(
@@ -72,7 +73,7 @@ export function latency(
   signal?: AbortSignal,
 ): Promise<LatencyAnswer> {
   const { q, start, end, buckets } = p;
-  return get("/api/v1/latency", { q, start, end, buckets }, signal);
+  return get("/api/v1/latency", { q, start, end, buckets, ...OR_PART }, signal);
 }
 
 export interface AggregateParameters extends Scoped {
@@ -82,15 +83,20 @@ export interface AggregateParameters extends Scoped {
 
 export function aggregate(p: AggregateParameters, signal?: AbortSignal): Promise<TableAnswer> {
   const { q, start, end, timezone } = p;
-  return get("/api/v1/aggregate", { q, start, end, timezone, approximate: true }, signal);
+  return get(
+    "/api/v1/aggregate",
+    { q, start, end, timezone, approximate: true, ...OR_PART },
+    signal,
+  );
 }
 
-export function aggregateAddress({ q, start, end, timezone }: AggregateParameters): string {
-  return address("/api/v1/aggregate", { q, start, end, timezone });
+export function aggregateAddress(p: AggregateParameters & Partial<typeof OR_PART>): string {
+  const { q, start, end, timezone, allow_partial } = p;
+  return address("/api/v1/aggregate", { q, start, end, timezone, allow_partial });
 }
 
 export function fields(p: Times & { q?: string }, signal?: AbortSignal): Promise<FieldsAnswer> {
-  return get("/api/v1/fields", { q: p.q, start: p.start, end: p.end }, signal);
+  return get("/api/v1/fields", { q: p.q, start: p.start, end: p.end, ...OR_PART }, signal);
 }
 
 export interface FieldValuesParameters extends Times {
@@ -105,7 +111,11 @@ export function fieldValues(
   signal?: AbortSignal,
 ): Promise<FieldValuesAnswer> {
   const { name, q, start, end, prefix, limit } = p;
-  return get("/api/v1/fields/{name}/values", { name, q, start, end, prefix, limit }, signal);
+  return get(
+    "/api/v1/fields/{name}/values",
+    { name, q, start, end, prefix, limit, ...OR_PART },
+    signal,
+  );
 }
 
 export interface PatternsParameters extends Scoped {
@@ -116,7 +126,7 @@ export interface PatternsParameters extends Scoped {
 
 export function patterns(p: PatternsParameters, signal?: AbortSignal): Promise<PatternsAnswer> {
   const { q, start, end, since, limit = 100, buckets = 40 } = p;
-  return get("/api/v1/patterns", { q, start, end, since, limit, buckets }, signal);
+  return get("/api/v1/patterns", { q, start, end, since, limit, buckets, ...OR_PART }, signal);
 }
 
 export interface CompareParameters extends Scoped {
@@ -126,7 +136,7 @@ export interface CompareParameters extends Scoped {
 
 export function compare(p: CompareParameters, signal?: AbortSignal): Promise<CompareAnswer> {
   const { q, baseline, start, end, limit } = p;
-  return get("/api/v1/compare", { q, baseline, start, end, limit }, signal);
+  return get("/api/v1/compare", { q, baseline, start, end, limit, ...OR_PART }, signal);
 }
 
 export function comparePlan(

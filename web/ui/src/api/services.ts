@@ -1,6 +1,7 @@
 // Services: how much they do, how often they fail, how slow they are, whom they call.
 
 import { get, type Scoped } from "./http";
+import { OR_PART } from "./partial";
 import type { Schemas } from "./schema";
 
 export type ServiceSummary = Schemas["Service"];
@@ -12,7 +13,7 @@ export type WhyAnswer = Schemas["WhyAnswer"];
 export type Cause = Schemas["Cause"];
 
 /** Percentiles of a large range are then off by at most 0.4 %. */
-const fast = ({ q, start, end }: Scoped) => ({ q, start, end, approximate: true });
+const fast = ({ q, start, end }: Scoped) => ({ q, start, end, approximate: true, ...OR_PART });
 
 /** The services, each compared with the time before the range. */
 export function servicesByChange(p: Scoped, signal?: AbortSignal): Promise<ServicesAnswer> {
@@ -24,5 +25,5 @@ export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnsw
 }
 
 export function why({ q, start, end }: Scoped, signal?: AbortSignal): Promise<WhyAnswer> {
-  return get("/api/v1/why", { q, start, end }, signal);
+  return get("/api/v1/why", { q, start, end, ...OR_PART }, signal);
 }

@@ -2,8 +2,10 @@
 
 import {
   aggregateAddress,
+  completenessOfPages,
   errorOf,
   journeys,
+  OR_PART,
   search,
   type AggregateParameters,
   type Completeness,
@@ -80,7 +82,8 @@ export async function saveRequests(
 }
 
 export async function saveTable(request: AggregateParameters): Promise<Saved> {
-  const response = await fetch(aggregateAddress(request), { headers: { accept: "text/csv" } });
+  const address = aggregateAddress({ ...request, ...OR_PART });
+  const response = await fetch(address, { headers: { accept: "text/csv" } });
   if (!response.ok) throw errorOf(response.status, await response.text());
   saveFile(await response.blob(), "needle.csv");
   const isWhole = response.headers.get("needle-completeness") !== "partial";
@@ -106,7 +109,7 @@ async function readPages<Row>(
     cursor = pages.at(-1)?.next_cursor ?? undefined;
   } while (cursor !== undefined && pages.flatMap((page) => page.rows).length < max);
   const rows = pages.flatMap((page) => page.rows);
-  const isPartial = pages.some((page) => page.completeness.state === "partial");
+  const isPartial = completenessOfPages(pages)?.state === "partial";
   // Records after `sort` have no further page, so a full page may be a cut one.
   const isCut = cursor !== undefined || pages.at(-1)?.rows.length === limit;
   const count = counted(rows.length, noun);

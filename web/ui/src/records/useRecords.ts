@@ -1,8 +1,9 @@
 // Records of the scope, page by page.
 
 import { useInfiniteQuery } from "@tanstack/react-query";
-import { useMemo } from "react";
+import { useEffect, useMemo } from "react";
 import {
+  completenessOfPages,
   search,
   type ApiError,
   type Completeness,
@@ -59,12 +60,18 @@ export function useRecords(
   });
   const pages = query.data?.pages;
   const keys = useMemo(() => keyed(pages ?? []), [pages]);
+  // A page that times out may have no record yet, and then no list asks for the next one.
+  const { hasNextPage, isFetching, isError, fetchNextPage } = query;
+  const isSearching = keys.size === 0 && hasNextPage && !isError;
+  useEffect(() => {
+    if (isSearching && !isFetching) void fetchNextPage();
+  }, [isSearching, isFetching, fetchNextPage]);
   return {
     records: useMemo(() => [...keys.keys()], [keys]),
     keyOf: (record) => keys.get(record) ?? "",
-    completeness: worstOf(pages ?? []),
+    completeness: completenessOfPages(pages ?? []),
     notes: pages?.[0]?.notes ?? [],
-    pending: query.isPending,
+    pending: query.isPending || isSearching,
     stale: query.isPlaceholderData,
     more: query.hasNextPage,
     cut: sorted && keys.size === SORTED_RECORDS,
@@ -89,15 +96,4 @@ function keyed(pages: readonly SearchAnswer[]): Map<LogOrSpan, string> {
     }
   }
   return new Map([...keys].map(([key, record]) => [record, key]));
-}
-
-/** One page that is not whole makes the list not whole. */
-function worstOf(pages: readonly SearchAnswer[]): Completeness | null {
-  const states = pages.map((page) => page.completeness).filter(Boolean);
-  const worst =
-    states.find((c) => c.state === "partial") ??
-    states.find((c) => c.state === "arriving") ??
-    states[0];
-  if (!worst) return null;
-  return { ...worst, reasons: [...new Set(states.flatMap((c) => c.reasons ?? []))] };
 }

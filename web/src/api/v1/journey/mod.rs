@@ -4,8 +4,6 @@ pub(super) mod diff;
 mod skeleton;
 mod wire;
 
-use std::time::Duration;
-
 use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use axum::response::Response;
@@ -18,7 +16,7 @@ use super::parameters::{
 };
 use super::response;
 use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use crate::state::{Timeout, Web};
 
 /// Parameters of a journey.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -101,7 +99,7 @@ pub(crate) async fn journey(
 
 /// The error for an id that no record has. It mentions if the id occurs in the text of records,
 /// which is common for the id of a volume or a customer.
-async fn unknown_id(web: &Web, tenant: &Tenant, id: String, timeout: Option<Duration>) -> ApiError {
+async fn unknown_id(web: &Web, tenant: &Tenant, id: String, timeout: Timeout) -> ApiError {
     let escaped = id.trim().replace('\\', "\\\\").replace('"', "\\\"");
     let Ok(query) = needle_query::Query::parse(&format!("\"{escaped}\"")) else {
         return web.unknown_id(id);
