@@ -16,36 +16,48 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    env:
-      # The folder that rust-cache saves.
-      CARGO_TARGET_DIR: ${{ github.workspace }}/target
-      # A newer Clippy has new warnings, and warnings are errors.
-      RUSTUP_TOOLCHAIN: "1.95"
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Install Rust
-        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - uses: taiki-e/install-action@v2
+      - uses: ./.github/actions/setup
         with:
-          tool: cargo-nextest
-      - uses: Swatinem/rust-cache@v2
-        with:
-          cache-on-failure: true
-          save-if: ${{ github.ref == 'refs/heads/main' }}
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
-          cache: npm
-          cache-dependency-path: web/ui/package-lock.json
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-          cache: pip
-          cache-dependency-path: tests/**/requirements.txt
+          save: true
       - name: Install system packages
         run: sudo env "PATH=$PATH" sh tests/tools.sh system
-      # Tests that need root are reported as skipped.
       - run: .ci/run
+
+  # The suites with tests that mount file systems or create control groups.
+  root:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - name: Test as root
+        run: |
+          for suite in fault_injection process_kill; do
+            sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make test IN=$suite NO_SKIPS=1
+          done
+
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+        with:
+          cache: check
+          save: true
+      - run: cargo check --workspace --locked --all-targets
+      # `--all-targets` leaves these out.
+      - run: cargo check --workspace --locked --test '*' --bench '*'
