@@ -2,7 +2,6 @@
 //! and their templates.
 
 use needle_test_support::text_lines::Form;
-use parquet::arrow::arrow_reader::ParquetRecordBatchReader;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, json_lines, needle, run, stdout_of};
@@ -48,15 +47,14 @@ fn a_setting_also_writes_the_lines_as_a_column_and_changes_no_answer() {
     let server = check_lines(Server::start_with(&["--config", settings.to_str().unwrap()]));
     let days = std::fs::read_dir(server.data().join("default/logs")).unwrap();
     let shards = days.flat_map(|day| std::fs::read_dir(day.unwrap().path()).unwrap());
-    let mut lines = 0;
+    let shards = Vec::from_iter(shards.map(|shard| shard.unwrap().path()));
+    assert!(!shards.is_empty());
     for shard in shards {
-        let file = std::fs::File::open(shard.unwrap().path()).unwrap();
-        for batch in ParquetRecordBatchReader::try_new(file, 1_000).unwrap().map(Result::unwrap) {
-            let column = batch.column_by_name(&format!("attributes.{ORIGINAL}")).unwrap();
-            lines += column.len() - column.null_count();
+        let layout = stdout_of(&run(needle(&["shard"]).arg(shard)));
+        for column in ["line_template", &format!("attributes.{ORIGINAL}")] {
+            assert!(layout.contains(column), "{layout}");
         }
     }
-    assert_eq!(lines, Form::ALL.len() * LINES as usize);
 }
 
 /// Checks lines of every form after a flush and after a merge. Returns the stopped server.

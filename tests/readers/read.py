@@ -23,6 +23,11 @@ Row = tuple[int, int, int | None]
 MANUAL = Path(__file__).parents[2] / "docs/operations.md"
 
 
+def post(url: str, content_type: str, body: str) -> None:
+    request = urllib.request.Request(url, body.encode(), {"content-type": content_type})
+    urllib.request.urlopen(request).close()
+
+
 def send(url: str, part: int) -> Iterator[Row]:
     """Sends logs and spans. `code` is a number in the first part, and text in the others."""
     chance, records = random.Random(part), []
@@ -46,8 +51,7 @@ def send(url: str, part: int) -> Iterator[Row]:
         "/v1/traces": {"resourceSpans": [{"scopeSpans": [{"spans": records}]}]},
         "/api/v1/admin/flush?merge=true": {},
     }.items():
-        headers, data = {"content-type": "application/json"}, json.dumps(body).encode()
-        urllib.request.urlopen(urllib.request.Request(url + path, data, headers)).close()
+        post(url + path, "application/json", json.dumps(body))
 
 
 def tables(folder: str, spark: pyspark.sql.SparkSession) -> Iterator[tuple[str, pandas.DataFrame]]:
@@ -93,7 +97,8 @@ def text_lines(day: int) -> Iterator[str]:
         trace = f"trace_id={chance.getrandbits(128):032x} span_id={chance.getrandbits(64):016x}"
         pairs = f"took={chance.uniform(-9, 9):.3f} n={chance.getrandbits(62)} ok=true a/b=Zoë"
         yield f"2026-03-0{day}T{clock}.{number:03}+05:30 WARN cart {{{number}}} {pairs} {trace}"
-        yield f"ts={1_772_323_200 + day * 86_400 + number}.{number:09} level=info msg=paid {pairs}"
+        seconds = 1_772_323_200 + day * 86_400 + number
+        yield f"time={seconds}{number:03} level=info msg=paid {pairs}"
 
 
 def check_lines(program: str, data: Path) -> None:
@@ -103,10 +108,8 @@ def check_lines(program: str, data: Path) -> None:
         lines = list(text_lines(day))
         sent += lines
         with serving(program, data, f"original_line_column = {setting}") as url:
-            body = "\n".join(lines).encode()
-            headers = {"content-type": "text/plain"}
-            request = urllib.request.Request(f"{url}/api/v1/logs", body, headers)
-            urllib.request.urlopen(request).close()
+            post(f"{url}/api/v1/logs", "text/plain", "\n".join(lines))
+            post(f"{url}/api/v1/admin/flush", "application/json", "{}")
     view = re.findall(r"```sql\n(.*?)```", MANUAL.read_text(), re.DOTALL)[0]
     duckdb.sql(view.replace("DIR", str(data)))
 
