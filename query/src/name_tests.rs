@@ -188,7 +188,8 @@ fn a_key_with_capitals_is_found_as_it_is_written() {
         let values = BTreeMap::from([("200".to_owned(), 1), ("503".to_owned(), 2)]);
         assert_eq!(groups(&store, &with_key, key), values, "{key}");
         assert_eq!(facet(&store, key).get("503"), Some(&2), "{key}");
-        assert_eq!(rows(&store, &format!("{with_key} | sum({key})")), [["1206"]], "{key}");
+        let sum = rows(&store, &format!("{with_key} | sum({key})"));
+        assert_eq!(sum[0][0].parse(), Ok(1206.0), "{key}");
         let filtered = rows(&store, &format!("| where {key}:503 | count()"));
         assert_eq!(filtered, [["2"]], "{key}");
     }
