@@ -1,10 +1,15 @@
 //! Opens the catalog and the objects that a released program left when its nodes were killed.
 
-use needle_test_support::compat::{Recording, copy};
+use needle_test_support::compat::{Recording, copy, replay};
 
 use crate::harness::{json_lines, poll, post, repository, request_with, stdout_of};
 use crate::nodes::Cluster;
 use crate::recovery::reports;
+
+#[test]
+fn the_cluster_of_each_release_gives_the_recorded_answers() {
+    replay("cluster");
+}
 
 #[test]
 fn a_cluster_of_2e06faa_gives_the_answers_of_its_program_and_takes_new_records() {

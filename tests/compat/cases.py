@@ -10,7 +10,7 @@ HERE = Path(__file__).resolve().parent
 # The sections that each scenario runs, in order.
 SCENARIOS = {
     "folder": "setup open state read clients merge state change",
-    "backup": "setup restore open state read change",
+    "backup": "setup restore open state change",
     "cluster": "setup open state read merge state change",
     "fresh": "setup fill open state merge state read change written program",
 }

@@ -1,12 +1,37 @@
 //! Checks that data folders of earlier versions can be read. Each folder was written by the program
 //! of its time. `search.json` contains the response of that program to a search for all records.
 
-use needle_test_support::compat::{Recording, copy};
+use needle_test_support::compat::{Recording, copy, replay, run_script};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::{Server, needle, repository, run, stdout_of};
+use crate::harness::{Server, needle, program, repository, run, stdout_of};
 use crate::otlp::{self, MS};
+
+#[test]
+fn the_folder_of_each_release_gives_the_recorded_answers() {
+    replay("folder");
+}
+
+#[test]
+fn the_restored_backup_of_each_release_gives_the_recorded_answers() {
+    replay("backup");
+}
+
+#[test]
+fn a_fresh_folder_with_the_inputs_of_each_release_gives_the_recorded_answers() {
+    replay("fresh");
+}
+
+#[test]
+fn every_route_command_output_format_step_and_function_has_a_case() {
+    run_script("gaps.py", &[program()]);
+}
+
+#[test]
+fn the_comparison_of_answers_finds_planted_changes() {
+    run_script("selftest.py", &[]);
+}
 
 /// Shards that store ids as terms of tantivy.
 #[test]

@@ -2,10 +2,9 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::process::Command;
 
-use serde_json::Value;
-
-use crate::harness::{repository, request_with};
+use crate::harness::{json_lines, program, repository};
 
 /// Copies a folder of `tests/compat`, with the permissions that the program gives its files.
 pub fn copy(name: &str, to: &Path) {
@@ -22,46 +21,47 @@ pub fn copy(name: &str, to: &Path) {
     }
 }
 
-/// The requests that `tests/compat/write.py` made, and the responses of the released program.
-pub struct Recording(Vec<Value>);
+/// Runs a scenario of `tests/compat/cases.py` for each recorded release, and fails at a difference.
+pub fn replay(scenario: &str) {
+    run_script("replay.py", &[program(), scenario]);
+}
+
+/// Runs a Python script of `tests/compat`, and fails with its output if the script fails.
+///
+/// The scripts have a deadline for each of their steps.
+pub fn run_script(name: &str, arguments: &[&str]) {
+    let output = Command::new("python3")
+        .arg("-B")
+        .arg(repository().join("tests/compat").join(name))
+        .args(arguments)
+        .output()
+        .expect("python3 is installed");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{name} {arguments:?} failed:\n{stdout}{stderr}");
+}
+
+/// A file of `tests/compat` whose lines each have a request, its token and the recorded response.
+pub struct Recording {
+    name: String,
+    admin_token: String,
+}
 
 impl Recording {
     pub fn read(name: &str) -> Recording {
         let text = std::fs::read_to_string(repository().join("tests/compat").join(name)).unwrap();
-        Recording(crate::harness::json_lines(&text))
+        let admin_token = json_lines(&text)[0]["token"].as_str().unwrap().to_owned();
+        Recording { name: name.to_owned(), admin_token }
     }
 
-    /// The token of the first request, which may do everything in its tenant.
+    /// Returns the token of the first request, which may do everything in its tenant.
     pub fn admin_token(&self) -> &str {
-        self.0[0]["token"].as_str().unwrap()
+        &self.admin_token
     }
 
-    /// Repeats the requests. A response may have more fields than the recorded one.
+    /// Sends the requests to a running server, and compares the responses as [`replay`] does.
     pub fn assert_same_at(&self, url: &str, when: &str) {
-        assert!(!self.0.is_empty());
-        for exchange in &self.0 {
-            let [method, path, token] =
-                ["method", "path", "token"].map(|key| exchange[key].as_str().unwrap());
-            let headers = [("authorization", &*format!("Bearer {token}"))];
-            let answer = request_with(method, &format!("{url}{path}"), &headers);
-            assert_eq!(answer.status, exchange["status"], "{when}: {path}: {}", answer.text());
-            assert_includes(&answer.json(), &exchange["body"], &format!("{when}: {path}: "));
-        }
-    }
-}
-
-fn assert_includes(found: &Value, recorded: &Value, place: &str) {
-    match (found, recorded) {
-        (Value::Object(_), Value::Object(fields)) => {
-            for (name, value) in fields {
-                assert_includes(&found[name], value, &format!("{place}.{name}"));
-            }
-        }
-        (Value::Array(found), Value::Array(items)) if found.len() == items.len() => {
-            for (at, item) in items.iter().enumerate() {
-                assert_includes(&found[at], item, &format!("{place}[{at}]"));
-            }
-        }
-        _ => assert_eq!(found, recorded, "{place}"),
+        println!("replaying {} {when}", self.name);
+        run_script("replay.py", &["--at", url.trim_start_matches("http://"), &self.name]);
     }
 }
