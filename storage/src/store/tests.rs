@@ -1,5 +1,6 @@
 //! Tests the store from outside: append, read, flush, crash, recover.
 
+mod cancellation;
 mod failing_disk;
 
 use std::path::Path;
@@ -270,53 +271,6 @@ async fn a_page_ends_at_its_size_limit_and_the_next_continues() {
         assert_eq!(times, (0..250).collect::<Vec<u64>>());
         assert!(pages.len() > 1, "five megabytes are more than a page");
     }
-}
-
-#[tokio::test]
-async fn a_cancelled_query_has_a_complete_result_or_none() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(folder.path());
-    for part in 0..3 {
-        let lines: Vec<String> =
-            (0..400).map(|n| format!("{n} r{n} line {part} of {}", n % 7)).collect();
-        store.append(incoming(&lines.join("\n"))).await.unwrap();
-        if part == 1 {
-            store.flush().await.unwrap();
-        }
-    }
-    let any = Predicate::Or(vec![
-        word("3"),
-        word("5"),
-        Predicate::Not(Box::new(word("of"))),
-        Predicate::Text(TextTest::Prefix("6".to_owned())),
-    ]);
-    let search = Search {
-        predicate: any,
-        start: None,
-        end: None,
-        ascending: false,
-        after: None,
-        limit: usize::MAX,
-    };
-    let snapshot = store.snapshot(&Tenant::default());
-    let whole = snapshot.search(&search, &|| false).unwrap().records;
-    let is_cancelled_after = |patience: u32| {
-        let checks = std::cell::Cell::new(0);
-        match snapshot.search(&search, &|| checks.replace(checks.get() + 1) >= patience) {
-            Err(error) => {
-                assert_eq!(error, crate::read::snapshot::ReadError::Cancelled);
-                assert!(checks.get() <= patience + 20, "it continues after it was cancelled");
-                true
-            }
-            Ok(found) => {
-                assert_eq!(found.records, whole);
-                false
-            }
-        }
-    };
-    // The checks of a helper thread are not counted, so the round with the least help counts.
-    let rounds = (0..20).map(|_| (0..).take_while(|checks| is_cancelled_after(*checks)).count());
-    assert!(rounds.max() > Some(10), "it checks for cancellation while it works");
 }
 
 #[tokio::test]
