@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::harness::{Server, request_with};
+use crate::harness::{Server, metric, request_with};
 use crate::otlp::wire::{Endpoint, export};
 use crate::otlp::{self, MS};
 
@@ -177,4 +177,20 @@ fn open_metrics_has_units_and_the_same_values() {
             .collect::<BTreeSet<_>>()
     };
     assert_eq!(names(&prometheus), names(&open));
+}
+
+#[test]
+fn the_harness_fails_for_an_unknown_metric() {
+    let server = Server::start();
+    assert_eq!(metric(&server, "needle_storage_shards"), 0);
+    assert_eq!(metric(&server, r#"needle_ingest_redacted_values_total{kind="card"}"#), 0);
+    for series in [
+        "needle_storage_shard",
+        r#"needle_ingest_redacted_value_total{kind="card"}"#,
+        r#"needle_ingest_redacted_values_total{type="card"}"#,
+        "needle_ingest_redacted_values_total",
+    ] {
+        let read = std::panic::AssertUnwindSafe(|| metric(&server, series));
+        assert!(std::panic::catch_unwind(read).is_err(), "{series} has a value");
+    }
 }

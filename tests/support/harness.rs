@@ -1,5 +1,6 @@
 //! Starts the program on free ports with a temporary folder, sends requests to it, and stops it.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -382,16 +383,36 @@ pub fn post(url: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
     try_post(url, headers, body).expect("an answer over HTTP")
 }
 
-/// The peak memory of the server in bytes.
-#[cfg(target_os = "linux")]
+/// The peak memory of the server in bytes. A test that calls this needs "Linux".
 pub fn memory_bytes_most(server: &Server) -> u64 {
     server.process().memory_bytes_most()
 }
 
-/// The value of a metric.
-pub fn metric(server: &Server, name: &str) -> u64 {
+/// The value of a series, such as `name` or `name{label="value"}`.
+///
+/// A series with labels appears with its first event, and is 0 until then. The manual, which is
+/// generated from the code, must list its name with these labels. Any other absent series fails.
+#[track_caller]
+pub fn metric(server: &Server, series: &str) -> u64 {
+    let wanted = name_and_labels(series);
     let text = server.get("/metrics", &[]).text();
-    text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
+    let mut samples = text.lines().filter_map(|line| line.rsplit_once(' '));
+    if let Some((_, value)) = samples.find(|(found, _)| name_and_labels(found) == wanted) {
+        return value.parse().unwrap();
+    }
+    let (name, labels) = wanted;
+    let labels = Vec::from_iter(labels.keys().map(|label| format!("`{label}`"))).join(", ");
+    let manual = std::fs::read_to_string(repository().join("docs/metrics.md")).unwrap();
+    let is_listed = manual.lines().any(|row| {
+        row.starts_with(&format!("| `{name}` |")) && row.contains(&format!("| {labels} |"))
+    });
+    assert!(is_listed && !labels.is_empty(), "unknown metric {series}: see docs/metrics.md");
+    0
+}
+
+fn name_and_labels(series: &str) -> (&str, BTreeMap<&str, &str>) {
+    let (name, labels) = series.trim_end_matches('}').split_once('{').unwrap_or((series, ""));
+    (name, labels.split(',').filter_map(|label| label.split_once('=')).collect())
 }
 
 /// Like `post`, for servers that may have ended.
