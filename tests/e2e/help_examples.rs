@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use serde_json::json;
 
-use crate::harness::{Server, needle, program, run, stdout_of};
+use crate::harness::{Server, needle, poll, program, request, run, stdout_of};
 use crate::otlp::{self, MS};
 
 /// The names of all commands, from the help of the program.
@@ -35,9 +35,18 @@ fn examples(command: &str) -> Vec<String> {
     examples
 }
 
+const RULES: &str = r#"[[rule]]
+name = "sold-out"
+query = "shelf:* | count() by shelf"
+window = "1h"
+every = "1s"
+"#;
+
 /// A server with what the examples ask for.
-fn server() -> Server {
-    let server = Server::start();
+fn server(folder: &Path) -> Server {
+    let rules = folder.join("rules.toml");
+    std::fs::write(&rules, RULES).unwrap();
+    let server = Server::start_with(&["--alert-rules", rules.to_str().unwrap()]);
     let time = otlp::now() - 60_000 * MS;
     let bytes = |id: &str| -> Vec<u8> {
         (0..16).map(|at| u8::from_str_radix(&id[at * 2..at * 2 + 2], 16).unwrap()).collect()
@@ -75,7 +84,41 @@ fn server() -> Server {
         line("error", "conn refused", "7F3A9C1E-12ab-4cde-8f00-00aa00bb00cc"),
         line("warn", "slow: took 900 ms", "5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22"),
     ]);
+    send_incident(&server);
+    raise_alerts(&server);
     server
+}
+
+/// Sends three hours of requests. In the last ten minutes, a third of them fail in `stock`.
+fn send_incident(server: &Server) {
+    let now = otlp::now();
+    let lines = (1..=2_200).flat_map(|n: u64| {
+        let time = now - n * 5_000 * MS;
+        let line = |ms: u64, service: &str, level: &str, text: &str| {
+            json!({"ts": time + ms * MS, "service": service, "level": level, "msg": text,
+                "request_id": format!("request-{n:06}"), "env": "production"})
+        };
+        let stock = match n <= 120 && n.is_multiple_of(3) {
+            true => line(10, "stock", "error", "no space left"),
+            false => line(10, "stock", "info", "reserved"),
+        };
+        [line(0, "shop", "info", "order received"), stock]
+    });
+    server.send_lines(&Vec::from_iter(lines));
+}
+
+/// Leaves one alert of the rule `sold-out` firing, and another one in the history.
+fn raise_alerts(server: &Server) {
+    let wait_for = |path: &str, count: usize| {
+        let alerts = || server.get(path, &[]).expect(200)["alerts"].as_array().unwrap().len();
+        poll(path, || (alerts() == count).then_some(()));
+    };
+    let failure =
+        |id: &str| json!({"level": "error", "msg": "sold out", "request_id": id, "shelf": id});
+    server.send_lines(&[failure("shelf-000001"), failure("shelf-000002")]);
+    wait_for("/api/v1/alerts", 2);
+    request("DELETE", &format!("{}/api/v1/records?id=shelf-000002", server.url())).expect(200);
+    wait_for("/api/v1/alerts/history", 1);
 }
 
 /// Programs that the examples use and that a machine may not have, and files that they read.
@@ -132,17 +175,22 @@ fn run_example(example: &str, folder: &Path, server: &Server) -> Output {
 
 #[test]
 fn every_example_of_the_help_runs() {
-    let server = server();
     let folder = tempfile::tempdir().unwrap();
+    let server = server(folder.path());
     prepare(folder.path(), &server);
     let mut count = 0;
     for command in commands() {
         // Deleting comes last, so that the others have something to find.
         for example in examples(&command) {
             let output = run_example(&example, folder.path(), &server);
-            // These few records have no trouble, and the server has no alert rules.
-            let code = i32::from(command == "why" || command == "alerts");
-            assert_eq!(output.status.code(), Some(code), "{command}: {example}\n{output:?}");
+            assert!(output.status.success(), "{command}: {example}\n{output:?}");
+            let finding = match command.as_str() {
+                "why" => "no space left",
+                "alerts" => "sold-out",
+                _ => "",
+            };
+            let printed = String::from_utf8_lossy(&output.stdout);
+            assert!(printed.contains(finding), "{example}\n{output:?}");
             count += 1;
         }
     }
