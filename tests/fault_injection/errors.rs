@@ -373,7 +373,7 @@ fn incompressible(batch: u64) -> String {
 }
 
 /// The memory of a process.
-pub(crate) fn resident_bytes(process: &Process) -> u64 {
+fn resident_bytes(process: &Process) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
