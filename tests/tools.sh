@@ -26,7 +26,14 @@ command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2
 command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || need pgbouncer
 command -v nginx >/dev/null || [ -x /usr/sbin/nginx ] || need nginx
 command -v curl >/dev/null || need curl
-command -v chromium >/dev/null || command -v google-chrome >/dev/null || need chromium
+# The browser tests prefer the headless shell, and accept a full browser where it is not installed.
+if ! command -v chromium-headless-shell >/dev/null; then
+    if [ "$(id -u)" = 0 ] && [ -e /etc/os-release ] && grep -qx ID=debian /etc/os-release; then
+        need chromium-headless-shell
+    else
+        command -v chromium >/dev/null || command -v google-chrome >/dev/null || need chromium
+    fi
+fi
 
 if [ -n "$missing" ]; then
     if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then

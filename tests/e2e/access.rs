@@ -5,12 +5,12 @@ use serde_json::json;
 
 use crate::guard::{as_caller, send, token_with};
 use crate::harness::{Server, needle, poll, post, program, run};
-use crate::ui::run_in_browser;
+use crate::ui::run_script;
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn only_a_right_answer_of_the_oidc_provider_opens_a_session() {
-    run_in_browser("oidc", &[("NEEDLE", program())]);
+    run_script("oidc", &[("NEEDLE", program())]);
 }
 
 #[test]

@@ -1,19 +1,8 @@
 //! Tests the browser UI in a real browser. The steps are scripts in `web/ui/e2e`.
 
-use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::harness::{Process, Server, needle, poll, repository, say};
-
-const BROWSERS: [&str; 3] =
-    ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
-
-/// Runs a script of `web/ui` that needs a browser.
-pub(crate) fn run_in_browser(script: &str, variables: &[(&str, &str)]) {
-    let browser = BROWSERS.into_iter().find(|path| Path::new(path).exists());
-    let browser = browser.expect("`make tools` installs Chromium");
-    run_script(script, &[variables, &[("CHROMIUM", browser)]].concat());
-}
+use crate::harness::{Process, Server, needle, poll, repository, run, say, stdout_of};
 
 /// Runs a script of `web/ui` with these variables. The script itself ends after a few minutes
 /// at the latest.
@@ -46,23 +35,31 @@ fn the_page_is_served_with_a_strict_policy() {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn the_built_ui_fits_its_budget() {
+    let mut budget = Command::new("npm");
+    budget.args(["run", "budget"]).current_dir(repository().join("web/ui"));
+    stdout_of(&run(&mut budget));
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn an_empty_store_shows_the_first_steps() {
     let server = Server::start();
-    run_in_browser("first-run", &[("NEEDLE_URL", &server.url())]);
+    run_script("first-run", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn a_late_record_does_not_hide_the_request() {
     let server = Server::start();
-    run_in_browser("late-record", &[("NEEDLE_URL", &server.url())]);
+    run_script("late-record", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn queries_with_steps_are_typed_shown_and_narrowed() {
     let server = Server::start();
-    run_in_browser("steps", &[("NEEDLE_URL", &server.url())]);
+    run_script("steps", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
@@ -70,21 +67,21 @@ fn queries_with_steps_are_typed_shown_and_narrowed() {
 fn ids_columns_and_the_lines_around_a_record_are_found() {
     let settings = repository().join("web/ui/e2e/explore.toml");
     let server = Server::start_with(&["--config", settings.to_str().unwrap()]);
-    run_in_browser("explore", &[("NEEDLE_URL", &server.url())]);
+    run_script("explore", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn a_rule_is_made_from_a_query_and_fires() {
     let server = Server::start();
-    run_in_browser("alerts", &[("NEEDLE_URL", &server.url())]);
+    run_script("alerts", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn pages_refresh_and_show_errors_releases_and_boards() {
     let server = Server::start();
-    run_in_browser("daily", &[("NEEDLE_URL", &server.url())]);
+    run_script("daily", &[("NEEDLE_URL", &server.url())]);
 }
 
 /// Starts `needle demo`, and returns it with its URL.
@@ -104,26 +101,21 @@ fn start_demo() -> (Process, String) {
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn the_incidents_of_the_demo_are_found_without_typing() {
     let (_demo, url) = start_demo();
-    run_in_browser("stories", &[("NEEDLE_URL", &url)]);
+    run_script("stories", &[("NEEDLE_URL", &url)]);
 }
 
 #[test]
-#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
 fn every_page_works_on_the_demo() {
     let (_demo, url) = start_demo();
-    run_in_browser("kinds", &[("NEEDLE_URL", &url), ("KIND", "demo")]);
+    run_script("kinds", &[("NEEDLE_URL", &url), ("KIND", "demo")]);
 }
 
 /// Visits every page after a generator of `web/ui/e2e/kinds` has filled a server.
 fn check_every_page(kind: &str) {
     let server = Server::start();
-    run_in_browser("kinds", &[("NEEDLE_URL", &server.url()), ("KIND", kind)]);
-}
-
-#[test]
-#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
-fn every_page_works_on_logs_without_ids() {
-    check_every_page("plain-logs");
+    run_script("kinds", &[("NEEDLE_URL", &server.url()), ("KIND", kind)]);
 }
 
 #[test]
@@ -133,15 +125,32 @@ fn every_page_works_on_logs_with_request_ids() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
+fn every_page_works_on_logs_without_ids() {
+    check_every_page("plain-logs");
+}
+
+#[test]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
 fn every_page_works_on_spans_without_kinds() {
     check_every_page("bare-spans");
 }
 
 #[test]
-#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
 fn every_page_works_on_300_services() {
     check_every_page("many-services");
+}
+
+#[test]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
+fn a_journey_of_100_000_spans_needs_few_elements() {
+    let server = Server::start();
+    run_script("large", &[("NEEDLE_URL", &server.url())]);
 }
 
 #[test]
@@ -153,5 +162,5 @@ fn the_ui_works_behind_nginx_below_a_path() {
     let token = crate::guard::token(&server, "admin", "default");
     drop(free);
     let variables = [("NEEDLE_URL", &*external), ("UPSTREAM", &server.url()), ("TOKEN", &token)];
-    run_in_browser("proxy", &variables);
+    run_script("proxy", &variables);
 }

@@ -5,7 +5,7 @@ use prost::Message as _;
 use super::{BATCH, corpus, ids_of_some, send, stocked};
 use crate::harness::Server;
 use crate::otlp::{self, MS, text_attribute};
-use crate::ui::run_in_browser;
+use crate::ui::run_script;
 
 /// Longer texts are tested in single records only.
 const TEXT_BYTES_MAX: usize = 2_000;
@@ -17,7 +17,7 @@ fn a_browser_shows_hostile_texts_as_text() {
     let server = stocked(&texts);
     let others = ids_of_some(&server)[..2].join(",");
     let whole = journey_of_all(&server, &texts);
-    run_in_browser(
+    run_script(
         "hostile",
         &[("NEEDLE_URL", &server.url()), ("NEEDLE_JOURNEY", &whole), ("NEEDLE_JOURNEYS", &others)],
     );

@@ -1,7 +1,8 @@
 // What the tests in a browser share: a Chromium that complains aloud, and checks of every page.
 //
-// NEEDLE_URL names a running needle; CHROMIUM the browser (default /usr/bin/chromium).
+// NEEDLE_URL names a running needle; CHROMIUM the browser (default: the first of BROWSERS).
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { chromium } from "playwright-core";
@@ -9,38 +10,8 @@ import { chromium } from "playwright-core";
 export const base = (process.env.NEEDLE_URL ?? "").replace(/\/$/, "");
 assert.ok(base, "NEEDLE_URL names the server to test");
 
-/** A debug build on a busy machine answers a hundred times later than a release. */
-const PATIENCE_MS = 240_000;
-
-/** Routes that answer with a timeout after 30 seconds, or after `timeout`. */
-const QUERIES =
-  /\/api\/v1\/(aggregate|alerts\/preview|compare|count|context|errors|fields|histogram|ids|journeys?|latency|patterns|releases|search|services|usage|why)\b/;
-
-function patient(address) {
-  const url = new URL(address);
-  if (QUERIES.test(url.pathname)) url.searchParams.set("timeout", `${PATIENCE_MS / 1000}s`);
-  return url.href;
-}
-
-/**
- * Pages of this context, and the server that they ask, take their time. Requests are not
- * intercepted: a tail would not flow then.
- */
-export async function beingPatient(context) {
-  context.setDefaultTimeout(PATIENCE_MS);
-  await context.addInitScript(
-    ([queries, timeout]) => {
-      const ask = globalThis.fetch;
-      globalThis.fetch = (address, options) => {
-        const url = new URL(address, location.href);
-        if (new RegExp(queries).test(url.pathname)) url.searchParams.set("timeout", timeout);
-        return ask(url, options);
-      };
-    },
-    [QUERIES.source, `${PATIENCE_MS / 1000}s`],
-  );
-  return context;
-}
+/** How long a test waits for a state of the page. Playwright has the same default. */
+const WAIT_MS = 30_000;
 
 /** A script that hangs ends here, and the browser with it. */
 const MINUTES_MAX = 15;
@@ -49,6 +20,13 @@ setTimeout(() => {
   process.exit(1);
 }, MINUTES_MAX * 60_000).unref();
 
+/** The headless shell needs half the CPU time, because it builds no window for a page. */
+const BROWSERS = [
+  "/usr/bin/chromium-headless-shell",
+  "/usr/bin/chromium",
+  "/usr/bin/chromium-browser",
+  "/usr/bin/google-chrome",
+];
 const ARGS = [
   "--headless",
   "--no-sandbox",
@@ -64,10 +42,20 @@ const axeSource = await readFile(
   "utf8",
 );
 
-export const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ARGS,
-});
+const executablePath = process.env.CHROMIUM ?? BROWSERS.find((path) => existsSync(path));
+assert.ok(executablePath, "no browser was found: run `make tools`, or set CHROMIUM");
+
+export const browser = await chromium.launch({ executablePath, args: ARGS });
+
+/** Opens a browser context. It has no animations, which would draw frames while a test waits. */
+export function newContext(options = {}) {
+  return browser.newContext({
+    viewport: { width: 1440, height: 900 },
+    timezoneId: "Europe/Berlin",
+    reducedMotion: "reduce",
+    ...options,
+  });
+}
 
 /** STORIES chooses stories: a regular expression of their names. */
 const chosen = new RegExp(process.env.STORIES ?? "");
@@ -92,13 +80,7 @@ process.on("exit", (code) => {
 export async function onPage(name, steps, options = {}) {
   if (!chosen.test(name)) return;
   const began = Date.now();
-  const context = await beingPatient(
-    await browser.newContext({
-      viewport: { width: 1440, height: 900 },
-      timezoneId: "Europe/Berlin",
-      ...options,
-    }),
-  );
+  const context = await newContext(options);
   const page = await context.newPage();
   const complaints = [];
   page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
@@ -156,19 +138,17 @@ export async function assertFits(page, name) {
 }
 
 export async function api(path, parameters = {}) {
-  const response = await fetch(
-    patient(`${base}/api/v1/${path}?${new URLSearchParams(parameters)}`),
-  );
+  const response = await fetch(`${base}/api/v1/${path}?${new URLSearchParams(parameters)}`);
   assert.ok(response.ok, `${path}: ${response.status} ${await response.clone().text()}`);
   return response.json();
 }
 
 /** Waits until `look` gives something. */
-export async function poll(what, look, timeoutMs = PATIENCE_MS) {
-  for (const until = Date.now() + timeoutMs; Date.now() < until;) {
+export async function poll(what, look) {
+  for (const until = Date.now() + WAIT_MS; Date.now() < until;) {
     const found = await look();
     if (found) return found;
     await new Promise((done) => setTimeout(done, 100));
   }
-  throw new Error(`${what}: not within ${timeoutMs / 1000} s`);
+  throw new Error(`${what}: not within ${WAIT_MS / 1000} s`);
 }

@@ -80,13 +80,14 @@ async function intervalWaits(page) {
   await page.getByText("4 errors in 2 groups").waitFor();
   assert.equal(new URL(page.url()).searchParams.get("refresh"), "10s");
   const held = [];
-  await page.route("**/api/v1/errors?*", (route) => held.push(route));
   const hide = (value) =>
     page.evaluate((hidden) => {
       Object.defineProperty(document, "hidden", { value: hidden, configurable: true });
       document.dispatchEvent(new Event("visibilitychange"));
     }, value);
   await hide(true);
+  // The clock of the page runs on, so a visible tab can refresh at any moment.
+  await page.route("**/api/v1/errors?*", (route) => held.push(route));
   await page.clock.runFor(25_000);
   assert.equal(held.length, 0, "a hidden tab asks nothing");
   await hide(false);

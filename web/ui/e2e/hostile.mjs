@@ -4,10 +4,10 @@
 //   NEEDLE_URL=http://127.0.0.1:7117 NEEDLE_JOURNEY=id npm run hostile
 //
 // tests/e2e/hostile_text.rs fills the server: records with `probe:log-N` and `probe:span-N`, and
-// one journey of all texts. NEEDLE_JOURNEYS names further ids, with commas between. CHROMIUM names
-// the browser (default /usr/bin/chromium).
+// one journey of all texts. NEEDLE_JOURNEYS names further ids, with commas between.
 import assert from "node:assert/strict";
-import { api, base, beingPatient, browser, passed, poll } from "./browser.mjs";
+import { api, base, browser, passed, poll } from "./browser.mjs";
+import { visitor } from "./kinds/checks.mjs";
 
 const journeys = (process.env.NEEDLE_JOURNEYS ?? "").split(",").filter(Boolean);
 const whole = process.env.NEEDLE_JOURNEY;
@@ -33,8 +33,8 @@ await context.addInitScript(() => {
   );
 });
 
-await beingPatient(context);
 const page = await context.newPage();
+const visit = visitor(page);
 const complaints = [];
 page.on("dialog", (dialog) => (complaints.push(`dialog: ${dialog.message()}`), dialog.dismiss()));
 page.on("popup", (popup) => complaints.push(`popup: ${popup.url()}`));
@@ -251,7 +251,7 @@ try {
   ]) {
     await page.goto(`${base}${path}`);
     await page.getByRole("main").waitFor();
-    await page.waitForLoadState("networkidle");
+    await visit.settled();
     // The browser itself reports what is answered with 400 and 404.
     complaints.splice(
       0,

@@ -35,6 +35,7 @@ const KINDS = {
     inSteps: true,
     axe: WIDE,
     theme: "dark",
+    allPages: true,
   },
   "bare-spans": {
     service: "storage",
@@ -137,7 +138,7 @@ try {
   await onPage(
     `${entries.length} pages on ${name}`,
     (page, complaints) => checkAll(page, complaints, entries, scope),
-    { colorScheme: kind.theme, reducedMotion: "reduce" },
+    { colorScheme: kind.theme },
   );
 } finally {
   await browser.close();

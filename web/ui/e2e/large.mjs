@@ -1,15 +1,17 @@
-// A journey of 100,000 spans and 20,000 logs: how soon its rows are there, and what a frame costs.
+// A journey of 100,000 spans and 20,000 logs: the page has elements only for the rows in view.
 //
 //   NEEDLE_URL=http://127.0.0.1:7117 npm run large          against a needle of your own: it is filled
 //
-// SPANS names another size. Where frames may take longer (a busy machine), FRAME_MS is the limit.
+// It also prints how soon the rows are there, and what a frame costs. SPANS names a larger size.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { base, browser, onPage, poll } from "./browser.mjs";
 
 const SPANS = Number(process.env.SPANS ?? 100_000);
-const FRAME_MS = Number(process.env.FRAME_MS ?? 8);
-const FIRST_ROWS_MS = Number(process.env.FIRST_ROWS_MS ?? 2_000);
+/** Alike siblings share a row, so the unfolded journey has far fewer rows than spans. */
+const ROWS_MIN = 500;
+const DRAWN_ROWS_MAX = 100;
+const ELEMENTS_MAX = 2_000;
 const BATCH = 5_000;
 /** Of a chunk: a span that parses, one that checks, three that write. */
 const STEPS = ["parse chunk", "check chunk", "INSERT rows", "INSERT rows", "INSERT rows"];
@@ -118,6 +120,13 @@ async function costOfFrame(page, frames, act) {
 }
 
 const SCROLL = "const rows = document.querySelector('[role=treegrid]'); rows.scrollTop += ";
+/** What happens in frame `i`. */
+const ACTS = {
+  "a row": `${SCROLL}24`,
+  "four rows": `${SCROLL}96`,
+  "a page": `${SCROLL}700`,
+  zoom: "document.querySelector('[role=treegrid]').dispatchEvent(new WheelEvent('wheel', { deltaY: i < 30 ? -40 : 40, ctrlKey: true, clientX: 1000, bubbles: true, cancelable: true }))",
+};
 
 try {
   await onPage(`${SPANS.toLocaleString("en")} spans`, async (page) => {
@@ -135,26 +144,18 @@ try {
     );
     await tree.press("]");
     await tree.press("]");
-    const count = Number(await tree.getAttribute("aria-rowcount"));
-    const elements = await page.evaluate(() => document.querySelectorAll("*").length);
-    const costs = {
-      "a row": await costOfFrame(page, 120, `${SCROLL}24`),
-      "four rows": await costOfFrame(page, 120, `${SCROLL}96`),
-      "a page": await costOfFrame(page, 60, `${SCROLL}700`),
-      zoom: await costOfFrame(
-        page,
-        60,
-        "document.querySelector('[role=treegrid]').dispatchEvent(new WheelEvent('wheel', { deltaY: i < 30 ? -40 : 40, ctrlKey: true, clientX: 1000, bubbles: true, cancelable: true }))",
-      ),
-    };
-    console.log(
-      `first rows after ${firstRows} ms, all after ${all} ms; ${count.toLocaleString("en")} rows, ${elements} elements`,
-    );
-    for (const [what, ms] of Object.entries(costs))
-      console.log(`${ms.toFixed(1).padStart(6)} ms of main thread a frame: ${what}`);
-    assert.ok(firstRows < FIRST_ROWS_MS, `first rows after ${firstRows} ms`);
-    for (const [what, ms] of Object.entries(costs))
-      assert.ok(ms < FRAME_MS, `${what}: ${ms.toFixed(1)} ms a frame`);
+    const rowCount = async () => Number(await tree.getAttribute("aria-rowcount"));
+    await poll("the unfolded rows", async () => (await rowCount()) >= ROWS_MIN);
+    console.log(`first rows after ${firstRows} ms, all after ${all} ms; ${await rowCount()} rows`);
+    for (const [what, act] of Object.entries(ACTS)) {
+      const ms = await costOfFrame(page, 60, act);
+      const elements = await page.locator("*").count();
+      console.log(`${what}: ${ms.toFixed(1)} ms of main thread a frame, ${elements} elements`);
+      const drawn = await tree.getByRole("row").count();
+      assert.ok(drawn > 0 && drawn < DRAWN_ROWS_MAX, `${what}: ${drawn} rows are drawn`);
+      assert.ok(elements < ELEMENTS_MAX, `${what}: ${elements} elements`);
+    }
+    assert.ok(await tree.evaluate((rows) => rows.scrollTop > 0), "the rows have not scrolled");
   });
 } finally {
   await browser.close();

@@ -43,8 +43,8 @@ async function serve(settings = "") {
 
 let server = await serve();
 process.env.NEEDLE_URL = server.url;
-const { assertAccessible, beingPatient, browser, passed, poll } = await import("./browser.mjs");
-const context = await beingPatient(await browser.newContext());
+const { assertAccessible, browser, newContext, passed, poll } = await import("./browser.mjs");
+const context = await newContext();
 const page = await context.newPage();
 
 const ask = (path, options) =>

@@ -2,7 +2,7 @@
 //
 //   NEEDLE_URL=http://127.0.0.1:7117 npm run stories
 import assert from "node:assert/strict";
-import { api, base, browser, onPage, poll } from "./browser.mjs";
+import { api, base, browser, newContext, onPage, poll } from "./browser.mjs";
 
 const HOUR = { start: new Date(Date.now() - 3_600_000).toISOString() };
 const tree = (page) => page.getByRole("treegrid", { name: "Journey" });
@@ -20,6 +20,18 @@ function hand() {
   };
 }
 
+let causesOfHour;
+
+/**
+ * Opens the start page. All stories get one answer of the server for its causes, because an
+ * unoptimised build needs longer for them than a test waits for a page.
+ */
+async function openOverview(page) {
+  causesOfHour ??= await api("why", { ...HOUR, timeout: "4m" });
+  await page.route("**/api/v1/why?*", (route) => route.fulfill({ json: causesOfHour }));
+  await page.goto(base);
+}
+
 async function aRequestId() {
   const { journeys } = await api("journeys", { q: "service:orders", limit: "1", ...HOUR });
   const journey = await api(`journey/${journeys[0].id}`, { limit: "5" });
@@ -30,7 +42,7 @@ try {
   await onPage("an id within a customer's mail opens its journey", async (page) => {
     const id = await aRequestId();
     const mail = `Hello,\nmy order of 14:03 failed: the page said "Something went wrong (request ${id.toUpperCase()})."\nPlease help! Order no. 4711\n-- \nAda`;
-    await page.goto(base);
+    await openOverview(page);
     const box = page.getByRole("textbox", { name: "Search or paste an ID" });
     await box.fill(mail);
     await box.press("Enter");
@@ -38,7 +50,7 @@ try {
     assert.match(decodeURIComponent(page.url()).toLowerCase(), new RegExp(`/journey/${id}`));
 
     // Also one that looks like a number.
-    await page.goto(base);
+    await openOverview(page);
     await box.fill(id.slice(0, 8));
     await box.press("Enter");
     await page.waitForURL((url) => url.pathname.startsWith("/journey/"));
@@ -47,7 +59,7 @@ try {
 
   await onPage("slow for a while: from the overview to two slow shards", async (page) => {
     const user = hand();
-    await page.goto(base);
+    await openOverview(page);
     const card = incident(page, "inventory")
       .filter({ hasText: "slow" })
       .filter({ hasText: "db.shard" });
@@ -62,7 +74,7 @@ try {
 
   await onPage("errors after a release: the version and the flag are named", async (page) => {
     const user = hand();
-    await page.goto(base);
+    await openOverview(page);
     const card = incident(page, "orders").filter({ hasText: "errors" });
     await user.click(card.getByRole("link", { name: "What differs?" }));
     const origin = page
@@ -81,7 +93,7 @@ try {
 
   await onPage("a service that only logs took the time, and is first", async (page) => {
     const user = hand();
-    await page.goto(base);
+    await openOverview(page);
     const card = incident(page, "legacy-auth");
     await user.click(card.getByRole("link", { name: "Example requests" }));
     await user.click(page.getByRole("table", { name: "Journeys" }).getByRole("link").first());
@@ -226,10 +238,7 @@ try {
       }));
     };
     const mine = await look(page);
-    const other = await browser.newContext({
-      viewport: { width: 1440, height: 900 },
-      timezoneId: "Europe/Berlin",
-    });
+    const other = await newContext();
     const theirs = await other.newPage();
     await theirs.goto(page.url());
     assert.deepEqual(await look(theirs), mine);
@@ -264,7 +273,7 @@ try {
   });
 
   await onPage("by keyboard alone: search, open, find the error, go back", async (page) => {
-    await page.goto(`${base}/overview?from=1h`);
+    await openOverview(page);
     await page.getByRole("heading", { level: 1 }).waitFor();
     await page.keyboard.press("/");
     await page.keyboard.type("has:error");
