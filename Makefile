@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test interop test-deploy test-loggers test-packages docs readme
+.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages docs readme record-release
 .PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui
 CARGO ?= cargo
 RECORDS ?= 300000
@@ -22,10 +22,13 @@ TARGET_DIR = $(or $(CARGO_TARGET_DIR),target)
 export PYTHONDONTWRITEBYTECODE = 1
 
 # The demo, the linter and the tests share one build. Clippy compiles the crates of the workspace,
-# because `cargo clippy` would check all dependencies a second time.
-DEV = RUSTC_WORKSPACE_WRAPPER=$(shell clippy-driver --version >/dev/null 2>&1 && echo clippy-driver)
+# because `cargo clippy` would check all dependencies a second time. With the name of
+# the real commit, each commit would rebuild the program.
+DEV_COMMIT = NEEDLE_COMMIT=dev
+DEV = $(DEV_COMMIT) RUSTC_WORKSPACE_WRAPPER=$(shell clippy-driver --version >/dev/null 2>&1 && echo clippy-driver)
 DEV_PROGRAM = $(TARGET_DIR)/debug/needle
-RUNNER = $(DEV) CARGO="$(CARGO)" SEED=$(SEED) PROPTEST_RNG_SEED=$(SEED) CAMPAIGN_SECONDS=30 python3 -u tests/runner
+RUNNER = $(DEV) CARGO="$(CARGO)" SEED=$(SEED) PROPTEST_RNG_SEED=$(SEED) python3 -u tests/runner
+SELECTION = $(ONLY) $(if $(IN),--suite $(IN))
 WITH_DATA = INTEROP_DATA="$$(realpath -m "$(DATA)")"
 
 help: ## this list
@@ -45,17 +48,25 @@ dist: ## a .tar.gz, a .deb, a Python wheel and SHA256SUMS; DIST=dist, PROGRAM=fi
 	@program="$(PROGRAM)"; [ -n "$$program" ] || program=$$(sh deploy/dist/build-program.sh) || exit; \
 	    python3 deploy/dist/package.py --program "$$program" --out "$(DIST)"
 
-lint: system-tools ## formatters, linters and type checkers; warnings are errors
+lint: system-tools ## formatters, linters and type checkers
 	@$(RUNNER) lint
 
 check: lint ## the same, with the rules of the code and the unit tests
 	$(DEV) $(CARGO) test --workspace --lib --test tidy
 
-test: system-tools ## lints and tests; installs what is missing; ONLY=text selects Rust tests by name, SEED=7 other records
-	@$(RUNNER) test $(ONLY)
+test: system-tools ## lints and tests; installs what is missing; IN=storage or IN=e2e builds and runs one suite, ONLY=text selects Rust tests by name, SEED=7 other records
+	@$(RUNNER) test $(SELECTION)
 
-interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data, the packages and the deployments; DATA=folder ONLY=text
-	@$(WITH_DATA) $(RUNNER) interop $(ONLY)
+# Each day has another seed.
+ifeq ($(origin SEED),file)
+soak: SEED := $(shell date +%Y%m%d)
+endif
+soak: system-tools ## random campaigns and long tests, about 20 minutes; DURATION=120 seconds for each campaign, SEED=the date, IN=suite ONLY=text
+	@echo "SEED=$(SEED)"
+	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
+
+interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
+	@$(WITH_DATA) $(RUNNER) interop $(SELECTION)
 
 test-deploy: $(if $(PROGRAM),,build) ## runs the compose files, the chart, Terraform and the alert rules, with the program of the tests or PROGRAM=file
 	@sh tests/tools.sh interop
@@ -67,7 +78,10 @@ test-loggers: $(if $(PROGRAM),,build) ## imports what real loggers write, with t
 
 test-packages: $(if $(PROGRAM),,build) ## installs and uses each package, with the program of the tests or PROGRAM=file
 	@$(MAKE) --no-print-directory dist PROGRAM="$(or $(PROGRAM),$(DEV_PROGRAM))" DIST="$(TARGET_DIR)/packages"
-	@$(WITH_DATA) sh tests/packages/run.sh "$(TARGET_DIR)/packages"
+	@$(WITH_DATA) $(if $(PROGRAM),,$(DEV_COMMIT)) sh tests/packages/run.sh "$(TARGET_DIR)/packages"
+
+record-release: system-tools ## saves the files and answers of a released program in tests/compat; PROGRAM=file
+	@python3 tests/compat/record.py $(if $(PROGRAM),"$(PROGRAM)",$(error give the released program: PROGRAM=file))
 
 docs: tools ## generates the pages of settings and metrics, the sample settings, OpenAPI and the license notices
 	python3 deploy/licenses/generate.py
@@ -76,13 +90,20 @@ docs: tools ## generates the pages of settings and metrics, the sample settings,
 readme: tools build ## takes the screenshot and the terminal output of the README from the demo
 	node web/ui/e2e/readme.mjs "$(DEV_PROGRAM)"
 
-bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10
+bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10; BASE=file names what is worse than in that program, PROGRAM=file is the new one
+ifeq ($(BASE)$(PROGRAM),)
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --times $(TIMES)
+else
+	@sh tests/bench/check-programs.sh "$(BASE)" "$(PROGRAM)" "$(TARGET_DIR)/$(if $(PROGRAM),debug,release)/needle"
+	@$(if $(PROGRAM),$(DEV) $(CARGO) test --workspace --locked,$(CARGO) bench) --bench figures -- \
+		--records $(RECORDS) --spans $(SPANS) --seed $(SEED) \
+		--base "$$(realpath "$(BASE)")" $(if $(PROGRAM),--program "$$(realpath "$(PROGRAM)")")
+endif
 
 bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests and statements, slow stores, a million shards; ONLY=text
 	@CLUSTER_MINIO=1 CLUSTER_NODES=1,3,6 CLUSTER_RECORDS=1000000 CLUSTER_MERGED_RECORDS=8000000 \
 		CLUSTER_SHARDS=10000 CLUSTER_COLD_SHARDS=1000 CLUSTER_LISTED_SHARDS=1000000 CLUSTER_ROUNDS=300 \
-		CLUSTER_IDLE_SECONDS=30 $(CARGO) test --release --test cluster -- --nocapture --test-threads 1 costs::$(ONLY)
+		CLUSTER_IDLE_SECONDS=30 $(CARGO) test --release --test cluster -- --include-ignored --nocapture --test-threads 1 costs::$(ONLY)
 
 bench-flood: ## response times of one tenant while another sends as fast as it can
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --flood
@@ -109,7 +130,7 @@ bench-redaction: ## cost of --redact beside the same records without it
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --redaction
 
 bench-replay: ## time until a start with a log of LOG_MB accepts, and until all of it is found
-	@LOG_MB=$(or $(LOG_MB),1000) $(CARGO) test --release --test fault_injection -- --nocapture long_log
+	@LOG_MB=$(or $(LOG_MB),1000) $(CARGO) test --release --test fault_injection -- --include-ignored --nocapture long_log
 
 bench-shards: ## cost of an id over 10, 1,000 and 10,000 shards
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --shards $(SHARDS)
@@ -118,7 +139,7 @@ bench-tails: ## cost of 200 tails while RECORDS logs are sent, and delay until 5
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --tails
 
 power-loss: ## simulated power cuts under the real storage; CUTS=10000 SEED=1 DURATION=600
-	@CUTS=$(or $(CUTS),10000) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test power_loss -- --nocapture --test-threads 1
+	@CUTS=$(or $(CUTS),10000) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test power_loss -- --include-ignored --nocapture --test-threads 1
 
 process-kill: ## kill -9 of the program while it works (as root); KILLS=1000 SEED=1 DURATION=600
 	@KILLS=$(or $(KILLS),1000) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test process_kill -- --include-ignored --nocapture
@@ -127,10 +148,10 @@ fault-injection: ## the program on failing, full and slow file systems (as root)
 	@FAULTS=$(or $(FAULTS),500) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test fault_injection -- --include-ignored --nocapture --test-threads 1
 
 cluster: tools ## kills, failovers, store errors, backups and repairs in random order; SEED=1 DURATION=600 STEPS=kill,failover
-	@SEED=$(SEED) DURATION=$(or $(DURATION),600) STEPS=$(STEPS) $(DEV) $(CARGO) test --workspace --test cluster -- --nocapture campaign::
+	@SEED=$(SEED) DURATION=$(or $(DURATION),600) STEPS=$(STEPS) $(DEV) $(CARGO) test --workspace --test cluster -- --include-ignored --nocapture campaign::faults_in_any_order
 
 corruption: ## damaged data folders; FLIPS=10000 SEED=1 DURATION=600
-	@FLIPS=$(or $(FLIPS),10000) SEED=$(SEED) DURATION=$(DURATION) $(DEV) $(CARGO) test --test corruption -- --nocapture
+	@FLIPS=$(or $(FLIPS),10000) SEED=$(SEED) DURATION=$(DURATION) $(DEV) $(CARGO) test --workspace --test corruption -- --include-ignored --nocapture
 
 fuzz: ## arbitrary bytes for every reader, guided by coverage; TARGET=query RUNS=1000000 SEED=1 DURATION=600, INPUT=file
 	@CARGO=$(CARGO) TARGET=$(TARGET) RUNS=$(RUNS) SEED=$(SEED) DURATION=$(DURATION) INPUT=$(INPUT) sh tests/fuzz/run.sh
@@ -140,7 +161,7 @@ readers: build ## old and new DuckDB, pyarrow, pandas, Polars and Spark read new
 	    && "$$venv/bin/python" tests/readers/read.py "$(DEV_PROGRAM)" || exit 1; done
 
 stitch-accuracy: ## accuracy of journeys on generated requests; REQUESTS=1500 SEED=1, SHOW=3 prints the first differences
-	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --test stitch_accuracy -- --nocapture --test-threads 1
+	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --workspace --test stitch_accuracy -- --nocapture --test-threads 1
 
 tools: ## installs what the tests need: Python with venv, Node.js, Chromium, nginx, PostgreSQL, PgBouncer, an S3 server
 	sh tests/tools.sh

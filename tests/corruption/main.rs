@@ -3,8 +3,7 @@
 //! reports this, and a start may be rejected with a solution. But no record may be altered or
 //! duplicated, or missing without an error.
 //!
-//! `make corruption FLIPS=10000 SEED=1 DURATION=600` starts a long run. Without these variables, it
-//! is the short run in `make test`.
+//! `make corruption FLIPS=10000 SEED=1 DURATION=600` starts a long run. `make soak` runs it, too.
 #![allow(clippy::unwrap_used)]
 
 mod corruption;
@@ -18,7 +17,7 @@ use std::time::Instant;
 
 use corruption::Damage;
 use folder::{End, Original};
-use needle_test_support::campaign::{deadline, number};
+use needle_test_support::campaign::{deadline, number, rounds};
 use table::Table;
 
 const FLIPS_SHORT: u64 = 300;
@@ -29,8 +28,10 @@ const REPAIR_EVERY: u64 = 5;
 static PANICS: AtomicUsize = AtomicUsize::new(0);
 
 #[test]
+#[ignore = "needs soak"]
 fn damage_is_found_and_never_returned_as_records() {
-    let (flips, seed) = (number("FLIPS").unwrap_or(FLIPS_SHORT), number("SEED").unwrap_or(1));
+    let flips = rounds("FLIPS", FLIPS_SHORT);
+    let seed = number("SEED").unwrap_or(1);
     let until = deadline();
     let begun = Instant::now();
     let originals = [End::Crash, End::Closed].map(Original::make);
@@ -58,7 +59,7 @@ fn damage_is_found_and_never_returned_as_records() {
     table.print(seed, begun.elapsed(), PANICS.load(Ordering::Relaxed));
     assert!(
         wrong.is_empty(),
-        "{} of {flips} are not as they should be:\n{}",
+        "{} damages are not as they should be:\n{}",
         wrong.len(),
         wrong.join("\n")
     );

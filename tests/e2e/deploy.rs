@@ -108,10 +108,13 @@ fn the_licenses_name_every_library_of_the_program() {
 
 #[test]
 #[ignore = "needs git"]
-fn the_version_names_a_commit_of_the_repository() {
+fn the_version_names_the_given_commit_or_one_of_the_repository() {
     let version = stdout_of(&run(&mut needle(&["--version"])));
     let commit = version.strip_prefix(concat!("needle ", env!("CARGO_PKG_VERSION"), " ("));
     let commit = commit.and_then(|rest| rest.strip_suffix(")\n")).expect(&version);
+    if let Some(given) = option_env!("NEEDLE_COMMIT").filter(|given| !given.is_empty()) {
+        return assert_eq!(commit, format!("{given:.12}"));
+    }
     assert_eq!(stdout_of(&run(Command::new("git").args(["cat-file", "-t", commit]))), "commit\n");
 }
 

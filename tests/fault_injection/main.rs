@@ -1,9 +1,8 @@
 //! Runs the program on a file system that kills it, loses unsynced data, is full, fails or is slow.
 //! Afterwards, all acknowledged records must be stored once and unchanged.
 //!
-//! `make fault-injection FAULTS=500 SEED=1 DURATION=600` starts a long run. Without these
-//! variables, it is the short run in `make test`. The tests mount file systems, which requires
-//! root.
+//! `make fault-injection FAULTS=500 SEED=1 DURATION=600` starts a long run. The tests mount file
+//! systems, which requires root.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod errors;
@@ -16,7 +15,7 @@ mod volume;
 
 use std::time::Instant;
 
-use needle_test_support::campaign::{deadline, long_run_deadline, number};
+use needle_test_support::campaign::{deadline, number, rounds};
 use needle_test_support::{harness, oracle, random, senders, unsynced};
 use oracle::Verdict;
 use points::{POINTS, at_start};
@@ -89,7 +88,7 @@ fn say(what: &str, seed: u64, begun: Instant, (verdict, tally): &(Verdict, Tally
 fn a_kill_at_any_point_loses_and_duplicates_nothing() {
     let (kills, seed, begun) =
         (number("FAULTS").unwrap_or(KILLS_SHORT), number("SEED").unwrap_or(1), Instant::now());
-    let done = kill_at_points(seed, kills, false, false, long_run_deadline());
+    let done = kill_at_points(seed, kills, false, false, deadline());
     say("kills at named points", seed, begun, &done);
     let (verdict, tally) = done;
     assert!(verdict.is_good(), "{verdict}");
@@ -101,7 +100,7 @@ fn a_kill_at_any_point_loses_and_duplicates_nothing() {
 fn a_power_cut_at_any_point_loses_and_duplicates_nothing() {
     let (kills, seed, begun) =
         (number("FAULTS").unwrap_or(KILLS_SHORT), number("SEED").unwrap_or(1), Instant::now());
-    let done = kill_at_points(seed, kills, true, false, long_run_deadline());
+    let done = kill_at_points(seed, kills, true, false, deadline());
     say("power cuts at named points", seed, begun, &done);
     assert!(done.0.is_good(), "{}", done.0);
     assert!(done.1.cuts > done.1.kills / 3);
@@ -135,7 +134,7 @@ fn the_program_recovers_from_kills_during_its_start() {
 #[test]
 #[ignore = "needs FUSE"]
 fn an_intentional_bug_is_detected() {
-    let (verdict, _) = kill_at_points(3, 60, true, true, long_run_deadline());
+    let (verdict, _) = kill_at_points(3, 60, true, true, deadline());
     println!("syncs are ignored: {verdict}");
     assert!(!verdict.is_good(), "the bug was not detected");
 }
@@ -143,10 +142,11 @@ fn an_intentional_bug_is_detected() {
 /// Causes errors of all types in all types of files. Acknowledged records must be stored, and the
 /// program must continue to run.
 #[test]
-#[ignore = "needs FUSE"]
-fn errors_of_the_disk_lose_and_duplicate_nothing() {
-    let (errors, seed, begun) =
-        (number("FAULTS").unwrap_or(20), number("SEED").unwrap_or(1), Instant::now());
+#[ignore = "needs soak and FUSE"]
+fn errors_of_the_file_system_lose_and_duplicate_nothing() {
+    let errors = rounds("FAULTS", 20);
+    let seed = number("SEED").unwrap_or(1);
+    let begun = Instant::now();
     let (verdict, tally, errors) = errors::fail_at_random(seed, errors, deadline());
     let Tally { kills, hits, .. } = tally;
     println!(

@@ -2,9 +2,9 @@
 //! the disk, from users, and for their terminals.
 //!
 //! A target is a function that reads bytes and panics if something is wrong. A seeded mutator runs
-//! the targets in `make test` (`tests.rs`). libFuzzer runs them in `make fuzz` (`guided.rs`), where
-//! it measures which code an input reaches. Each bug that is found gets a regression test in the
-//! fixed crate.
+//! the targets in `make test` and `make soak` (`tests.rs`). libFuzzer runs them in `make fuzz`
+//! (`guided.rs`), where it measures which code an input reaches. Each bug that is found gets a
+//! regression test in the fixed crate.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
 mod files;
@@ -36,6 +36,6 @@ pub struct Target {
     /// The memory that any input can use. In addition, it can use [`limits::TIMES_MAX`] times its
     /// length.
     pub memory_bytes: usize,
-    /// The number of runs in `make test`.
-    pub short_runs: u64,
+    /// The number of runs in `make soak`.
+    pub soak_runs: u64,
 }

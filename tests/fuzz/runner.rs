@@ -1,4 +1,4 @@
-//! Runs a target with generated inputs, up to a number of runs or a duration.
+//! Runs a target with generated inputs, for a number of runs and a duration.
 
 use std::path::PathBuf;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -10,15 +10,15 @@ use crate::{Finding, Mutator, Target, try_input, watch};
 /// An input that takes longer hangs.
 const HANG: Duration = Duration::from_secs(60);
 
-/// The limits of a run.
+/// The size of a run, which ends when it has reached both minimums.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
     /// The seed of the inputs.
     pub seed: u64,
-    /// The number of inputs.
+    /// The minimum number of inputs.
     pub runs: u64,
-    /// The maximum duration.
-    pub duration: Option<Duration>,
+    /// The minimum duration.
+    pub duration: Duration,
 }
 
 /// Tests a target. Returns the number of runs, or what is wrong with which input.
@@ -34,7 +34,7 @@ pub fn drive(target: &Target, effort: Effort) -> Result<u64, (Finding, Vec<u8>)>
     let began = Instant::now();
     let mut mutator = Mutator::new(effort.seed, target.words, target.bytes_max);
     let mut done = 0;
-    while done < effort.runs && effort.duration.is_none_or(|duration| began.elapsed() < duration) {
+    while done < effort.runs || began.elapsed() < effort.duration {
         let input = mutator.input(&seeds);
         watched.begin(&input);
         try_input(target, &input).map_err(|finding| (finding, input))?;

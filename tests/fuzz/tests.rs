@@ -1,4 +1,4 @@
-//! Runs every target for a short time. `make fuzz` runs them for a given time.
+//! Runs every target with the seeded mutator. `make fuzz` runs them with libFuzzer.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
 use std::time::Duration;
@@ -8,26 +8,33 @@ use needle_fuzz::{Random, TARGETS, Target, beginnings, try_input, watch};
 use needle_test_support::campaign::number;
 use needle_test_support::public_data;
 
+/// The most inputs that a target gets in `make test`, after its seeds.
+const SHORT_RUNS: u64 = 1_000;
+
 /// The targets run one after the other, because they use the same allocation counter.
 #[test]
 fn every_target_passes_a_short_run() {
-    let only = std::env::var("TARGET").ok().filter(|name| !name.is_empty());
-    let targets: Vec<_> = TARGETS
-        .iter()
-        .filter(|target| only.as_ref().is_none_or(|name| name == target.name))
-        .collect();
-    assert!(
-        !targets.is_empty(),
-        "there is no target {only:?}; there are {:?}",
-        TARGETS.map(|target| target.name)
-    );
+    let targets = selected();
     if let Some(path) = std::env::var_os("INPUT").filter(|path| !path.is_empty()) {
         let input = std::fs::read(path).unwrap();
         (targets[0].read)(&input);
         watch();
-        return assert_eq!(try_input(targets[0], &input), Ok(()));
+        return assert_eq!(try_input(&targets[0], &input), Ok(()));
     }
-    targets.into_iter().for_each(run);
+    for target in targets {
+        run(&target, number("RUNS").unwrap_or(target.soak_runs.min(SHORT_RUNS)), Duration::ZERO);
+    }
+}
+
+/// Each target gets its number of inputs, and more until its share of `DURATION` has passed.
+#[test]
+#[ignore = "needs soak"]
+fn every_target_passes_a_long_run() {
+    let targets = selected();
+    let share = Duration::from_secs(number("DURATION").unwrap_or(0)) / targets.len() as u32;
+    for target in targets {
+        run(&target, number("RUNS").unwrap_or(target.soak_runs), share);
+    }
 }
 
 #[test]
@@ -37,18 +44,28 @@ fn decoders_pass_a_short_run_from_public_files() {
         || beginnings(&public_data("lnav_logs")).map(|file| [vec![0], file].concat()).collect();
     let otlp = || beginnings(&public_data("otlp_examples")).collect();
     for target in TARGETS {
-        match target.name {
-            "json_logs" | "text_logs" => run(&Target { seeds: logs, ..target }),
-            "otlp_logs_json" | "otlp_traces_json" => run(&Target { seeds: otlp, ..target }),
-            _ => {}
-        }
+        let target = match target.name {
+            "json_logs" | "text_logs" => Target { seeds: logs, ..target },
+            "otlp_logs_json" | "otlp_traces_json" => Target { seeds: otlp, ..target },
+            _ => continue,
+        };
+        run(&target, number("RUNS").unwrap_or(target.soak_runs), Duration::ZERO);
     }
 }
 
-fn run(target: &Target) {
-    let (name, seed) = (target.name, number("SEED").unwrap_or(1));
-    let duration = number("DURATION").map(Duration::from_secs);
-    let runs = number("RUNS").unwrap_or(duration.map_or(target.short_runs, |_| u64::MAX));
+/// The target that `TARGET` names, or all.
+fn selected() -> Vec<Target> {
+    let only = std::env::var("TARGET").unwrap_or_default();
+    let mut targets = TARGETS.to_vec();
+    targets.retain(|target| only.is_empty() || only == target.name);
+    let names = TARGETS.map(|target| target.name);
+    assert!(!targets.is_empty(), "there is no target {only:?}; there are {names:?}");
+    targets
+}
+
+fn run(target: &Target, runs: u64, duration: Duration) {
+    let name = target.name;
+    let seed = number("SEED").unwrap_or(1);
     match drive(target, Effort { seed, runs, duration }) {
         Ok(done) => eprintln!("{name}: {done} inputs of seed {seed}"),
         Err((finding, input)) => {

@@ -70,7 +70,8 @@ def openstack(server: Server) -> tuple[str, list[str]]:
 
 def test_version_names_the_commit(installed: Installation) -> None:
     line = run(*installed.needle, "--version")
-    assert re.fullmatch(r"needle \S+ \([0-9a-f]{7,}\)\n", line)
+    commit = re.escape(os.environ.get("NEEDLE_COMMIT", "")[:12]) or "[0-9a-f]{7,}"
+    assert re.fullmatch(rf"needle \S+ \({commit}\)\n", line)
     assert package(".tar.gz").name.startswith(f"needle-{line.split()[1]}-")
 
 

@@ -1,8 +1,8 @@
 //! Simulates power cuts and disk errors for the storage crate. After each fault, all acknowledged
 //! records must be stored once and unchanged, and no batch may be stored partially.
 //!
-//! `make power-loss CUTS=10000 SEED=1 DURATION=600` starts a long run. Without these variables, it
-//! is the short run in `make test`.
+//! `make power-loss CUTS=10000 SEED=1 DURATION=600` starts a long run. `make soak` runs the random
+//! faults, and `make test` the others.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod disk;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use disk::{Fault, IgnoredSyncs};
 use lifecycle::{Bug, Ends, Life};
-use needle_test_support::campaign::{deadline, number};
+use needle_test_support::campaign::{deadline, number, rounds};
 use needle_test_support::{oracle, random, unsynced};
 use oracle::Verdict;
 use random::Random;
@@ -89,8 +89,10 @@ fn cut_at_random(seed: u64, cuts: u64, bug: Bug, until: Instant) -> Tally {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn power_cuts_lose_and_duplicate_nothing() {
-    let (cuts, seed) = (number("CUTS").unwrap_or(CUTS_SHORT), number("SEED").unwrap_or(1));
+    let cuts = rounds("CUTS", CUTS_SHORT);
+    let seed = number("SEED").unwrap_or(1);
     let begun = Instant::now();
     let tally = cut_at_random(seed, cuts, Bug::default(), deadline());
     println!(
@@ -165,6 +167,7 @@ fn a_power_cut_at_any_operation_of_a_replay_loses_and_duplicates_nothing() {
 
 /// While the disk is full or after a single error, only the current requests fail.
 #[test]
+#[ignore = "needs soak"]
 fn errors_of_the_disk_lose_and_duplicate_nothing() {
     let (lives, seed) = (number("CUTS").map_or(30, |cuts| cuts / 4), number("SEED").unwrap_or(1));
     let (runtime, mut tally) = (runtime(), Tally::default());
@@ -205,6 +208,7 @@ fn errors_of_the_disk_lose_and_duplicate_nothing() {
 /// On a copy-on-write file system, any operation can fail because the disk is full, even in
 /// preallocated space.
 #[test]
+#[ignore = "needs soak"]
 fn after_the_disk_was_full_records_are_accepted_without_a_restart() {
     let (lives, seed) = (number("CUTS").map_or(60, |cuts| cuts / 4), number("SEED").unwrap_or(1));
     let (runtime, mut tally) = (runtime(), Tally::default());

@@ -2,8 +2,7 @@
 //! the kernel kill it for lack of memory. Afterwards, all acknowledged records must be stored once
 //! and unchanged.
 //!
-//! `make process-kill KILLS=1000 SEED=1 DURATION=600` starts a long run. Without these variables,
-//! it is the short run in `make test`.
+//! `make process-kill KILLS=1000 SEED=1 DURATION=600` starts a long run. `make soak` runs it, too.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod memory_limit;
@@ -14,7 +13,7 @@ use std::time::Instant;
 
 use harness::{Server, poll};
 use memory_limit::Cage;
-use needle_test_support::campaign::{deadline, number};
+use needle_test_support::campaign::{deadline, number, rounds};
 use needle_test_support::{harness, oracle, random, senders};
 use oracle::{Oracle, Verdict};
 use random::Random;
@@ -98,10 +97,8 @@ fn round(seed: u64, number: u64, kills: u64, kill: impl Fn(&mut Server)) -> Verd
 /// Repeats this on several folders, up to a number of kills or a duration, and checks that no
 /// record is lost.
 fn campaign(what: &str, kills_short: u64, share: u64, kill: impl Fn(&mut Server)) {
-    let (kills, seed) = (
-        number("KILLS").map_or(kills_short, |kills| kills.div_ceil(share)),
-        number("SEED").unwrap_or(1),
-    );
+    let kills = rounds("KILLS", kills_short * share).div_ceil(share);
+    let seed = number("SEED").unwrap_or(1);
     let begun = Instant::now();
     let until = deadline();
     let (mut verdict, mut done) = (Verdict::default(), 0);
@@ -112,17 +109,18 @@ fn campaign(what: &str, kills_short: u64, share: u64, kill: impl Fn(&mut Server)
         println!("SEED={seed}: {done} {what} in {} s; {verdict}", begun.elapsed().as_secs());
         assert!(verdict.is_good(), "SEED={seed}, after {done} {what}: {verdict}");
     }
-    assert!(verdict.audited > kills, "there was little to lose");
+    assert!(verdict.audited > done, "there was little to lose");
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn kills_lose_and_duplicate_nothing() {
     campaign("kills", KILLS_SHORT, 1, Server::kill);
 }
 
 /// Fault 17.
 #[test]
-#[ignore = "needs cgroups"]
+#[ignore = "needs soak and cgroups"]
 fn kills_for_lack_of_memory_lose_and_duplicate_nothing() {
     let cage = Cage::new("kills");
     campaign("kills for lack of memory", STARVED_SHORT, STARVED_SHARE, |server| {

@@ -1,4 +1,4 @@
-"""Runs the steps of `make lint`, `make test` or `make interop`.
+"""Runs the steps of `make lint`, `make test`, `make soak` or `make interop`.
 
 At the end it prints the slowest tests, the skipped ones, and the time of each step.
 """
@@ -12,10 +12,12 @@ from dataclasses import dataclass, field
 
 import cargo
 import needs
+import suites
 
 SLOWEST_TESTS = 20
+BUILD = "Rust build and Clippy"
 
-Step = tuple[str, Callable[[], None]]
+Step = tuple[str, Callable[[], object]]
 
 
 @dataclass
@@ -45,26 +47,29 @@ def command(*words: str) -> Callable[[], None]:
     return run
 
 
-def steps(goal: str, only: list[str], report: Report) -> list[Step]:
+def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> list[Step]:
     def rust_tests() -> None:
-        selection = needs.select(interop=goal == "interop")
+        selection = needs.select(goal, suite.folders)
         report.skipped = {} if only else selection.skipped
-        cargo.test([*selection.arguments, *only], report.test_seconds)
+        cargo.test(suite.arguments, [*selection.arguments, *only], report.test_seconds)
 
-    tools = ("tools", command("sh", "tests/tools.sh", goal))
-    build = ("Rust build and Clippy", cargo.build)
+    tools = ("tools", command("sh", "tests/tools.sh", "test" if goal == "soak" else goal))
     tests = ("Rust tests", rust_tests)
-    if only:
-        return [tools, build, tests]
+    if only or suite != suites.ALL:
+        return [tools, (BUILD, lambda: cargo.build(suite.arguments)), tests]
+    build = (BUILD, lambda: cargo.build_with_program(suite.arguments))
+    if goal == "soak":
+        return [tools, build, tests, *benchmark_steps(report)]
     if goal == "interop":
         readers = ("readers of Parquet", command("make", "readers"))
         loggers = ("real loggers", command("make", "test-loggers"))
         packages = ("packages", command("make", "test-packages"))
         deployments = ("deployments", command("make", "test-deploy"))
         return [tools, build, tests, readers, loggers, packages, deployments]
-    lint = [
+    lint: list[Step] = [
         tools,
         ("Rust format", command(*cargo.CARGO, "fmt", "--all", "--check")),
+        ("needs of the tests", lambda: needs.marked_tests(suite.folders)),
         ("Python types and lints", command("sh", "tests/lint-python.sh")),
         ("UI types and lints", command("npm", "--prefix", "web/ui", "run", "check")),
         ("license notices", command("python3", "deploy/licenses/generate.py", "--check")),
@@ -75,19 +80,34 @@ def steps(goal: str, only: list[str], report: Report) -> list[Step]:
     return [
         *lint,
         ("UI tests", command("npm", "--prefix", "web/ui", "test")),
-        ("Rust doc tests", command(*cargo.CARGO, "test", *cargo.WORKSPACE, "--doc")),
+        ("Rust doc tests", command(*cargo.CARGO, "test", "--workspace", "--locked", "--doc")),
         tests,
+    ]
+
+
+def benchmark_steps(report: Report) -> list[Step]:
+    """Builds and tests the benchmarks, which `make test` leaves out."""
+    selftest = suites.named("bench_selftest").arguments
+
+    def test() -> None:
+        cargo.test(selftest, ["--include-ignored"], report.test_seconds)
+
+    return [
+        ("build of the benchmarks", lambda: cargo.build([*selftest, "--bench", "figures"])),
+        ("tests of the benchmarks", test),
     ]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("goal", choices=["lint", "test", "interop"])
+    parser.add_argument("goal", choices=["lint", "test", "soak", "interop"])
     parser.add_argument("only", nargs="*", help="run only the Rust tests whose name has this text")
+    parser.add_argument("--suite", help="build and run only this test program or crate")
     arguments = parser.parse_args()
+    suite = suites.named(arguments.suite) if arguments.suite else suites.ALL
     report = Report()
     try:
-        for name, run in steps(arguments.goal, arguments.only, report):
+        for name, run in steps(arguments.goal, suite, arguments.only, report):
             print(f"\n== {name}")
             start = time.monotonic()
             try:

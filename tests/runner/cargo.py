@@ -1,8 +1,4 @@
-"""Builds, lints and tests the Rust code.
-
-Every command names the whole workspace. With one package, Cargo would select other features of the
-dependencies and build them again (Cargo book, "Feature unification").
-"""
+"""Builds, lints and tests the Rust code."""
 
 from __future__ import annotations
 
@@ -13,9 +9,11 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 CARGO = shlex.split(os.environ.get("CARGO", "cargo"))
-WORKSPACE = ["--workspace", "--locked"]
+# The version of Rust that CI installs.
+TOOLCHAIN_FILE = Path(".config/ci-toolchain")
 # As in `PASS [   1.234s] (  7/900) needle::e2e search::words`.
 NEXTEST_RESULT = re.compile(r" *(?:PASS|LEAK|FAIL|TIMEOUT) \[ *([\d.]+)s\] (?:\(.*?\) )?(.+)")
 LIBTEST_RESULT = re.compile(r"test \S+ .*\.\.\. (ok|FAILED)")
@@ -25,12 +23,15 @@ class StepError(Exception):
     """A step has failed."""
 
 
-def build() -> None:
-    """Builds everything, and fails on a warning. The Makefile makes Clippy the compiler."""
-    if "clippy" not in os.environ.get("RUSTC_WORKSPACE_WRAPPER", ""):
-        raise StepError("Clippy is missing: run `rustup component add clippy`")
-    for_tests = {file for _, file in artifacts(*WORKSPACE, "--all-targets")}
-    for name, file in artifacts("--locked"):
+def build(targets: list[str]) -> set[str]:
+    """Builds test programs, and returns the files of all their crates."""
+    return {file for _, file in artifacts("test", "--no-run", *targets)}
+
+
+def build_with_program(targets: list[str]) -> None:
+    """Builds test programs, and checks that `make run` needs no other build of any crate."""
+    for_tests = build(targets)
+    for name, file in artifacts("build"):
         if file not in for_tests:
             raise StepError(
                 f"`make run` and `make test` build {name} differently: "
@@ -39,10 +40,16 @@ def build() -> None:
 
 
 def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
-    """Builds, and yields the name and the file of each crate."""
+    """Builds, and yields the name and the file of each crate.
+
+    The Makefile makes Clippy the compiler. A warning is a failure only with the version of CI,
+    because each release of Clippy has new lints.
+    """
+    if "clippy" not in os.environ.get("RUSTC_WORKSPACE_WRAPPER", ""):
+        raise StepError("Clippy is missing: run `rustup component add clippy`")
     # A library and its unit tests give the same message. Cargo repeats those of an earlier build.
     messages = set()
-    for line in lines([*CARGO, "build", *arguments, "--message-format=json"]):
+    for line in lines([*CARGO, *arguments, "--locked", "--message-format=json"]):
         event = json.loads(line)
         if event["reason"] == "compiler-artifact":
             yield event["target"]["name"], event["filenames"][0]
@@ -50,15 +57,21 @@ def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
             messages.add(event["message"]["rendered"])
             print(event["message"]["rendered"], end="")
     if messages:
-        raise StepError("the compiler or Clippy has warnings")
+        pinned = TOOLCHAIN_FILE.read_text(encoding="utf-8").strip()
+        # As in `clippy 0.1.95 (59807616e1 2026-04-14)`.
+        version = subprocess.check_output(["clippy-driver", "--version"], text=True)
+        if version.split()[1] == f"0.{pinned}":
+            raise StepError("the compiler or Clippy has warnings")
+        print(f"note: warnings are errors only with Rust {pinned}, which CI uses")
 
 
-def test(arguments: list[str], seconds: dict[str, float]) -> None:
+def test(targets: list[str], arguments: list[str], seconds: dict[str, float]) -> None:
     """Runs tests. With cargo-nextest, it adds the time of each to `seconds`."""
     # Many tests wait for a server, a timer or a disk.
     os.environ.setdefault("NEXTEST_TEST_THREADS", str((os.cpu_count() or 1) + 2))
-    runner = ["nextest", "run"] if shutil.which("cargo-nextest") else ["test", "--tests"]
-    command = [*CARGO, *runner, *WORKSPACE, "--no-fail-fast", "--color=never", "--", *arguments]
+    runner = ["nextest", "run"] if shutil.which("cargo-nextest") else ["test"]
+    options = ["--locked", "--no-fail-fast", "--color=never"]
+    command = [*CARGO, *runner, *targets, *options, "--", *arguments]
     any_ran = False
     for line in lines(command, stderr=subprocess.STDOUT):
         print(line, end="")

@@ -1,9 +1,11 @@
-"""Decides which tests run on this machine.
+"""Decides which tests a goal of make runs on this machine.
 
-A test that cannot run everywhere has the attribute `#[ignore = "needs NAME"]`, so that a plain
-`cargo test` reports it as ignored. The runner includes it where the need is met.
+A test that cannot run everywhere has the attribute `#[ignore = "needs NAME"]`, or "needs NAME and
+NAME", so that a plain `cargo test` reports it as ignored. Each test belongs to one goal: `test`,
+unless one of its needs names another. That goal runs it where its needs are met.
 """
 
+import functools
 import os
 import re
 import subprocess
@@ -14,16 +16,12 @@ from pathlib import Path
 @dataclass(frozen=True)
 class Need:
     # A shell command that succeeds where the need is met.
-    probe: str
-    remedy: str
-    # Whether its tests belong to `make interop`.
-    interop: bool = False
+    probe: str = "true"
+    remedy: str = ""
+    # The goal of make that runs its tests.
+    goal: str = "test"
     # With the variable CI, any other need that is not met is a failure.
     may_lack_in_ci: bool = False
-
-    def is_met(self) -> bool:
-        probe = subprocess.run(self.probe, shell=True, capture_output=True, check=False)
-        return probe.returncode == 0
 
 
 MOUNT = 'd=$(mktemp -d); trap \'rmdir "$d"\' EXIT; mount -t tmpfs probe "$d" && umount "$d"'
@@ -41,13 +39,28 @@ NEEDS = {
     "systemd": Need("systemd-analyze --version", "install systemd", may_lack_in_ci=True),
     "git": Need("test -e .git && git rev-parse HEAD", "use a clone", may_lack_in_ci=True),
     "util-linux": Need("script --version && setpriv --version", "install util-linux"),
+    "Linux": Need("test -e /proc/self/status", "run on Linux, with /proc"),
     # tests/tools.sh installs them.
-    "outside clients": Need("true", "", interop=True),
-    "object stores": Need("true", "", interop=True),
-    "public data": Need('test -d "$INTEROP_DATA"', "set DATA to its folder", interop=True),
+    "outside clients": Need(goal="interop"),
+    "object stores": Need(goal="interop"),
+    "public data": Need('test -d "$INTEROP_DATA"', "set DATA to its folder", goal="interop"),
+    "soak": Need(goal="soak"),
 }
 
-ATTRIBUTE = re.compile(r'^ *#\[ignore = "needs ([^"]+)"\].*?fn (\w+)', re.MULTILINE | re.DOTALL)
+# The attributes of a function, and its name.
+FUNCTION = re.compile(r"((?:^ *(?:#\[|//).*\n)+) *(?:async )?fn (\w+)", re.MULTILINE)
+IS_TEST = re.compile(r"^ *#\[(?:tokio::)?test\b", re.MULTILINE)
+MARK = re.compile(r'^ *#\[ignore = "needs ([^"]+)"\]', re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Test:
+    name: str
+    needs: tuple[str, ...]
+
+    def goal(self) -> str:
+        goals = (NEEDS[need].goal for need in self.needs)
+        return next((goal for goal in goals if goal != "test"), "test")
 
 
 @dataclass
@@ -58,28 +71,56 @@ class Selection:
     skipped: dict[str, list[str]]
 
 
-def select(interop: bool) -> Selection:
-    selection = Selection(["--ignored" if interop else "--include-ignored"], {})
-    for name, tests in sorted(tests_by_need().items()):
-        need = NEEDS.get(name)
-        if need is None:
-            raise SystemExit(f"{tests[0]} needs {name!r}: add it to tests/runner/needs.py")
-        if need.interop == interop:
-            if need.is_met():
-                continue
-            if os.environ.get("CI") and not need.may_lack_in_ci:
-                raise SystemExit(f"{len(tests)} tests need {name}: {need.remedy}")
-            selection.skipped[f"needs {name}: {need.remedy}"] = tests
-        elif need.interop:
-            selection.skipped[f"needs {name}: run `make interop`"] = tests
-        selection.arguments += [word for test in tests for word in ("--skip", test)]
+def select(goal: str, folders: list[Path]) -> Selection:
+    """Selects the tests of a goal among those in some folders."""
+    selection = Selection(["--include-ignored" if goal == "test" else "--ignored"], {})
+    for test in marked_tests(folders):
+        if test.goal() != goal:
+            # Only `make test` lists the tests of the other goals.
+            reason = f"run `make {test.goal()}`" if goal == "test" else ""
+        elif missing := [need for need in test.needs if not is_met(need)]:
+            reason = f"needs {missing[0]}: {NEEDS[missing[0]].remedy}"
+            if any(is_required(need) for need in missing):
+                raise SystemExit(f"{test.name} {reason}")
+        else:
+            continue
+        selection.arguments += ["--skip", test.name]
+        if reason:
+            selection.skipped.setdefault(reason, []).append(test.name)
     return selection
 
 
-def tests_by_need() -> dict[str, list[str]]:
-    tests: dict[str, list[str]] = {}
-    for folder in ("ingest", "query", "src", "storage", "tests", "web/src"):
-        for path in sorted(Path(folder).rglob("*.rs")):
-            for need, test in ATTRIBUTE.findall(path.read_text(encoding="utf-8")):
-                tests.setdefault(need, []).append(test)
+@functools.cache
+def is_met(need: str) -> bool:
+    probe = subprocess.run(NEEDS[need].probe, shell=True, capture_output=True, check=False)
+    return probe.returncode == 0
+
+
+def is_required(need: str) -> bool:
+    is_required_in_ci = bool(os.environ.get("CI")) and not NEEDS[need].may_lack_in_ci
+    return is_required_in_ci or bool(os.environ.get("NO_SKIPS"))
+
+
+def marked_tests(folders: list[Path]) -> list[Test]:
+    """Finds the tests that have needs, and fails if no goal would run some test."""
+    paths = (path for folder in folders for path in sorted(folder.rglob("*.rs")))
+    tests = [test for path in paths for test in tests_in(path.read_text(encoding="utf-8"))]
+    marked = [test for test in tests if test.needs]
+    for test in marked:
+        if unknown := [need for need in test.needs if need not in NEEDS]:
+            raise SystemExit(f"{test.name} needs {unknown[0]!r}: add it to tests/runner/needs.py")
+        # `--skip` leaves out each test whose name contains the text.
+        for other in tests:
+            if test.name in other.name and test.needs != other.needs:
+                raise SystemExit(f"skipping {test.name} would skip {other.name}: rename one")
+    return marked
+
+
+def tests_in(source: str) -> list[Test]:
+    tests = []
+    for attributes, name in FUNCTION.findall(source):
+        if mark := MARK.search(attributes):
+            tests.append(Test(name, tuple(mark[1].split(" and "))))
+        elif IS_TEST.search(attributes):
+            tests.append(Test(name, ()))
     return tests

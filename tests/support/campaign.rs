@@ -9,18 +9,13 @@ pub fn number(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: give a number")))
 }
 
-/// The time after which a campaign that begins now starts no further round: `DURATION` seconds for
-/// a long run, `CAMPAIGN_SECONDS` in `make test`.
+/// The number of rounds: the value of the variable `name`, unlimited with `DURATION`, or `default`.
+pub fn rounds(name: &str, default: u64) -> u64 {
+    number(name).unwrap_or_else(|| number("DURATION").map_or(default, |_| u64::MAX))
+}
+
+/// The time after which a campaign that begins now starts no further round: `DURATION` seconds.
 pub fn deadline() -> Instant {
-    after(number("DURATION").or_else(|| number("CAMPAIGN_SECONDS")))
-}
-
-/// Like [`deadline`], for a campaign whose short run has to visit every item of a list.
-pub fn long_run_deadline() -> Instant {
-    after(number("DURATION"))
-}
-
-fn after(seconds: Option<u64>) -> Instant {
     const YEAR_S: u64 = 365 * 86_400;
-    Instant::now() + Duration::from_secs(seconds.unwrap_or(YEAR_S))
+    Instant::now() + Duration::from_secs(number("DURATION").unwrap_or(YEAR_S))
 }

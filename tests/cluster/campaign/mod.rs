@@ -15,7 +15,7 @@ mod store_proxy;
 
 use std::time::Instant;
 
-use needle_test_support::campaign::{deadline, number};
+use needle_test_support::campaign::{deadline, number, rounds};
 
 use crate::harness::{StopOnDrop, say};
 use crate::random::Random;
@@ -27,20 +27,27 @@ use steps::Step;
 const ROUNDS_OF_A_CLUSTER: usize = 6;
 const ROUND_STEPS_MAX: u64 = 5;
 const SENDERS: u64 = 3;
-/// The rounds of `make test`. The first one runs however slow the machine is.
-const SHORT_RUN: [&[Step]; 2] = [
+/// Rounds that run with each seed, whichever steps it draws.
+const FIXED_ROUNDS: [&[Step]; 2] = [
     &[Step::Backup, Step::Delete, Step::Failover],
     &[Step::StoreErrors, Step::Kill, Step::Flush, Step::Freeze, Step::Kill],
 ];
 
 #[test]
+#[ignore = "needs soak"]
+fn a_failover_and_other_faults_in_a_fixed_order_lose_and_duplicate_nothing() {
+    run(number("SEED").unwrap_or(1), &FIXED_ROUNDS.map(<[Step]>::to_vec), deadline());
+}
+
+/// Without `DURATION`, it ends after one cluster.
+#[test]
+#[ignore = "needs soak"]
 fn faults_in_any_order_lose_and_duplicate_nothing() {
-    let (mut seed, until) = (number("SEED").unwrap_or(1), deadline());
-    if number("DURATION").is_none() {
-        return run(seed, &SHORT_RUN.map(<[Step]>::to_vec), until);
-    }
+    let mut seed = number("SEED").unwrap_or(1);
+    let clusters = rounds("CLUSTERS", 1);
+    let until = deadline();
     let choices = Step::choices(&std::env::var("STEPS").unwrap_or_default());
-    while Instant::now() < until {
+    for _ in (0..clusters).take_while(|_| Instant::now() < until) {
         let mut random = Random::of(seed, 0);
         let mut round = || {
             let length = random.between(1, ROUND_STEPS_MAX);

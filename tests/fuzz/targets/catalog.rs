@@ -23,7 +23,7 @@ pub(super) const CATALOG: Target = Target {
     ],
     bytes_max: 1024,
     memory_bytes: 1 << 20,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 
 /// The first byte is the type of the value. It is followed by eight bytes, or by a length and that

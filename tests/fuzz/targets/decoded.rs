@@ -54,7 +54,7 @@ pub(super) const JSON_LOGS: Target = Target {
     ],
     bytes_max: 4096,
     memory_bytes: DECODER_BYTES,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 pub(super) const TEXT_LOGS: Target = Target {
     name: "text_logs",
@@ -95,7 +95,7 @@ pub(super) const FLUSHED: Target = Target {
     seeds: flushed_seeds,
     // A shard that is being written, with the writers of its columns and its index.
     memory_bytes: 64 << 20,
-    short_runs: 100,
+    soak_runs: 100,
     ..JSON_LOGS
 };
 

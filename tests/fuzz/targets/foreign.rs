@@ -73,7 +73,7 @@ pub(super) const LOGQL: Target = Target {
     bytes_max: 512,
     // Compiled regular expressions have their own limit.
     memory_bytes: 64 << 20,
-    short_runs: 10_000,
+    soak_runs: 10_000,
 };
 
 pub(super) const TRACEQL: Target = Target {
@@ -128,7 +128,7 @@ pub(super) const TRACEQL: Target = Target {
     ],
     bytes_max: 512,
     memory_bytes: 64 << 20,
-    short_runs: 10_000,
+    soak_runs: 10_000,
 };
 
 fn logql(input: &[u8]) {

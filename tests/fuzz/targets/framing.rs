@@ -64,7 +64,7 @@ pub(super) const FRAMING: Target = Target {
     bytes_max: 4096,
     // The buffers of a connection and the windows of HTTP/2.
     memory_bytes: 16 << 20,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 
 /// A long input is split into about this many pieces.

@@ -80,7 +80,7 @@ pub(super) const HTTP: Target = Target {
     bytes_max: 4096,
     // The buffers of a connection, and responses of the API.
     memory_bytes: 64 << 20,
-    short_runs: 5_000,
+    soak_runs: 5_000,
 };
 
 /// The maximum time until a connection ends after the client closed it.

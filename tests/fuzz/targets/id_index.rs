@@ -15,7 +15,7 @@ pub(super) const ID_INDEX: Target = Target {
     words: &["NDLI\x01", "\u{0}\u{0}\u{0}\u{0}", "\x7f\x7f\x7f\x7f"],
     bytes_max: 16 << 10,
     memory_bytes: 1 << 20,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 
 fn id_index(input: &[u8]) {

@@ -17,7 +17,7 @@ pub(super) const LOG: Target = Target {
     // A frame can be compressed by a factor of 100 and more. The page on the file format describes
     // up to which length the uncompressed size is trusted.
     memory_bytes: 8 << 20,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 
 const HEADER_BYTES: usize = 8;

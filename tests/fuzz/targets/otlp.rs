@@ -85,7 +85,7 @@ pub(super) const LOGS: Target = Target {
     words: WORDS,
     bytes_max: 4096,
     memory_bytes: DECODER_BYTES,
-    short_runs: 20_000,
+    soak_runs: 20_000,
 };
 pub(super) const TRACES: Target =
     Target { name: "otlp_traces", read: traces, seeds: || workload(Signal::Spans), ..LOGS };

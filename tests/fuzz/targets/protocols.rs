@@ -33,7 +33,7 @@ pub(super) const SYSLOG: Target = Target {
     ],
     bytes_max: 1024,
     memory_bytes: DECODER_BYTES,
-    short_runs: 2_000,
+    soak_runs: 2_000,
 };
 pub(super) const FORWARD: Target = Target {
     name: "forward",

@@ -81,7 +81,7 @@ pub(super) const QUERY: Target = Target {
     bytes_max: 512,
     // Compiled regular expressions have their own limit.
     memory_bytes: 64 << 20,
-    short_runs: 100_000,
+    soak_runs: 100_000,
 };
 
 /// Logs and spans with fields of all types.

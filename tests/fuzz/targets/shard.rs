@@ -31,7 +31,7 @@ pub(super) const SHARD: Target = Target {
     ],
     bytes_max: 96 << 10,
     memory_bytes: 64 << 20,
-    short_runs: 300,
+    soak_runs: 300,
 };
 
 fn shard(input: &[u8]) {
