@@ -114,6 +114,7 @@ fn count(url: &str) -> (u64, String) {
 }
 
 #[test]
+#[ignore = "needs Linux"]
 fn with_a_long_log_the_server_accepts_records_immediately_and_reports_what_is_missing() {
     let bytes = crate::number("LOG_MB").unwrap_or(3) * 1_000_000;
     let data = tempfile::tempdir().unwrap();

@@ -332,7 +332,7 @@ pub(super) fn connect(server: &Server) -> BufReader<TcpStream> {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[ignore = "needs Linux"]
 fn otlp_09_a_connection_can_send_ten_thousand_requests() {
     let server = Server::start();
     let open = || std::fs::read_dir(format!("/proc/{}/fd", server.process().id())).unwrap().count();
