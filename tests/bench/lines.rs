@@ -2,7 +2,6 @@
 //! (`miniz_oxide`) on the same requests.
 
 use std::io::Write as _;
-use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
@@ -12,26 +11,27 @@ use crate::baseline::timed;
 use crate::harness::{post, say};
 use crate::measurements::flush_and_merge;
 use crate::queries::{CheckedQuery, Expected, run_repeatedly};
+use crate::questions::{Question, absent_texts, absent_words_by_command};
 use crate::server_process::Program;
 use crate::table::{Table, microseconds_each};
 
 const REQUEST_LINES: usize = 1_000;
+/// Many lines have one of these words, and none has both.
+const WORD: &str = "parcel";
+const OTHER_WORD: &str = "basket";
+const SCAN: &str = "a regular expression over all lines";
 
 pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
     let mut table = Table::default();
     for form in Form::ALL {
         say(&format!("text lines: {form:?}"));
         let program = Program::start("", core).expect("the program starts");
-        let (before, url) = (program.cpu(), format!("{}/api/v1/logs?service=s", program.api()));
-        let (mut floor_cpu, mut floor_bytes, mut with_word) = (Duration::ZERO, 0, 0);
-        for first in (0..lines).step_by(REQUEST_LINES) {
-            let numbers = first..lines.min(first + REQUEST_LINES);
-            let body: Vec<String> = numbers.map(|at| form.line(seed, at as u64)).collect();
-            with_word += body.iter().filter(|line| line.contains("parcel")).count();
-            let body = body.join("\n");
-            floor_cpu += timed(|| floor_bytes += compressed_bytes(body.as_bytes()));
-            post(&url, &[("content-type", "text/plain")], body.as_bytes()).expect(200);
-        }
+        let bodies = bodies(form, seed, lines);
+        let mut floor_bytes = 0;
+        let floor_cpu =
+            timed(|| floor_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
+        let before = program.cpu();
+        send(&program, &bodies).expect("the program accepts text lines");
         flush_and_merge(&program);
         let (cpu, (bytes, _)) = (program.cpu().since(&before), program.disk_bytes());
         let each = |bytes: f64| format!("{:.1}", bytes / lines as f64);
@@ -43,11 +43,42 @@ pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
             "",
             each(floor_bytes as f64),
         );
-        let count = CheckedQuery::count("/parcel/", Expected::Count(with_word));
-        let name = format!("{form:?}: a regular expression over all lines");
-        table.add_cost(&name, &run_repeatedly(&program, &count), "");
+        let name = format!("{form:?}: {SCAN}");
+        table.add_cost(&name, &run_repeatedly(&program, &scan(&bodies)), "");
     }
     table
+}
+
+/// The bodies of the requests for so many lines.
+pub(crate) fn bodies(form: Form, seed: u64, lines: usize) -> Vec<String> {
+    let lines: Vec<String> = (0..lines as u64).map(|at| form.line(seed, at)).collect();
+    lines.chunks(REQUEST_LINES).map(|lines| lines.join("\n")).collect()
+}
+
+/// Sends the requests, and stops at the first one that the program rejects.
+pub(crate) fn send(program: &Program, bodies: &[String]) -> Result<(), String> {
+    let url = format!("{}/api/v1/logs?service=s", program.api());
+    for body in bodies {
+        let answer = post(&url, &[("content-type", "text/plain")], body.as_bytes());
+        if answer.status != 200 {
+            return Err(format!("text lines got status {}: {}", answer.status, answer.text()));
+        }
+    }
+    Ok(())
+}
+
+/// The questions with which two programs are compared.
+pub(crate) fn questions(bodies: &[String]) -> Vec<Question> {
+    let mut questions = vec![Question::repeated(SCAN, scan(bodies))];
+    questions.extend(absent_texts(WORD, OTHER_WORD));
+    questions.push(absent_words_by_command(WORD));
+    questions
+}
+
+fn scan(bodies: &[String]) -> CheckedQuery {
+    let lines = bodies.iter().flat_map(|body| body.lines());
+    let matches = lines.filter(|line| line.contains(WORD)).count();
+    CheckedQuery::count(format!("/{WORD}/"), Expected::Count(matches))
 }
 
 fn compressed_bytes(body: &[u8]) -> usize {

@@ -1,11 +1,13 @@
 //! Measures the cost of records and queries of the compiled program, and compares it with goals and
-//! with the minimum cost in the same run.
+//! with the minimum cost in the same run, or with an earlier program.
 //!
 //! Prints Markdown on stdout and the progress on stderr. Exits with 1 if a query had a wrong
-//! result. `docs/performance.md` has the figures.
+//! result, or a figure is worse than that of the earlier program. `docs/performance.md` has the
+//! figures.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod baseline;
+mod comparison;
 mod crash;
 mod flood;
 mod grafana;
@@ -14,17 +16,21 @@ mod lines;
 mod load;
 mod measurements;
 mod pages;
+mod pair;
+mod paired_cost;
 mod protocols;
 mod queries;
+mod questions;
 mod redaction;
 mod relations;
-mod released;
 mod server_process;
 mod shards;
 mod table;
 mod tails;
+mod two_programs;
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -58,6 +64,12 @@ struct Arguments {
     /// The seed of the generated records.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Compare with this earlier program, and name the figures that are worse.
+    #[arg(long)]
+    base: Option<PathBuf>,
+    /// The new program of that comparison [default: the one that Cargo built].
+    #[arg(long, requires = "base")]
+    program: Option<PathBuf>,
     /// Measure only journeys: among the records, and one with this number of spans and ten times as
     /// many logs.
     #[arg(long)]
@@ -89,7 +101,7 @@ struct Arguments {
     times: usize,
     /// Only write the requests with the logs into this folder, for `peers/main.py`.
     #[arg(long)]
-    write: Option<std::path::PathBuf>,
+    write: Option<PathBuf>,
     /// Cargo passes this flag.
     #[arg(long, hide = true)]
     bench: bool,
@@ -107,6 +119,9 @@ fn main() -> ExitCode {
     }
     let core = server_process::core();
     println!("{}\n", server_process::machine(core));
+    if let Some(base) = &arguments.base {
+        return compare(&arguments, base, core);
+    }
     let wrong = match arguments.journey {
         _ if arguments.tails => tails(&arguments, core),
         _ if arguments.redaction => redaction(&arguments, core),
@@ -122,6 +137,19 @@ fn main() -> ExitCode {
         harness::say(&format!("wrong: {complaint}"));
     }
     if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> ExitCode {
+    let new = arguments.program.clone().unwrap_or_else(|| harness::program().into());
+    let logs = arguments.records;
+    let spans = arguments.spans.unwrap_or(logs);
+    println!("Base: {}. New: {}. {logs} logs and {spans} spans.\n", base.display(), new.display());
+    let files = pair::Pair { base: base.to_owned(), new };
+    let stages = comparison::STAGES;
+    let setup = two_programs::Setup { files, seed: arguments.seed, logs, spans, stages, core };
+    let comparison = two_programs::compare(&setup);
+    print!("{comparison}");
+    if comparison.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn journeys(arguments: &Arguments, spans: usize, core: Option<usize>) -> Vec<String> {
@@ -190,7 +218,7 @@ fn flood(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
 }
 
 fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
-    let (mut wrong, mut comparisons) = (Vec::new(), Vec::new());
+    let mut wrong = Vec::new();
     let spans = arguments.spans.unwrap_or(arguments.records);
     for (signal, name, records) in
         [(Signal::Logs, "Logs", arguments.records), (Signal::Spans, "Spans", spans)]
@@ -208,7 +236,6 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
              the index):\n\n```text\n{shard}```\n"
         );
         wrong.extend_from_slice(table.wrong());
-        comparisons.push(released::comparison(name, &table.to_string()));
     }
     let table = relations::measure(arguments.seed, arguments.records, spans, core);
     println!("### Relations\n\n{table}");
@@ -226,7 +253,5 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
         &Arguments { records: arguments.records.min(TAILED_RECORDS_MAX), ..arguments.clone() },
         core,
     ));
-    println!("### Beside the released version\n\nIt had 2 million logs and 2.4 million spans.\n");
-    println!("{}", comparisons.join("\n"));
     wrong
 }

@@ -3,27 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::LOOKUPS;
 use crate::baseline::Floor;
 use crate::crash;
 use crate::harness::say;
 use crate::load::{self, Sender, agent};
-use crate::queries::{self, CheckedQuery, Expected, run_queries, run_repeatedly};
-use crate::random::Random;
+use crate::queries::{self, CheckedQuery, Cost, Expected, run_queries, run_repeatedly};
+use crate::questions::{Asked, Question, Sent};
 use crate::server_process::Program;
 use crate::table::{Table, megabytes, microseconds_each, milliseconds};
-use crate::workload::bodies::{COMMON_WORD, RARE_EXPRESSION, RARE_WORD, is_rare};
-use crate::workload::{SERVICES, Signal, Workload};
+use crate::workload::{Signal, Workload};
 
-const PAGE_RECORDS: usize = 100;
 const STARTS: usize = 5;
 const VISIBLE_RECORDS: usize = 100;
-/// The service whose newest records are searched for.
-const SERVICE: &str = "checkout";
 
 /// Records for the queries in memory. By default, a smaller number would already be flushed.
-const LIVE_RECORDS: usize = 100_000;
-const NOTHING_IS_SEALED: &str = "[storage]\nlive_bytes_seal = 500_000_000\n\
+pub(crate) const LIVE_RECORDS: usize = 100_000;
+pub(crate) const NOTHING_IS_SEALED: &str = "[storage]\nlive_bytes_seal = 500_000_000\n\
     live_bytes_max = 1_000_000_000\nseal_interval_ms = 3_600_000\n";
 
 /// The goals for the figures.
@@ -32,29 +27,17 @@ struct Goals {
     load: &'static str,
     merged: &'static str,
     disk: &'static str,
-    id: &'static str,
-    newest: &'static str,
     memory: &'static str,
 }
 
 fn goals(signal: Signal) -> Goals {
     match signal {
-        Signal::Logs => Goals {
-            load: "<= 7 us",
-            merged: "<= 10 us",
-            disk: "<= 42",
-            id: "<= 0.5 ms",
-            newest: "",
-            memory: "<= 200 MB",
-        },
-        Signal::Spans => Goals {
-            load: "<= 7 us",
-            merged: "<= 11 us",
-            disk: "<= 52",
-            id: "<= 0.8 ms",
-            newest: "<= 3 ms",
-            memory: "<= 250 MB",
-        },
+        Signal::Logs => {
+            Goals { load: "<= 7 us", merged: "<= 10 us", disk: "<= 42", memory: "<= 200 MB" }
+        }
+        Signal::Spans => {
+            Goals { load: "<= 7 us", merged: "<= 11 us", disk: "<= 52", memory: "<= 250 MB" }
+        }
     }
 }
 
@@ -173,188 +156,11 @@ impl Run<'_> {
     }
 
     fn measure_queries(&mut self) {
-        self.measure_ids();
-        match self.workload.signal {
-            Signal::Logs => self.measure_words(),
-            Signal::Spans => self.measure_slow_spans(),
+        for question in (Sent { workload: self.workload, floor: self.floor }).questions() {
+            self.table.add_cost(&question.name, &cost(&self.program, &question), question.goal);
         }
-        let (of_service, _) = self.of_service();
-        let newest =
-            CheckedQuery::search(format!("service:{SERVICE}"), PAGE_RECORDS, page_of(of_service));
-        self.again("newest 100 of a service", &newest, self.goals.newest);
-        self.again(
-            "count of everything",
-            &CheckedQuery::count("*", Expected::Count(self.floor.records)),
-            "",
-        );
-        self.again(
-            "count of a service",
-            &CheckedQuery::count(format!("service:{SERVICE}"), Expected::Count(of_service)),
-            "",
-        );
-        self.count_per_minute();
-        self.compute();
         let memory = self.program.peak_memory_bytes();
         self.table.add("peak memory, with queries", megabytes(memory), self.goals.memory, "");
-    }
-
-    fn measure_ids(&mut self) {
-        let (workload, floor, goal) = (self.workload, self.floor, self.goals.id);
-        let mut random = Random::of(workload.seed, 0x1d5);
-        let sent: Vec<usize> = (0..floor.journeys.len())
-            .filter(|at| floor.journeys[*at].traced > 0 && floor.journeys[*at].requested > 0)
-            .collect();
-        let chosen: Vec<usize> = (0..LOOKUPS).map(|_| *random.pick(&sent)).collect();
-        let queries = |query: &dyn Fn(usize) -> CheckedQuery| {
-            chosen.iter().map(|journey| query(*journey)).collect::<Vec<_>>()
-        };
-        let ids = |journey: usize| workload.ids(journey as u64);
-        let by_trace = queries(&|journey| {
-            let query = format!("trace:{}", ids(journey).trace_hex());
-            CheckedQuery::search(query, 1_000, Expected::Records(floor.journeys[journey].traced))
-        });
-        let by_request = queries(&|journey| {
-            let query = format!("request:{}", ids(journey).request);
-            CheckedQuery::search(query, 1_000, Expected::Records(floor.journeys[journey].requested))
-        });
-        let whole = |journey: usize| Expected::Journey(floor.journeys[journey].records);
-        let journeys_of_traces =
-            queries(&|journey| CheckedQuery::journey(&ids(journey).trace_hex(), whole(journey)));
-        let journeys_of_requests =
-            queries(&|journey| CheckedQuery::journey(&ids(journey).request, whole(journey)));
-        // No sent record has these ids.
-        let unknown =
-            |journey: usize| Workload { seed: !workload.seed, ..*workload }.ids(journey as u64);
-        let misses = queries(&|journey| {
-            CheckedQuery::search(
-                format!("trace:{}", unknown(journey).trace_hex()),
-                1_000,
-                Expected::Nothing,
-            )
-        });
-        let missed_requests =
-            queries(&|journey| CheckedQuery::journey(&unknown(journey).request, Expected::Nothing));
-        self.each("by trace id, records", &by_trace, goal);
-        self.each("by request id, records", &by_request, goal);
-        self.each("by trace id, the stitched journey", &journeys_of_traces, goal);
-        self.each("by request id, the stitched journey", &journeys_of_requests, goal);
-        self.each("a trace id without records", &misses, "");
-        self.each("a request id without records, the journey", &missed_requests, "");
-    }
-
-    fn measure_words(&mut self) {
-        let rare = (0..self.floor.records as u64).filter(|record| is_rare(*record)).count();
-        let common = self.floor.services.values().map(|(_, sought)| sought).sum();
-        let name = format!("rare word ({rare} hits)");
-        self.again(
-            &name,
-            &CheckedQuery::search(RARE_WORD, PAGE_RECORDS, Expected::Records(rare)),
-            "<= 1 ms",
-        );
-        let newest = CheckedQuery::search(COMMON_WORD, PAGE_RECORDS, page_of(common));
-        self.again("common word, newest 100", &newest, "<= 3 ms");
-        let expression = format!("/{RARE_EXPRESSION}/");
-        self.again(
-            "rare regular expression over all",
-            &CheckedQuery::search(expression, PAGE_RECORDS, Expected::Records(rare)),
-            "<= 100 ms",
-        );
-        self.again(
-            "count of a common word",
-            &CheckedQuery::count(COMMON_WORD, Expected::Count(common)),
-            "",
-        );
-    }
-
-    fn measure_slow_spans(&mut self) {
-        let slow = slow_spans(self.of_service().1);
-        self.again("by service, duration and attribute, newest 100", &slow, "<= 8 ms");
-        // No span is this slow, so the search cannot stop early.
-        let query = format!("service:{SERVICE} duration>1h http.response.status_code>=500");
-        let none = CheckedQuery::search(query, PAGE_RECORDS, Expected::Records(0));
-        self.again("by service, duration and attribute, no match", &none, "");
-    }
-
-    /// Number of records of the searched service, and of those that match.
-    fn of_service(&self) -> (usize, usize) {
-        let service = SERVICES
-            .iter()
-            .position(|service| service.name == SERVICE)
-            .expect("one of the services");
-        self.floor.services.get(&service).copied().unwrap_or_default()
-    }
-
-    fn count_per_minute(&mut self) {
-        let goal = if self.workload.signal == Signal::Logs { "<= 10 ms" } else { "" };
-        let records = self.floor.records;
-        self.again(
-            "count by service per minute over all",
-            &CheckedQuery::per_minute("*", "service", records),
-            goal,
-        );
-        self.again(
-            "count by level per minute over all",
-            &CheckedQuery::per_minute("*", "level", records),
-            "",
-        );
-    }
-
-    /// Computes results from rows. One of the counts uses the histogram instead, like an
-    /// aggregation.
-    fn compute(&mut self) {
-        let all = Expected::InRows(self.floor.records);
-        let table = match self.workload.signal {
-            Signal::Logs => "logs",
-            Signal::Spans => "spans",
-        };
-        let by_service = format!("SELECT service, count(*) FROM {table} GROUP BY service");
-        self.again("SQL: count by service over all", &CheckedQuery::sql(&by_service, all), "");
-        let by_status = format!(
-            "SELECT attributes['http.response.status_code'], count(*) FROM {table} GROUP BY 1"
-        );
-        self.again("SQL: count by an attribute over all", &CheckedQuery::sql(&by_status, all), "");
-        self.again(
-            "pipe: count by service over all",
-            &CheckedQuery::aggregate("| count() by service", all),
-            "",
-        );
-        self.again(
-            "pipe: count by an attribute over all",
-            &CheckedQuery::aggregate("| count() by http.response.status_code", all),
-            "",
-        );
-        if self.workload.signal == Signal::Spans {
-            self.again(
-                "pipe: p95 of durations by service",
-                &CheckedQuery::aggregate("| p95(duration), count() by service", all),
-                "",
-            );
-        } else {
-            self.again(
-                "pipe: parse a number from all messages",
-                &CheckedQuery::aggregate(
-                    "| parse 'after <ms>ms' | avg(ms), count() by service",
-                    all,
-                ),
-                "",
-            );
-            self.each(
-                "patterns of all messages, the first time",
-                &[CheckedQuery::patterns("*", self.floor.records)],
-                "",
-            );
-            self.again(
-                "patterns of all messages, again",
-                &CheckedQuery::patterns("*", self.floor.records),
-                "",
-            );
-        }
-        let (of_service, _) = self.of_service();
-        self.again(
-            "compare a service with all others",
-            &CheckedQuery::compare(format!("service:{SERVICE}"), of_service),
-            "",
-        );
     }
 
     /// The same queries on records in memory, in a new program that does not flush.
@@ -364,62 +170,10 @@ impl Run<'_> {
         let floor = Floor::measure(&workload);
         let program = Program::start(NOTHING_IS_SEALED, core).expect("the program starts");
         load::send(&program, &workload);
-        let table = std::mem::take(&mut self.table);
-        let mut live =
-            Run { workload: &workload, floor: &floor, goals: self.goals, program, table };
-        let name = |name: &str| format!("of {} records in memory: {name}", workload.records);
-        let (of_service, slow) = live.of_service();
-        let journey = floor
-            .journeys
-            .iter()
-            .position(|journey| journey.traced > 0)
-            .expect("most journeys have a trace");
-        let by_trace = format!("trace:{}", workload.ids(journey as u64).trace_hex());
-        let by_trace = CheckedQuery::search(
-            by_trace,
-            1_000,
-            Expected::Records(floor.journeys[journey].traced),
-        );
-        live.again(&name("by trace id"), &by_trace, "");
-        if workload.signal == Signal::Logs {
-            let rare = (0..workload.records as u64).filter(|record| is_rare(*record)).count();
-            let common = floor.services.values().map(|(_, sought)| sought).sum();
-            live.again(
-                &name("rare word"),
-                &CheckedQuery::search(RARE_WORD, PAGE_RECORDS, Expected::Records(rare)),
-                "",
-            );
-            live.again(
-                &name("common word, newest 100"),
-                &CheckedQuery::search(COMMON_WORD, PAGE_RECORDS, page_of(common)),
-                "",
-            );
-            let expression = format!("/{RARE_EXPRESSION}/");
-            live.again(
-                &name("rare regular expression"),
-                &CheckedQuery::search(expression, PAGE_RECORDS, Expected::Records(rare)),
-                "",
-            );
-        } else {
-            live.again(&name("by service, duration and attribute"), &slow_spans(slow), "");
+        for question in (Sent { workload: &workload, floor: &floor }).questions_in_memory() {
+            let name = format!("of {} records in memory: {}", workload.records, question.name);
+            self.table.add_cost(&name, &cost(&program, &question), "");
         }
-        let newest =
-            CheckedQuery::search(format!("service:{SERVICE}"), PAGE_RECORDS, page_of(of_service));
-        live.again(&name("newest 100 of a service"), &newest, "");
-        live.again(
-            &name("count by service per minute"),
-            &CheckedQuery::per_minute("*", "service", floor.records),
-            "",
-        );
-        self.table = live.table;
-    }
-
-    fn each(&mut self, name: &str, queries: &[CheckedQuery], goal: &str) {
-        self.table.add_cost(name, &run_queries(&self.program, queries), goal);
-    }
-
-    fn again(&mut self, name: &str, query: &CheckedQuery, goal: &str) {
-        self.table.add_cost(name, &run_repeatedly(&self.program, query), goal);
     }
 
     fn start_again(&mut self) {
@@ -467,15 +221,11 @@ impl Run<'_> {
     }
 }
 
-/// A search for slow failed spans of the service. `sought` is their number.
-fn slow_spans(sought: usize) -> CheckedQuery {
-    let query = format!("service:{SERVICE} duration>500ms http.response.status_code>=500");
-    CheckedQuery::search(query, PAGE_RECORDS, page_of(sought))
-}
-
-/// The number of records, up to the size of a page.
-fn page_of(records: usize) -> Expected {
-    Expected::Records(records.min(PAGE_RECORDS))
+fn cost(program: &Program, question: &Question) -> Cost {
+    match &question.asked {
+        Asked::Once(queries) => run_queries(program, queries),
+        Asked::Repeatedly(query) => run_repeatedly(program, query),
+    }
 }
 
 fn floor_cpu(floor: &Floor, level: i32) -> String {

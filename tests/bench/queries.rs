@@ -1,6 +1,7 @@
-//! Sends queries over HTTP, and compares each result with the sent records.
+//! Sends queries over HTTP or with `needle grep`, and checks each result.
 
 use std::io::Write as _;
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use flate2::write::GzEncoder;
@@ -8,16 +9,24 @@ use serde_json::Value;
 
 use crate::REPEATS_MAX;
 use crate::load::agent;
-use crate::server_process::Program;
+use crate::server_process::{Program, commands_cpu};
 
-/// A request to the API, with the expected result.
+/// A query with its expected result.
 #[derive(Clone, Debug)]
 pub(crate) struct CheckedQuery {
     path: String,
     parameters: Vec<(&'static str, String)>,
-    /// The body of a POST request. Without it, the request is a GET.
-    body: Option<String>,
+    method: Method,
     expected: Expected,
+}
+
+#[derive(Clone, Debug)]
+enum Method {
+    Get,
+    /// A request with this body.
+    Post(String),
+    /// A run of the program with these arguments, which makes its own requests.
+    Command(Vec<String>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +37,8 @@ pub(crate) enum Expected {
     Count(usize),
     /// This number of records in the services of a journey.
     Journey(usize),
+    /// A complete search without records.
+    NoMatch,
     /// An error, because no record has the id.
     Nothing,
     /// This number of records in the groups of a histogram.
@@ -47,6 +58,7 @@ pub(crate) enum Expected {
 /// The cost of some queries.
 #[derive(Clone, Debug)]
 pub(crate) struct Cost {
+    /// The CPU time a query: that of the server, plus that of a command.
     pub(crate) cpu: Duration,
     pub(crate) p50: Duration,
     pub(crate) p99: Duration,
@@ -62,14 +74,32 @@ impl CheckedQuery {
         expected: Expected,
     ) -> CheckedQuery {
         let parameters = vec![("q", query.into()), ("limit", limit.to_string())];
-        CheckedQuery { path: "/api/v1/search".to_owned(), parameters, body: None, expected }
+        CheckedQuery {
+            path: "/api/v1/search".to_owned(),
+            parameters,
+            method: Method::Get,
+            expected,
+        }
+    }
+
+    /// A run of `needle grep` that prints so many `records`.
+    pub(crate) fn grep(arguments: &[&str], limit: usize, records: usize) -> CheckedQuery {
+        let limit = format!("--limit={limit}");
+        let arguments = [&["grep", "--json", &limit], arguments].concat();
+        let method = Method::Command(arguments.into_iter().map(str::to_owned).collect());
+        let expected = Expected::Records(records);
+        CheckedQuery { path: String::new(), parameters: Vec::new(), method, expected }
+    }
+
+    pub(crate) fn is_command(&self) -> bool {
+        matches!(self.method, Method::Command(_))
     }
 
     pub(crate) fn journey(id: &str, expected: Expected) -> CheckedQuery {
         CheckedQuery {
             path: format!("/api/v1/journey/{id}"),
             parameters: Vec::new(),
-            body: None,
+            method: Method::Get,
             expected,
         }
     }
@@ -84,14 +114,19 @@ impl CheckedQuery {
             .into_iter()
             .chain(cursor.map(|cursor| ("cursor", cursor)))
             .collect();
-        CheckedQuery { path: format!("/api/v1/journey/{id}"), parameters, body: None, expected }
+        CheckedQuery {
+            path: format!("/api/v1/journey/{id}"),
+            parameters,
+            method: Method::Get,
+            expected,
+        }
     }
 
     pub(crate) fn skeleton(id: &str, expected: Expected) -> CheckedQuery {
         CheckedQuery {
             path: format!("/api/v1/journey/{id}/skeleton"),
             parameters: Vec::new(),
-            body: None,
+            method: Method::Get,
             expected,
         }
     }
@@ -100,7 +135,7 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/services".to_owned(),
             parameters: Vec::new(),
-            body: None,
+            method: Method::Get,
             expected,
         }
     }
@@ -114,7 +149,12 @@ impl CheckedQuery {
 
     /// Any request that has to succeed.
     pub(crate) fn of_path(path: &str, parameters: Vec<(&'static str, String)>) -> CheckedQuery {
-        CheckedQuery { path: path.to_owned(), parameters, body: None, expected: Expected::Answer }
+        CheckedQuery {
+            path: path.to_owned(),
+            parameters,
+            method: Method::Get,
+            expected: Expected::Answer,
+        }
     }
 
     /// The same query as the UI asks it.
@@ -127,7 +167,7 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/services/graph".to_owned(),
             parameters: Vec::new(),
-            body: None,
+            method: Method::Get,
             expected: Expected::Answer,
         }
     }
@@ -136,7 +176,7 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/count".to_owned(),
             parameters: vec![("q", query.into())],
-            body: None,
+            method: Method::Get,
             expected,
         }
     }
@@ -148,7 +188,7 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/histogram".to_owned(),
             parameters,
-            body: None,
+            method: Method::Get,
             expected: Expected::InAll(records),
         }
     }
@@ -158,14 +198,14 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/aggregate".to_owned(),
             parameters: vec![("q", query.into())],
-            body: None,
+            method: Method::Get,
             expected,
         }
     }
 
     pub(crate) fn sql(statement: &str, expected: Expected) -> CheckedQuery {
-        let body = Some(serde_json::json!({ "query": statement }).to_string());
-        CheckedQuery { path: "/api/v1/sql".to_owned(), parameters: Vec::new(), body, expected }
+        let method = Method::Post(serde_json::json!({ "query": statement }).to_string());
+        CheckedQuery { path: "/api/v1/sql".to_owned(), parameters: Vec::new(), method, expected }
     }
 
     /// The patterns of messages.
@@ -174,7 +214,7 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/patterns".to_owned(),
             parameters,
-            body: None,
+            method: Method::Get,
             expected: Expected::InPatterns(logs),
         }
     }
@@ -185,28 +225,27 @@ impl CheckedQuery {
         CheckedQuery {
             path: "/api/v1/compare".to_owned(),
             parameters,
-            body: None,
+            method: Method::Get,
             expected: Expected::Selected(selected),
         }
     }
 
-    fn send(&self, agent: &ureq::Agent, base: &str) -> (u16, Vec<u8>) {
+    /// Sends the request, and returns the status and the body of the response.
+    fn send(&self, agent: &ureq::Agent, base: &str) -> Result<(u16, Vec<u8>), ureq::Error> {
         let parameters = self.parameters.iter().map(|(name, value)| (*name, value.as_str()));
         let url = format!("{base}{}", self.path);
-        let answer = match &self.body {
-            Some(body) => agent.post(url).send(body.as_str()),
-            None => agent.get(url).query_pairs(parameters).call(),
+        let answer = match &self.method {
+            Method::Get => agent.get(url).query_pairs(parameters).call(),
+            Method::Post(body) => agent.post(url).send(body.as_str()),
+            Method::Command(_) => panic!("a command has no response"),
         };
-        let (head, body) = answer.expect("an answer over HTTP").into_parts();
-        (
-            head.status.as_u16(),
-            body.into_with_config().limit(u64::MAX).read_to_vec().expect("a whole answer"),
-        )
+        let (head, body) = answer?.into_parts();
+        Ok((head.status.as_u16(), body.into_with_config().limit(u64::MAX).read_to_vec()?))
     }
 
     /// The response, which must be successful.
     pub(crate) fn answer(&self, program: &Program) -> Value {
-        let (status, body) = self.send(&agent(), &program.api());
+        let (status, body) = self.send(&agent(), &program.api()).expect("an answer over HTTP");
         assert_eq!(
             status,
             200,
@@ -219,23 +258,41 @@ impl CheckedQuery {
 
     /// The size of the response in bytes, compressed as for a browser.
     pub(crate) fn compressed_bytes(&self, program: &Program) -> usize {
-        let (_, body) = self.send(&agent(), &program.api());
+        let (_, body) = self.send(&agent(), &program.api()).expect("an answer over HTTP");
         let mut packed = GzEncoder::new(Vec::new(), flate2::Compression::default());
         packed.write_all(&body).expect("memory does not fail");
         packed.finish().expect("memory does not fail").len()
+    }
+
+    /// The difference between the output of a command and the expected result, or `None`.
+    fn command_complaint(&self, arguments: &[String], output: &Output) -> Option<String> {
+        let records = String::from_utf8_lossy(&output.stdout).lines().count();
+        // The exit code is 1 if nothing is found.
+        let has_right_code = output.status.code() == Some(i32::from(records == 0));
+        (!has_right_code || self.expected != Expected::Records(records)).then(|| {
+            let said = String::from_utf8_lossy(&output.stderr);
+            format!(
+                "needle {arguments:?}: expected {:?}, got {records} and {}: {}",
+                self.expected,
+                output.status,
+                said.lines().next().unwrap_or_default()
+            )
+        })
     }
 
     /// The difference to the expected result, or `None`.
     fn complaint(&self, status: u16, body: &[u8]) -> Option<String> {
         let answer: Value = serde_json::from_slice(body).unwrap_or_default();
         let records = || answer["records"].as_array().map(Vec::len);
+        let is_complete = answer["completeness"]["state"] == "complete";
         let found = match self.expected {
             Expected::Nothing => {
                 (status == 404 || (status == 200 && records() == Some(0))).then_some(())
             }
             _ if status != 200 => None,
             Expected::Answer => Some(()),
-            Expected::Complete => (answer["completeness"]["state"] == "complete").then_some(()),
+            Expected::Complete => is_complete.then_some(()),
+            Expected::NoMatch => (is_complete && records() == Some(0)).then_some(()),
             Expected::InRows(expected) => (in_rows(&answer) == expected as u64).then_some(()),
             Expected::InPatterns(expected) => (answer["records"] == expected).then_some(()),
             Expected::Selected(expected) => (answer["selected_total"] == expected).then_some(()),
@@ -278,15 +335,27 @@ fn in_all(histogram: &Value) -> u64 {
 
 /// Runs each query once, one after the other on one connection.
 pub(crate) fn run_queries(program: &Program, queries: &[CheckedQuery]) -> Cost {
-    let (agent, base) = (agent(), program.api());
+    let agent = agent();
     let before = program.cpu();
+    let commands_before = commands_cpu();
     let mut answers = Vec::with_capacity(queries.len());
     for query in queries {
         let start = Instant::now();
-        let (status, body) = query.send(&agent, &base);
-        answers.push((start.elapsed(), query.complaint(status, &body)));
+        if let Method::Command(arguments) = &query.method {
+            let output = program.run_command(arguments);
+            answers.push((start.elapsed(), query.command_complaint(arguments, &output)));
+        } else {
+            let response = query.send(&agent, &program.api());
+            let taken = start.elapsed();
+            let complaint = match response {
+                Ok((status, body)) => query.complaint(status, &body),
+                Err(error) => Some(format!("{}: no response: {error}", query.path)),
+            };
+            answers.push((taken, complaint));
+        }
     }
-    let cpu = program.cpu().since(&before) / u32::try_from(queries.len()).expect("few queries");
+    let cpu = program.cpu().since(&before) + (commands_cpu() - commands_before);
+    let cpu = cpu / u32::try_from(queries.len()).expect("few queries");
     let mut times: Vec<Duration> = answers.iter().map(|(taken, _)| *taken).collect();
     times.sort_unstable();
     let wrong = answers.into_iter().find_map(|(_, complaint)| complaint);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
-use std::path::Path;
-use std::process::{Child, ChildStderr, Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStderr, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
@@ -14,8 +14,13 @@ use crate::harness;
 const DATA: &str = "data";
 const SETTINGS: &str = "needle.toml";
 
+/// The places of `utime` and `cutime` among the fields after the name in `/proc/PID/stat`.
+const OWN_TICKS: usize = 11;
+const CHILDREN_TICKS: usize = 13;
+
 /// A measured server. When this is dropped, the process is killed and its folder removed.
 pub(crate) struct Program {
+    file: PathBuf,
     child: Child,
     folder: TempDir,
     core: Option<usize>,
@@ -34,10 +39,19 @@ pub(crate) struct Cpu {
 impl Program {
     /// Starts on an empty folder with these lines in the settings file, and on this core only.
     pub(crate) fn start(settings: &str, core: Option<usize>) -> Result<Program, String> {
+        Program::start_file(Path::new(harness::program()), settings, core)
+    }
+
+    /// Starts the program in `file` as [`Program::start`] does.
+    pub(crate) fn start_file(
+        file: &Path,
+        settings: &str,
+        core: Option<usize>,
+    ) -> Result<Program, String> {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(SETTINGS), settings).unwrap();
-        let (child, addresses, start) = serve(folder.path(), core)?;
-        Ok(Program { child, folder, core, addresses, start })
+        let (child, addresses, start) = serve(file, folder.path(), core)?;
+        Ok(Program { file: file.to_owned(), child, folder, core, addresses, start })
     }
 
     /// Kills the program, and restarts it on the same folder.
@@ -65,7 +79,7 @@ impl Program {
     fn start_again(&mut self) {
         self.child.wait().unwrap();
         (self.child, self.addresses, self.start) =
-            serve(self.folder.path(), self.core).expect("it started here before");
+            serve(&self.file, self.folder.path(), self.core).expect("it started here before");
     }
 
     /// The base URL of the API.
@@ -81,6 +95,13 @@ impl Program {
     /// A connection to the port of a protocol.
     pub(crate) fn connect(&self, listener: &str) -> std::net::TcpStream {
         std::net::TcpStream::connect(&self.addresses[listener]).unwrap()
+    }
+
+    /// Runs a command of the same program against this server, without the user's profiles.
+    pub(crate) fn run_command(&self, arguments: &[String]) -> Output {
+        let mut command = needle(&self.file, self.core);
+        command.args(arguments).env("NEEDLE_URL", self.api());
+        command.env("XDG_CONFIG_HOME", self.folder.path()).output().expect("the command starts")
     }
 
     /// Creates a token for a tenant, and waits until the program accepts it.
@@ -112,37 +133,28 @@ impl Program {
         let threads = tasks
             .filter_map(|task| Some((task.file_name().into_string().ok()?, used(&task.path())?)))
             .collect();
-        Cpu { threads, whole: self.whole_cpu() }
-    }
-
-    /// The CPU time of all threads, including those that have ended, in clock ticks (10 ms).
-    fn whole_cpu(&self) -> Duration {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
-        let fields: Vec<&str> = stat
-            .rsplit_once(')')
-            .expect("the name stands in parentheses")
-            .1
-            .split_whitespace()
-            .collect();
-        let ticks: u64 = fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap();
-        Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64)
+        Cpu { threads, whole: ticks(&self.child.id().to_string(), OWN_TICKS) }
     }
 
     /// The peak memory since the start.
     pub(crate) fn peak_memory_bytes(&self) -> u64 {
+        self.running_peak_memory_bytes().expect("the server runs")
+    }
+
+    /// The peak memory since the start, or `None` if the process has ended.
+    pub(crate) fn running_peak_memory_bytes(&self) -> Option<u64> {
         self.status_bytes("VmHWM:")
     }
 
     /// The current memory.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.status_bytes("VmRSS:")
+        self.status_bytes("VmRSS:").expect("the server runs")
     }
 
-    fn status_bytes(&self, name: &str) -> u64 {
+    fn status_bytes(&self, name: &str) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let line =
-            status.lines().find_map(|line| line.strip_prefix(name)).expect("a line of Linux");
-        1024 * line.trim_end_matches("kB").trim().parse::<u64>().unwrap()
+        let line = status.lines().find_map(|line| line.strip_prefix(name))?;
+        Some(1024 * line.trim_end_matches("kB").trim().parse::<u64>().unwrap())
     }
 
     /// The disk space of the data: without preallocated log files, and in total.
@@ -205,8 +217,22 @@ impl Cpu {
     }
 }
 
+/// The CPU time of all commands that this process has waited for, in clock ticks (10 ms).
+pub(crate) fn commands_cpu() -> Duration {
+    ticks("self", CHILDREN_TICKS)
+}
+
+/// The sum of a user time and a system time of a process. It includes threads that have ended.
+fn ticks(process: &str, first_field: usize) -> Duration {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    let (_, fields) = stat.rsplit_once(')').expect("the name stands in parentheses");
+    let times = fields.split_whitespace().skip(first_field).take(2);
+    let ticks: u64 = times.map(|time| time.parse::<u64>().unwrap()).sum();
+    Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64)
+}
+
 /// The shards in a folder.
-fn shards(folder: &Path) -> Vec<std::path::PathBuf> {
+fn shards(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries
         .flat_map(|path| match path.is_dir() {
@@ -218,27 +244,20 @@ fn shards(folder: &Path) -> Vec<std::path::PathBuf> {
 }
 
 fn serve(
+    file: &Path,
     folder: &Path,
     core: Option<usize>,
 ) -> Result<(Child, BTreeMap<String, String>, Duration), String> {
     let any_port = "127.0.0.1:0";
     let settings = folder.join(SETTINGS);
-    let mut plain = harness::needle(&[
-        "serve",
-        "--otlp-grpc",
-        any_port,
-        "--otlp-http",
-        any_port,
-        "--http",
-        any_port,
-    ]);
-    plain
+    let mut command = needle(file, core);
+    command
+        .args(["serve", "--otlp-grpc", any_port, "--otlp-http", any_port, "--http", any_port])
         .arg("--config")
         .arg(settings)
         .arg("--data")
         .arg(folder.join(DATA))
         .env("NEEDLE_LOG", "warn");
-    let mut command = on_core(plain, core);
     let start = Instant::now();
     let mut child = command
         .stdin(Stdio::null())
@@ -260,18 +279,20 @@ fn serve(
     Ok((child, addresses, taken))
 }
 
+/// Creates a command for the program in `file`, with the environment of the tests.
 /// `taskset` replaces itself with the program, so the id of the child is that of the program.
-fn on_core(plain: Command, core: Option<usize>) -> Command {
-    let Some(core) = core else { return plain };
-    let mut pinned = Command::new("taskset");
-    pinned.arg("-c").arg(core.to_string()).arg(plain.get_program()).args(plain.get_args());
-    for (name, value) in plain.get_envs() {
+fn needle(file: &Path, core: Option<usize>) -> Command {
+    let mut command = Command::new(if core.is_some() { Path::new("taskset") } else { file });
+    if let Some(core) = core {
+        command.arg("-c").arg(core.to_string()).arg(file);
+    }
+    for (name, value) in harness::needle(&[]).get_envs() {
         match value {
-            Some(value) => pinned.env(name, value),
-            None => pinned.env_remove(name),
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
         };
     }
-    pinned
+    command
 }
 
 /// The addresses of the listeners by name, and the output until the server was ready or ended.
@@ -296,7 +317,7 @@ fn listen(stderr: &mut BufReader<ChildStderr>) -> (BTreeMap<String, String>, Str
 fn allocated_bytes(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt;
     let Ok(entries) = std::fs::read_dir(folder) else { return 0 };
-    let size = |path: std::path::PathBuf| match path.symlink_metadata() {
+    let size = |path: PathBuf| match path.symlink_metadata() {
         Ok(metadata) if metadata.is_dir() => allocated_bytes(&path),
         Ok(metadata) => metadata.blocks() * 512,
         // The file was removed after it was listed.

@@ -1,8 +1,10 @@
-//! Runs the tests of the generator, and all measurements at a small size. Checks that they work and
-//! that all results are correct.
+//! Runs the tests of the generator and of the comparison. `make soak` also runs all measurements at
+//! a small size, and checks that their results are correct.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod baseline;
+mod comparison;
+mod comparison_tests;
 mod crash;
 mod flood;
 mod generator_tests;
@@ -11,15 +13,20 @@ mod lines;
 mod load;
 mod measurements;
 mod pages;
+mod pair;
+mod paired_cost;
 mod protocols;
 mod queries;
+mod questions;
 mod redaction;
 mod relations;
-mod released;
 mod server_process;
 mod shards;
 mod table;
 mod tails;
+mod two_programs;
+
+use std::os::unix::fs::PermissionsExt;
 
 use needle_test_support::{harness, random, workload};
 use workload::{Giant, Signal, Workload};
@@ -30,16 +37,19 @@ const LOOKUPS: usize = 40;
 const REPEATS_MAX: f64 = 2.0;
 
 #[test]
+#[ignore = "needs soak"]
 fn logs_can_be_measured_with_correct_results() {
     measures_correctly(Signal::Logs, "rare word (1 hits)");
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn spans_can_be_measured_with_correct_results() {
     measures_correctly(Signal::Spans, "by service, duration and attribute");
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn a_quiet_tenant_can_be_measured_next_to_a_busy_one() {
     let table =
         flood::measure(&Workload { signal: Signal::Logs, seed: 3, records: RECORDS }, 30, None);
@@ -47,6 +57,7 @@ fn a_quiet_tenant_can_be_measured_next_to_a_busy_one() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn tails_receive_every_record() {
     let table = tails::measure(&Workload { signal: Signal::Logs, seed: 3, records: RECORDS }, None);
     assert!(table.wrong().is_empty(), "{:#?}", table.wrong());
@@ -70,6 +81,7 @@ fn measures_correctly(signal: Signal, row: &str) {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn text_lines_and_pages_can_be_measured_with_correct_results() {
     for (table, row) in [
         (lines::measure(3, 600, None), "Java: bytes a line"),
@@ -83,6 +95,7 @@ fn text_lines_and_pages_can_be_measured_with_correct_results() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn relations_can_be_measured_with_correct_results() {
     let records = needle_test_support::campaign::number("RECORDS").map_or(600, |it| it as usize);
     let table = relations::measure(3, records, records, None);
@@ -92,6 +105,7 @@ fn relations_can_be_measured_with_correct_results() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn journeys_are_complete_including_a_large_one() {
     let sizes = journeys::Sizes {
         records: RECORDS,
@@ -105,6 +119,7 @@ fn journeys_are_complete_including_a_large_one() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn ids_are_found_in_many_shards() {
     let core = server_process::core();
     assert!(server_process::machine(core).contains("cores of"));
@@ -112,8 +127,23 @@ fn ids_are_found_in_many_shards() {
 }
 
 #[test]
-fn only_what_grew_against_the_floor_is_named_as_slower() {
-    let table = "| ingest, CPU a record, during load | 20 us | | 20 us |
-        | by trace id, records | 1 s | | |";
-    assert!(released::comparison("Logs", table).ends_with("released: by trace id, records.\n"));
+#[ignore = "needs soak"]
+fn two_programs_are_compared_although_the_base_lacks_a_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let base = folder.path().join("needle");
+    let script =
+        format!("#!/bin/sh\n[ $1 = serve ] || exit 2\nexec '{}' \"$@\"\n", harness::program());
+    std::fs::write(&base, script).unwrap();
+    std::fs::set_permissions(&base, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let files = pair::Pair { base, new: harness::program().into() };
+    let setup =
+        two_programs::Setup { files, seed: 3, logs: 600, spans: 600, stages: &[1], core: None };
+    let report = two_programs::compare(&setup).to_string();
+    assert!(!report.contains("wrong answer"), "{report}");
+    for row in report.lines().filter(|line| line.starts_with('|')) {
+        assert_eq!(row.contains("not comparable"), row.contains("needle grep"), "{row}");
+    }
+    for row in ["Logs, needle grep", "Spans, no match: an id", "Java lines, bytes on disk"] {
+        assert!(report.contains(row), "{report}");
+    }
 }

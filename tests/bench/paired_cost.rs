@@ -1,0 +1,103 @@
+//! Measures the CPU time of a question for two programs, which answer in short turns.
+
+use std::time::Duration;
+
+use crate::pair::{Failure, Pair};
+use crate::queries::{CheckedQuery, run_queries};
+use crate::questions::Asked;
+use crate::server_process::Program;
+
+/// A turn repeats a query until the dearer program has used this much CPU time.
+const TURN_CPU_MIN: Duration = Duration::from_millis(8);
+/// The same limit for a command, whose CPU time is known only in ticks of 10 ms.
+const COMMAND_TURN_CPU_MIN: Duration = Duration::from_millis(150);
+/// The most repetitions in a turn. It ends them if the clock does not advance.
+const TURN_QUERIES_MAX: usize = 2_000;
+/// The number of different queries in a turn, for a question that repeats none.
+const TURN_LOOKUPS: usize = 5;
+/// The most turns of a repeated query.
+const TURNS_MAX: usize = 5;
+/// No further turn begins when the dearer program has used this much CPU time for the question.
+const QUESTION_CPU_MAX: Duration = Duration::from_millis(150);
+
+/// Returns the milliseconds of CPU time for one query. `turn` decides which program begins.
+pub(crate) fn measure(
+    programs: &Pair<Program>,
+    asked: &Asked,
+    turn: usize,
+) -> Result<Pair<f64>, Failure> {
+    let cpu = match asked {
+        Asked::Once(queries) => mean(programs, queries, turn)?,
+        Asked::Repeatedly(query) => median(programs, query, turn)?,
+    };
+    Ok(cpu.map(|cpu| cpu.as_secs_f64() * 1e3))
+}
+
+/// Runs each query at most once, and returns the mean cost.
+fn mean(
+    programs: &Pair<Program>,
+    queries: &[CheckedQuery],
+    first_turn: usize,
+) -> Result<Pair<Duration>, Failure> {
+    let mut total = Pair::<Duration>::default();
+    let mut asked = 0;
+    for (turn, queries) in (first_turn..).zip(queries.chunks(TURN_LOOKUPS)) {
+        let cpu = run(programs, queries, turn)?;
+        total.base += cpu.base;
+        total.new += cpu.new;
+        asked += queries.len() as u32;
+        if dearer(total) >= QUESTION_CPU_MAX {
+            break;
+        }
+    }
+    Ok(total.map(|total| *total / asked))
+}
+
+/// Repeats a query with warm caches, and returns the costs in the turn with the median ratio.
+fn median(
+    programs: &Pair<Program>,
+    query: &CheckedQuery,
+    first_turn: usize,
+) -> Result<Pair<Duration>, Failure> {
+    let repeat = |times: usize, turn: usize| run(programs, &vec![query.clone(); times], turn);
+    let enough = if query.is_command() { COMMAND_TURN_CPU_MIN } else { TURN_CPU_MIN };
+    // The first run fills the caches.
+    repeat(1, first_turn)?;
+
+    let mut times = 1;
+    let mut cpu = repeat(times, first_turn)?;
+    while dearer(cpu) < enough && times < TURN_QUERIES_MAX {
+        // The margin makes it likely that the next try is the last.
+        let growth = (1.25 * enough.div_duration_f64(dearer(cpu))).min(10.0);
+        times = TURN_QUERIES_MAX.min((times as f64 * growth).ceil() as usize);
+        cpu = repeat(times, first_turn)?;
+    }
+
+    // The number of turns is odd, so that one has the median.
+    let affordable = QUESTION_CPU_MAX.div_duration_f64(dearer(cpu)) as usize;
+    let turns = affordable.min(TURNS_MAX) | 1;
+    let mut costs = vec![cpu];
+    for turn in 1..turns {
+        costs.push(repeat(times, first_turn + turn)?);
+    }
+    let ratio = |cpu: &Pair<Duration>| cpu.map(Duration::as_secs_f64).ratio();
+    costs.sort_by(|one, other| ratio(one).total_cmp(&ratio(other)));
+    Ok(costs[turns / 2].map(|cpu| *cpu / times as u32))
+}
+
+/// Runs the queries on each program, and returns the CPU time for all of them.
+fn run(
+    programs: &Pair<Program>,
+    queries: &[CheckedQuery],
+    turn: usize,
+) -> Result<Pair<Duration>, Failure> {
+    let cpu = |program: &Program| {
+        let cost = run_queries(program, queries);
+        cost.wrong.map_or(Ok(cost.cpu * queries.len() as u32), Err)
+    };
+    programs.in_turn(turn, cpu).both()
+}
+
+fn dearer(cpu: Pair<Duration>) -> Duration {
+    cpu.base.max(cpu.new)
+}
