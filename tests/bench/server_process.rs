@@ -138,12 +138,14 @@ impl Program {
 
     /// The peak memory since the start.
     pub(crate) fn peak_memory_bytes(&self) -> u64 {
-        self.running_peak_memory_bytes().expect("the server runs")
+        self.status_bytes("VmHWM:").expect("the server runs")
     }
 
-    /// The peak memory since the start, or `None` if the process has ended.
-    pub(crate) fn running_peak_memory_bytes(&self) -> Option<u64> {
-        self.status_bytes("VmHWM:")
+    /// The peak memory without the pages of the program's code, or `None` if the process has ended.
+    /// The number of those pages depends on the page cache: two copies of a file differ by 10 MB.
+    pub(crate) fn peak_data_bytes(&self) -> Option<u64> {
+        let code = self.status_bytes("RssFile:")?;
+        Some(self.status_bytes("VmHWM:")?.saturating_sub(code))
     }
 
     /// The current memory.

@@ -174,6 +174,6 @@ impl Dataset {
 }
 
 fn peak_megabytes(program: &Program) -> Result<f64, String> {
-    let bytes = program.running_peak_memory_bytes().ok_or("the server has ended")?;
+    let bytes = program.peak_data_bytes().ok_or("the server has ended")?;
     Ok(bytes as f64 / 1e6)
 }
