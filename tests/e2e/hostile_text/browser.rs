@@ -2,7 +2,8 @@
 
 use prost::Message as _;
 
-use super::{BATCH, corpus, ids_of_some, send, stocked};
+use super::corpus::bare_texts;
+use super::{BATCH, ids_of_some, send, stocked};
 use crate::harness::Server;
 use crate::otlp::{self, MS, text_attribute};
 use crate::ui::run_script;
@@ -13,10 +14,21 @@ const TEXT_BYTES_MAX: usize = 2_000;
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn a_browser_shows_hostile_texts_as_text() {
-    let texts = corpus();
-    let server = stocked(&texts);
+    check(&bare_texts());
+}
+
+#[test]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
+fn a_browser_shows_hostile_texts_in_each_context_as_text() {
+    check(&super::corpus());
+}
+
+/// Stores the texts, and opens each page that shows them.
+fn check(texts: &[String]) {
+    let server = stocked(texts);
     let others = ids_of_some(&server)[..2].join(",");
-    let whole = journey_of_all(&server, &texts);
+    let whole = journey_of_all(&server, texts);
     run_script(
         "hostile",
         &[("NEEDLE_URL", &server.url()), ("NEEDLE_JOURNEY", &whole), ("NEEDLE_JOURNEYS", &others)],

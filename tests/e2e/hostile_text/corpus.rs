@@ -281,10 +281,14 @@ const PLACES: &[fn(&str) -> String] = &[
     |text| format!("http://shop.example/?next={text}#x"),
 ];
 
+/// The short texts, without a context.
+pub(crate) fn bare_texts() -> Vec<String> {
+    [TERMINAL, READING, MARKUP, FORMULAS, OTHERS].concat().into_iter().map(str::to_owned).collect()
+}
+
 /// All texts, each once.
 pub(crate) fn corpus() -> Vec<String> {
-    let payloads = [TERMINAL, READING, MARKUP, FORMULAS, OTHERS].concat();
-    let mut texts: BTreeSet<String> = payloads
+    let mut texts: BTreeSet<String> = bare_texts()
         .iter()
         .flat_map(|payload| PLACES.iter().map(move |place| place(payload)))
         .collect();
