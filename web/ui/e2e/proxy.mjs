@@ -55,8 +55,7 @@ async function signIn(page, complaints, address) {
   await page.keyboard.press("Enter");
   await page.getByText("card declined").first().waitFor();
   // The page asks for the journey before it knows that it needs a token.
-  const refused = complaints.findIndex((complaint) => complaint.includes("401"));
-  if (refused >= 0) complaints.splice(refused, 1);
+  complaints.push(...complaints.splice(0).filter((text) => !text.includes("status of 401")));
 }
 
 async function assertLinksStayBelow(page) {
@@ -97,17 +96,20 @@ async function visit(page, complaints) {
     await page.locator("main :is(h1, h2, button)").first().waitFor({ state: "attached" });
     await assertLinksStayBelow(page);
   }
+  await page.getByRole("status").filter({ hasText: "Following" }).waitFor();
   await send(`followed at ${Date.now()}`);
   await page.getByText("followed at").first().waitFor();
 
   await page.getByRole("link", { name: "Explore" }).first().click();
   await page.waitForURL(`${base}/explore?*`);
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.evaluate(() => navigator.clipboard.writeText(""));
   await page.getByRole("button", { name: "Share", exact: true }).click();
   await page.getByText("Link to exactly this time").click();
-  assert.ok(
-    (await page.evaluate(() => navigator.clipboard.readText())).startsWith(`${base}/explore?`),
+  const copied = await poll("the copied link", () =>
+    page.evaluate(() => navigator.clipboard.readText()),
   );
+  assert.ok(copied.startsWith(`${base}/explore?`), copied);
   assert.deepEqual(outside, []);
 }
 
