@@ -5,8 +5,13 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::size;
+use crate::delay::DelayProxy;
 use crate::harness::{let_pass, poll, say};
-use crate::nodes::Cluster;
+use crate::nodes::{Cluster, Node};
+use crate::servers::catalog_at;
+
+/// More than the catalog sends for one shard, and less than for a hundred.
+const ANSWER_BYTES_MAX: usize = 8_000;
 
 /// Lists shards without objects, a second apart and before the last day. They have the flush id of
 /// the first real shard, so the id index rules them out.
@@ -23,6 +28,7 @@ fn list_shards(cluster: &Cluster, first: u64, last: u64) {
 }
 
 #[test]
+#[ignore = "needs soak and Linux"]
 fn a_new_shard_and_a_search_of_the_last_hour_leave_the_other_shards_alone() {
     let (most, rounds) = (size("CLUSTER_LISTED_SHARDS", 30_000), size("CLUSTER_ROUNDS", 3));
     for shards in [most / 100, most] {
@@ -34,7 +40,9 @@ fn a_new_shard_and_a_search_of_the_last_hour_leave_the_other_shards_alone() {
         drop(writer);
         list_shards(&cluster, 1, shards);
         cluster.postgres.sql("analyze");
-        let query = cluster.node("query");
+        let catalog = DelayProxy::to(cluster.postgres.port);
+        let mut command = cluster.serve("query");
+        let query = Node::start(command.env("NEEDLE_CATALOG", catalog_at(catalog.port())));
         let hour_ago = (jiff::Timestamp::now() - Duration::from_secs(3_600)).to_string();
         let search = || {
             let answer = query
@@ -47,10 +55,16 @@ fn a_new_shard_and_a_search_of_the_last_hour_leave_the_other_shards_alone() {
         let start = query.cpu_seconds();
         (0..10 * rounds).for_each(|_| search());
         let searched = query.cpu_seconds();
-        for number in shards + 1..=shards + rounds {
-            list_shards(&cluster, number, number);
-            search();
-        }
+        let reads = query.metric("needle_cluster_object_reads_total");
+        let exchanges = catalog.during(("", ""), || {
+            for number in shards + 1..=shards + rounds {
+                list_shards(&cluster, number, number);
+                search();
+            }
+        });
+        let answer_bytes = exchanges.iter().map(|it| it.answer_bytes).max().unwrap();
+        assert!(answer_bytes < ANSWER_BYTES_MAX, "the catalog sent {answer_bytes} bytes at once");
+        assert_eq!(query.metric("needle_cluster_object_reads_total"), reads);
         assert_eq!(query.metric("needle_storage_shards"), shards + rounds + 1);
         say(&format!(
             "{shards} shards: start {start:.2} s, {} MB, a search {:.2} ms, with a new shard {:.2} ms",
@@ -62,20 +76,23 @@ fn a_new_shard_and_a_search_of_the_last_hour_leave_the_other_shards_alone() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn an_idle_node_makes_few_statements() {
     let cluster = Cluster::on_files();
     cluster.configure("");
     let nodes = ["all", "ingest", "index", "query"].map(|role| (role, cluster.node(role)));
     let statements =
         || nodes.each_ref().map(|(_, it)| it.metric("needle_cluster_statements_total"));
-    let period = Duration::from_secs(size("CLUSTER_IDLE_SECONDS", 10));
-    // The first periods have the work of the start.
-    poll("five statements a second", || {
-        let (before, began) = (statements(), Instant::now());
-        let_pass(period);
-        let (after, seconds) = (statements(), began.elapsed().as_secs_f64());
-        let rates = [0, 1, 2, 3].map(|at| (nodes[at].0, (after[at] - before[at]) as f64 / seconds));
-        say(&format!("statements a second of idle nodes: {rates:.1?}"));
-        rates.iter().all(|(_, rate)| *rate <= 5.0).then_some(())
-    });
+    // The first sign of life follows the work of the start.
+    let renewed = "select count(*) from needle.nodes where renewed > started + interval '4 s'";
+    poll("a sign of life of each node", || (cluster.postgres.sql(renewed) == "4\n").then_some(()));
+    let began = Instant::now();
+    let before = statements();
+    let_pass(Duration::from_secs(size("CLUSTER_IDLE_SECONDS", 10)));
+    let after = statements();
+    // Timers cause the statements, so a busy machine can only lower the rates.
+    let seconds = began.elapsed().as_secs_f64();
+    let rates = [0, 1, 2, 3].map(|at| (nodes[at].0, (after[at] - before[at]) as f64 / seconds));
+    say(&format!("statements a second of idle nodes: {rates:.1?}"));
+    assert!(rates.iter().all(|(_, rate)| *rate <= 5.0), "{rates:.1?}");
 }
