@@ -18,10 +18,8 @@ fn another_node_goes_on_with_the_alerts_of_a_paused_or_killed_one() {
     let file = cluster.path("rules.toml");
     std::fs::write(&file, "[[rule]]\nname = 'r'\nevery = '1s'\nquery = '| count() by service'")
         .unwrap();
-    cluster.configure(&format!(
-        "alert_rules = {file:?}\n[alerts]\nlease_ms = 3000\nwebhooks.w.url = '{}/w'\n",
-        hook.url
-    ));
+    let settings = format!("alert_rules = {file:?}\n[alerts]\nwebhooks.w.url = '{}/w'", hook.url);
+    cluster.configure(&settings);
     let fire = |service: &str, count: usize| {
         ingest.send(&[json!({"service": service, "msg": "hello"})]);
         hook.requests("/w", count);

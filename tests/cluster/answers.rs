@@ -145,7 +145,7 @@ fn index_nodes_delete_expired_records_and_unused_objects() {
     let node = cluster.node("all");
     node.send(&lines(0..30));
     node.flush(false);
-    drop(node);
+    cluster.kill_index_node(node);
     let node = cluster.node_with("all", &["--retention", "1h", "--yes"]);
     let query = cluster.node("query");
     poll("the retention", || {

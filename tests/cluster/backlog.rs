@@ -15,7 +15,7 @@ const BATCHES: u64 = 150;
 fn cluster_with(backlog_age_max_ms: u64) -> Cluster {
     let cluster = Cluster::on_files();
     cluster.configure(&format!(
-        "[cluster]\nlease_ms = 3000\ncommit_interval_ms = 0\n\
+        "[cluster]\ncommit_interval_ms = 0\n\
          backlog_age_max_ms = {backlog_age_max_ms}\n\
          [storage]\nmemtable_bytes_max = {MEMORY_BYTES}\nflush_bytes = 65536\n"
     ));

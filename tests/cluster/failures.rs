@@ -26,6 +26,7 @@ fn a_suspended_index_node_is_replaced_and_publishes_nothing_late() {
         slow.process.signal(Signal::CONT);
     }
     slow.process.signal(Signal::STOP);
+    cluster.end_leases();
     let _other = cluster.node("index");
     query.flush(false);
     slow.process.signal(Signal::CONT);

@@ -68,6 +68,7 @@ fn check_reports_a_lost_commit_that_no_node_remembers_and_repair_lists_it() {
 
 #[test]
 fn an_index_node_lists_a_lost_commit_of_a_node_that_is_gone() {
+    // The lease sets how long the node waits for the writer. No other node runs that could end it.
     let cluster = with_forgotten_commit("[cluster]\nlease_ms = 2000");
     let node = cluster.node("all");
     let recovered = || node.metric("needle_cluster_recovered_records_total");
@@ -85,7 +86,7 @@ fn a_backup_has_the_records_of_a_lost_commit() {
 #[test]
 fn nodes_of_an_old_primary_delete_nothing_after_a_repair_and_their_shards_are_copies() {
     let mut cluster = Cluster::on_files();
-    cluster.configure("[cluster]\nlease_ms = 3000");
+    cluster.configure("");
     let old = cluster.node("all");
     old.send(&lines(0..30));
     let standby = Postgres::standby_of(cluster.postgres.port);

@@ -21,7 +21,7 @@ fn filled() -> Cluster {
     }
     one.stop();
     cluster.succeeds(&["migrate", "--data", one.data().to_str().unwrap()]);
-    cluster.configure("[cluster]\nlease_ms = 20000\n[storage]\nmerge_rows_max = 24");
+    cluster.configure("[storage]\nmerge_rows_max = 24");
     cluster
 }
 

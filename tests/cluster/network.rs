@@ -47,12 +47,16 @@ fn lost_answers_and_throttling_have_one_outcome() {
 #[test]
 fn a_node_that_is_cut_off_is_closed_and_returns() {
     let cluster = Cluster::start();
-    let ((cut_off, catalog, store), other) = (behind_proxies(&cluster, "all"), cluster.node("all"));
+    let (cut_off, catalog, store) = behind_proxies(&cluster, "all");
+    // A node closes other sessions only after it has run for its own lease.
+    cluster.configure("[cluster]\nlease_ms = 3000");
+    let other = cluster.node("all");
     cut_off.send(&lines(0..30));
     let set = |fault| [&catalog, &store].map(|proxy| *proxy.fault.lock() = fault);
     set(Fault::CutOff);
     assert!(!cut_off.try_send(&lines(30..60)));
     other.send(&lines(30..60));
+    cluster.end_leases();
     let nodes = || other.get("/api/v1/cluster", &[]).expect(200)["nodes"].as_array().unwrap().len();
     poll("the end of its session", || (nodes() == 1).then_some(()));
     other.flush(true);
@@ -71,7 +75,6 @@ fn merged_shards_stay_while_a_node_may_read_them() {
     node.send(&lines(0..30));
     node.flush(false);
     let shard = cluster.objects(".parquet").remove(0);
-    cluster.configure("[cluster]\nlease_ms = 120000");
     let slow = cluster.node("query");
     slow.process.signal(rustix::process::Signal::STOP);
     node.send(&lines(30..60));

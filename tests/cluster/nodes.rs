@@ -11,9 +11,8 @@ use crate::harness::{
 };
 use crate::servers::{Azurite, Postgres, S3};
 
-/// Short leases, so that a test sees what happens after them.
+/// Leases keep their default of 60 s, so that none ends because the machine is busy.
 const SETTINGS: &str = "[cluster]
-lease_ms = 3000
 commit_interval_ms = 20
 distributed_rows_min = 1
 [storage]
@@ -58,6 +57,27 @@ impl Cluster {
     /// Sets the settings file of the nodes that start from now on.
     pub(crate) fn configure(&self, settings: &str) {
         std::fs::write(self.path("needle.toml"), settings).unwrap();
+    }
+
+    /// Ends all leases and claims in the catalog, as if their time had passed. A running node
+    /// renews its own.
+    pub(crate) fn end_leases(&self) {
+        // One transaction for each table cannot deadlock with those of the nodes.
+        for change in [
+            "nodes set alive_until = now(), renewed = now() - interval '1 minute'",
+            "leases set until = now()",
+            "log_objects set claimed_until = now() where claimed_until > now()",
+        ] {
+            self.postgres.sql(&format!("update needle.{change}"));
+        }
+    }
+
+    /// Kills the only index node, and leaves the catalog as it would be after its lease.
+    pub(crate) fn kill_index_node(&self, node: Node) {
+        drop(node);
+        self.postgres
+            .sql("update needle.nodes set closed = now() where closed is null and roles ~ 'index'");
+        self.end_leases();
     }
 
     pub(crate) fn s3(&self) -> &S3 {

@@ -37,6 +37,8 @@ fn other_nodes_read_what_an_ingest_node_has_redacted() {
 fn each_message_of_kafka_is_stored_once_while_ingest_nodes_come_and_go() {
     let cluster = Cluster::on_files();
     let (query, _index) = (cluster.node("query"), cluster.node("index"));
+    // An ingest node measures the lease of the others on its own clock.
+    cluster.configure("[cluster]\nlease_ms = 10000\ncommit_interval_ms = 20");
     let broker = Broker::start(6_000, &[]);
     let start = || cluster.node_with("ingest", &[&broker.flag(), "--kafka-topics=logs"]);
     let is_reading = |node: &Node| node.get("/metrics", &[]).text().contains("kafka_lag{");

@@ -20,7 +20,7 @@ fn fill(cluster: &Cluster, node: &Node, first: u64) {
         node.send(&lines(at..at + 25));
         node.flush(merge);
     }
-    drop(index);
+    cluster.kill_index_node(index);
     node.send(&lines(first + 75..first + 100));
 }
 
@@ -112,7 +112,7 @@ fn a_node_leaves_the_log_of_a_newer_reader_alone() {
     let unflushed = || node.get("/api/v1/cluster", &[]).expect(200)["unflushed_records"].clone();
     poll("the flush of its own records", || (unflushed() == 30).then_some(()));
     assert!(node.get("/api/v1/search", &[("q", "*")]).text().contains("upgrade this node"));
-    drop(node);
+    cluster.kill_index_node(node);
     // After an upgrade the object is that of an older reader.
     set_version(b'0');
     let node = cluster.node("all");
@@ -123,7 +123,7 @@ fn a_node_leaves_the_log_of_a_newer_reader_alone() {
 #[test]
 fn a_second_backup_and_a_repair_from_the_journal_read_no_old_shard() {
     let cluster = Cluster::start();
-    cluster.configure("[cluster]\nlease_ms = 3000\n[storage]\nmerge_rows_max = 1");
+    cluster.configure("[storage]\nmerge_rows_max = 1");
     let (node, store) = (cluster.node("all"), DelayProxy::to(cluster.s3().port));
     let add_shard = |number: u64| {
         node.send(&lines(number * 10..(number + 1) * 10));

@@ -4,13 +4,13 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::harness::{poll, run, try_get};
+use crate::harness::{poll, run, stdout_of, try_get};
 use crate::tools;
 
 /// The user that runs PostgreSQL, which refuses to run as root.
@@ -25,9 +25,9 @@ pub(crate) struct Postgres {
 
 impl Postgres {
     pub(crate) fn start() -> Postgres {
-        let mut create = as_postgres("initdb");
-        create.args(["--auth=trust", "--username=needle", "--no-sync", "--encoding=UTF8"]);
-        Postgres::created_by(create)
+        let folder = folder_of_postgres();
+        copy(&empty_data_folder(), &folder.path().join("data"));
+        Postgres::start_in(folder)
     }
 
     /// Starts an asynchronous standby of the server behind this port. It lags when the port is that
@@ -36,13 +36,12 @@ impl Postgres {
         let mut copy = as_postgres("pg_basebackup");
         copy.args(["--host=127.0.0.1", &format!("--port={port}"), "--username=needle"]);
         copy.args(["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"]);
-        Postgres::created_by(copy)
+        let folder = folder_of_postgres();
+        stdout_of(&run(copy.arg("--pgdata").arg(folder.path().join("data"))));
+        Postgres::start_in(folder)
     }
 
-    fn created_by(mut create: Command) -> Postgres {
-        let folder = folder_of_postgres();
-        let created = run(create.arg("--pgdata").arg(folder.path().join("data")));
-        assert!(created.status.success(), "{created:?}");
+    fn start_in(folder: TempDir) -> Postgres {
         let mut postgres = Postgres { folder, port: free_port(), process: None };
         postgres.start_again();
         postgres
@@ -101,18 +100,13 @@ impl Postgres {
 
     /// Runs statements, and returns their rows.
     pub(crate) fn sql(&self, statement: &str) -> String {
-        crate::harness::stdout_of(&run(as_postgres("psql").args([
-            &self.url(),
-            "-XAt",
-            "-c",
-            statement,
-        ])))
+        stdout_of(&run(as_postgres("psql").args([&self.url(), "-XAt", "-c", statement])))
     }
 
     /// The statements that bring the catalog back to its current state.
     pub(crate) fn dump(&self) -> String {
         let dump = run(as_postgres("pg_dump").args([&self.url(), "--inserts", "--clean"]));
-        let dump = crate::harness::stdout_of(&dump);
+        let dump = stdout_of(&dump);
         // Without the commands of psql itself.
         dump.split_inclusive('\n').filter(|line| !line.starts_with('\\')).collect()
     }
@@ -168,6 +162,37 @@ impl Drop for PgBouncer {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+/// The result of `initdb`, kept in the target folder. A copy costs a tenth of a run of `initdb`.
+fn empty_data_folder() -> PathBuf {
+    let version = stdout_of(&run(postgres_program("initdb").arg("--version")));
+    let user = rustix::process::getuid().as_raw();
+    let name = format!("initdb-{:08x}-{user}", crc32fast::hash(version.as_bytes()));
+    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    // Tests run as threads and as processes.
+    let lock = std::fs::File::create(kept.with_extension("lock")).unwrap();
+    lock.lock().unwrap();
+    if !kept.join("PG_VERSION").exists() {
+        let folder = folder_of_postgres();
+        let data = folder.path().join("data");
+        let mut create = as_postgres("initdb");
+        create.args(["--auth=trust", "--username=needle", "--no-sync", "--encoding=UTF8"]);
+        stdout_of(&run(create.arg("--pgdata").arg(&data)));
+        // A test that is killed leaves no partial copy under the final name.
+        let partial = kept.with_extension("partial");
+        for old in [&partial, &kept].into_iter().filter(|old| old.exists()) {
+            std::fs::remove_dir_all(old).unwrap();
+        }
+        copy(&data, &partial);
+        std::fs::rename(partial, &kept).unwrap();
+    }
+    kept
+}
+
+/// Copies a folder with its owner and permissions.
+fn copy(from: &Path, to: &Path) {
+    stdout_of(&run(Command::new("cp").arg("-Rp").args([from, to])));
 }
 
 fn folder_of_postgres() -> TempDir {
@@ -240,6 +265,8 @@ impl S3 {
         let port = free_port();
         let mut command = Command::new(tools::s3_python());
         command.args(["-c", MOTO, "-H", "127.0.0.1", "-p", &port.to_string()]);
+        // Without cached bytecode, each start compiles moto and boto3.
+        command.env_remove("PYTHONDONTWRITEBYTECODE");
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let server = S3 { process: process.spawn().unwrap(), port, _folder: None };
         poll("the S3 server", || try_get(&server.url(), &[]).ok());

@@ -51,6 +51,7 @@ fn count_lookups(cluster: &Cluster, records: u64) {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn an_id_in_one_of_many_shards_takes_few_reads() {
     let (cluster, shards) = (Cluster::on_files(), size("CLUSTER_SHARDS", 40));
     cluster.configure("[storage]\nmerge_rows_max = 60");
@@ -68,6 +69,7 @@ fn an_id_in_one_of_many_shards_takes_few_reads() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn a_batch_takes_at_most_one_write() {
     const SENDERS: u64 = 16;
     const BATCH: u64 = 600;

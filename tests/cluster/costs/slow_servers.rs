@@ -21,6 +21,7 @@ fn node_behind(cluster: &Cluster, role: &str, store: &DelayProxy) -> Node {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn a_cold_query_reads_shards_side_by_side() {
     let (cluster, shards) = (on_s3(), size("CLUSTER_COLD_SHARDS", 32));
     cluster.configure("[storage]\nmerge_rows_max = 1");
@@ -56,6 +57,7 @@ fn a_cold_query_reads_shards_side_by_side() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn senders_share_writes() {
     let (cluster, requests) = (on_s3(), size("CLUSTER_RECORDS", 8_000) / REQUEST_RECORDS);
     cluster.configure("");
@@ -84,6 +86,7 @@ fn senders_share_writes() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn a_cold_filter_reads_at_most_a_quarter_of_the_shards() {
     let (cluster, requests) = (on_s3(), size("CLUSTER_RECORDS", 80_000) / REQUEST_RECORDS);
     cluster.configure("");
@@ -102,6 +105,7 @@ fn a_cold_filter_reads_at_most_a_quarter_of_the_shards() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn send_has_several_requests_in_flight_unless_their_order_matters() {
     const LINES: u64 = 5_000;
     let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
