@@ -25,9 +25,8 @@ pub(crate) fn of_name(
         let has_capital = name.contains(|c: char| c.is_ascii_uppercase());
         match places.as_slice() {
             [Field::Anywhere(keys)] if keys.len() == 1 => {}
-            // The texts of other fields would take the type from `"Status"`.
             [.., last] if has_capital && (has_numbers() || *last == Field::Duration) => {
-                places = vec![key];
+                places = vec![Field::Any(with_numeric_keys(name, &places, known))];
             }
             [Field::Duration] if signal == Signal::Spans || !has_numbers() => {}
             [Field::Anywhere(_), ..] if !places.iter().any(is_typed) => {}
@@ -54,6 +53,19 @@ pub(crate) fn of_name(
         _ => typed(places, known),
     };
     Some(NamedColumn { name: name.to_owned(), column, values })
+}
+
+/// A key as written, and the other keys of some places that have only numbers. The texts of the
+/// remaining places would turn the numbers of `"Status"` into texts.
+fn with_numeric_keys(name: &str, places: &[Field], known: &FieldCounts) -> Vec<String> {
+    let keys = places.iter().flat_map(|place| match place {
+        Field::Anywhere(keys) => keys.as_slice(),
+        _ => &[],
+    });
+    let is_numeric =
+        |key: &&String| kinds(&Field::Any(vec![(*key).clone()]), known).into_iter().all(is_number);
+    let others = keys.filter(|key| *key != name).filter(is_numeric).cloned();
+    std::iter::once(name.to_owned()).chain(others).collect()
 }
 
 /// The column for `attributes['key']` or `resource['key']`.

@@ -33,6 +33,11 @@ fn a_key_with_capitals_is_read_as_it_is_written() {
     }
     let store = TestStore::of(&[log("Path", "\"/cart\""), log("path", "\"/other\"")]);
     check(&store, &[(r#"SELECT count(*) FROM logs WHERE "Path" = '/cart'"#, "1")]);
+    let store = TestStore::of(&[log("Status", "503"), log("http.status_code", "503")]);
+    check(
+        &store,
+        &[(r#"SELECT count(*), sum("Status") FROM logs WHERE "Status" = 503"#, "2,1006")],
+    );
 }
 
 #[test]
