@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::retention::Retention;
-use crate::shard::LineColumns;
 
 /// Settings of the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,10 +160,6 @@ impl StoreSettings {
     pub(crate) fn segment_limits(&self) -> (u64, u64) {
         let bytes_max = self.merged_bytes_max().min(MERGE_INPUT_BYTES_MAX);
         (self.merge_rows_max.min(SEGMENT_ROWS_MAX), bytes_max)
-    }
-
-    pub(crate) fn line_columns(&self) -> LineColumns {
-        if self.original_line_column { LineColumns::TemplateAndText } else { LineColumns::Template }
     }
 
     /// Checks that the disk limit is large enough.

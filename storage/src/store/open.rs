@@ -31,7 +31,7 @@ use crate::model::{RecordId, Tenant};
 use crate::ownership::{UnfinishedCopy, shard_name};
 use crate::read::snapshot::Summarizer;
 use crate::settings::{Durability, StoreSettings};
-use crate::shard::ShardMeta;
+use crate::shard::{LineColumns, ShardMeta};
 use crate::store::local::OneMachine;
 use crate::store::mode::Mode;
 use crate::wal::{
@@ -215,7 +215,7 @@ pub(crate) fn recover(
         catalog: catalog.clone(),
         clock,
         dedup_window_ms: settings.dedup_window_ms,
-        line_columns: settings.line_columns(),
+        line_columns: LineColumns::new(settings.original_line_column),
         merge_bytes_max: settings.merge_bytes_max as u64,
         numbers: Arc::new(LocalNumbers::new(next_flush_id)),
         id_index,

@@ -55,6 +55,12 @@ pub(crate) enum LineColumns {
     TemplateAndText,
 }
 
+impl LineColumns {
+    pub(crate) fn new(has_text: bool) -> LineColumns {
+        if has_text { LineColumns::TemplateAndText } else { LineColumns::Template }
+    }
+}
+
 /// Replaces the lines by templates in the batches of one shard, which have the same columns.
 #[derive(Default)]
 pub(super) struct TemplateWriter {

@@ -13,6 +13,7 @@ use crate::memtable::StoreState;
 use crate::metrics::Metrics;
 use crate::read::snapshot::Summarizer;
 use crate::settings::StoreSettings;
+use crate::shard::LineColumns;
 use crate::store::dedup::DedupWindow;
 use crate::store::maintenance::{DiskReserve, RetentionGuard};
 use crate::store::open::{OpenError, OpenedStore, lock};
@@ -71,7 +72,7 @@ pub(crate) fn open(
             catalog: catalog.clone(),
             clock,
             dedup_window_ms: settings.dedup_window_ms,
-            line_columns: settings.line_columns(),
+            line_columns: LineColumns::new(settings.original_line_column),
             merge_bytes_max: settings.merge_bytes_max as u64,
             numbers: catalog,
             id_index: Arc::new(id_index),
