@@ -119,7 +119,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     let is_parquet = command.output == ExportFormat::Parquet;
     let stopped = |cursor| {
         let rest = if is_parquet { "write the rest to another file" } else { "append the rest" };
-        format!("stopped after {records}; to {rest}, add --cursor {cursor}")
+        format!("stopped after {records}; add --cursor {cursor} to {rest}")
     };
     if let Err(error) = outcome {
         // A Parquet file without its footer cannot be read.
