@@ -5,6 +5,12 @@ import { ApiError } from "./http";
 import { outlastOutage } from "./outage";
 import { watchAnswers } from "./partial";
 
+/** Whether the server refused the request or timed out on it, and would do so again. */
+function isFinal(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return false;
+  return (error.status >= 400 && error.status < 500) || error.status === 504;
+}
+
 export const client = new QueryClient({
   defaultOptions: {
     queries: {
@@ -14,9 +20,7 @@ export const client = new QueryClient({
       networkMode: "online",
       staleTime: 30_000,
       refetchOnWindowFocus: false,
-      // A question that the server refused is not asked again; one that it did not hear is.
-      retry: (failures, error) =>
-        failures < 2 && !(error instanceof ApiError && error.status >= 400 && error.status < 500),
+      retry: (failures, error) => failures < 2 && !isFinal(error),
     },
   },
 });

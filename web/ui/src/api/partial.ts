@@ -1,5 +1,5 @@
 // Handles partial answers, and remembers which cached queries were computed from them. A query may
-// join several answers and drop their remarks, so its requests are recognised by their abort signal.
+// join several answers and drop their remarks, so its abort signal identifies its requests.
 
 import type { Query, QueryCache, QueryFunction, QueryFunctionContext } from "@tanstack/react-query";
 import type { Schemas } from "./schema";
