@@ -16,6 +16,8 @@ const LOCK_FILE: &str = "ui/package-lock.json";
 const INSTALLED: &str = "ui/node_modules/.package-lock.json";
 /// The output of the build.
 const PAGE: &str = "ui/dist/index.html";
+/// The names of files and folders that the page does not depend on.
+const NO_SOURCES: [&str; 4] = ["node_modules", "dist", "e2e", "README.md"];
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -53,7 +55,7 @@ fn keep_fresh() -> Result<(), String> {
     date_back().map_err(|error| format!("`npm run build` in web/ui left no usable {PAGE}: {error}"))
 }
 
-/// The source files of the UI: all files below `ui`, except installed, built and hidden ones.
+/// The source files of the UI: all files below `ui`, except hidden ones and [`NO_SOURCES`].
 fn sources() -> Result<Vec<PathBuf>, String> {
     find_sources()
         .map_err(|error| format!("the sources of the browser UI in web/ui cannot be read: {error}"))
@@ -71,7 +73,7 @@ fn find_sources() -> io::Result<Vec<PathBuf>> {
         for entry in fs::read_dir(&folder)? {
             let entry = entry?;
             let name = entry.file_name();
-            if ["node_modules", "dist"].iter().any(|made| name == OsStr::new(made))
+            if NO_SOURCES.iter().any(|other| name == OsStr::new(other))
                 || name.to_string_lossy().starts_with('.')
             {
                 continue;
