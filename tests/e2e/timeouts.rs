@@ -8,28 +8,26 @@ use serde_json::{Value, json};
 use crate::harness::{Server, json_lines, needle, poll, run, stdout_of};
 use crate::search::START;
 
-const SHARDS: u64 = 7;
-const SHARD_RECORDS: u64 = 300;
+const SHARDS: u64 = 40;
+const SHARD_RECORDS: u64 = 50;
 /// Every tenth record matches.
 const MATCHES: u64 = SHARDS * SHARD_RECORDS / 10;
+/// A query that is cheap to plan, and slow in each shard. The fast engine of the crate `regex`
+/// gives up on `\b` in text that is not ASCII (its documentation, "Unicode can impact memory usage
+/// and search speed").
+const SLOW_QUERY: &str = r"-/\b[é ]+\b[a-z]/ (rest:0 OR /\b[é ]+\b[a-z]/)";
 
 fn server_with_shards() -> Server {
     let server = Server::start();
     for shard in 0..SHARDS {
         // Shards of different days are not merged.
         let day = START + shard * 86_400_000_000_000;
-        let line =
-            |n: u64| json!({"ts": day + n, "msg": format!("order {shard} {n}"), "rest": n % 10});
+        let text = "é ".repeat(300);
+        let line = |n: u64| json!({"ts": day + n, "msg": format!("{text}{n}"), "rest": n % 10});
         server.send_lines(&Vec::from_iter((0..SHARD_RECORDS).map(line)));
         server.flush();
     }
     server
-}
-
-/// A query that takes about the same time in each shard, and much longer than its response.
-fn slow_query() -> String {
-    let conditions: String = (0..300).map(|n| format!("(order OR path:w{n}) ")).collect();
-    format!("{conditions} rest:0")
 }
 
 /// Timeouts from one that nothing can meet to one that everything can.
@@ -44,15 +42,15 @@ fn has_timed_out(answer: &Value) -> bool {
 #[test]
 fn a_count_or_a_table_has_a_part_only_if_the_client_allows_it() {
     let server = server_with_shards();
-    let filter = slow_query();
-    let table = format!("{filter} | count()");
-    for (path, query, pointer) in
-        [("/api/v1/count", &filter, "/count"), ("/api/v1/aggregate", &table, "/rows/0/0")]
-    {
+    let table = format!("{SLOW_QUERY} | count()");
+    for (path, query, pointer) in [
+        ("/api/v1/count", SLOW_QUERY, "/count"),
+        ("/api/v1/aggregate", table.as_str(), "/rows/0/0"),
+    ] {
         // Returns whether one of the timeouts has given a part.
         let gives_part = |more: &[(&str, &str)]| {
             for timeout in growing_timeouts() {
-                let asked = [("q", query.as_str()), ("timeout", &timeout)];
+                let asked = [("q", query), ("timeout", &timeout)];
                 let answer = server.get(path, &[&asked, more].concat());
                 if answer.status != 200 {
                     assert_eq!(answer.expect(504)["error"]["code"], "timeout");
@@ -73,8 +71,7 @@ fn a_count_or_a_table_has_a_part_only_if_the_client_allows_it() {
 #[test]
 fn the_pages_of_a_search_that_times_out_have_every_match_once() {
     let server = server_with_shards();
-    let query = slow_query();
-    let whole = server.search_with(&[("q", &query), ("timeout", "5m")]);
+    let whole = server.search_with(&[("q", SLOW_QUERY), ("timeout", "5m")]);
     assert_eq!(whole.len() as u64, MATCHES);
     poll("a page that times out", || {
         let mut timeouts = growing_timeouts().peekable();
@@ -83,7 +80,7 @@ fn the_pages_of_a_search_that_times_out_have_every_match_once() {
         let mut any_timed_out = false;
         loop {
             let timeout = timeouts.peek().unwrap();
-            let mut parameters = vec![("q", &*query), ("limit", "1000"), ("timeout", timeout)];
+            let mut parameters = vec![("q", SLOW_QUERY), ("limit", "1000"), ("timeout", timeout)];
             parameters.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
             let answer = server.get("/api/v1/search", &parameters);
             if answer.status == 504 {

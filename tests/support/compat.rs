@@ -61,7 +61,7 @@ impl Recording {
 
     /// Sends the requests to a running server, and compares the responses as [`replay`] does.
     pub fn assert_same_at(&self, url: &str, when: &str) {
-        println!("replaying {} {when}", self.name);
+        crate::harness::say(&format!("replaying {} {when}", self.name));
         run_script("replay.py", &["--at", url.trim_start_matches("http://"), &self.name]);
     }
 }
