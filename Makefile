@@ -161,7 +161,7 @@ readers: build ## old and new DuckDB, pyarrow, pandas, Polars and Spark read new
 	    && "$$venv/bin/python" tests/readers/read.py "$(DEV_PROGRAM)" || exit 1; done
 
 stitch-accuracy: ## accuracy of journeys on generated requests; REQUESTS=1500 SEED=1, SHOW=3 prints the first differences
-	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --workspace --test stitch_accuracy -- --nocapture --test-threads 1
+	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --workspace --test stitch_accuracy -- --include-ignored --nocapture --test-threads 1
 
 tools: ## installs what the tests need: Python with venv, Node.js, Chromium, nginx, PostgreSQL, PgBouncer, an S3 server
 	sh tests/tools.sh

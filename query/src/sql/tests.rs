@@ -391,40 +391,66 @@ const SPAN_CONDITIONS: [&str; 8] = [
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(2))]
     #[test]
     fn a_condition_has_the_same_meaning_in_datafusion_and_in_storage(
-        mut random in prop::collection::vec(any_row(), 1..80),
+        random in prop::collection::vec(any_row(), 40..80),
     ) {
-        // Add a row with every key, because only existing keys are columns.
-        let text = || Value::String("1".to_owned());
-        let keys = vec![("http.route", text()), ("code", Value::Int(1)),
-            ("share", Value::Double(0.1)), ("retried", Value::Bool(true)), ("mixed", text())];
-        random.push(row("till", 7, keys));
-        let store = TestStore::of(&random);
-        let of_logs = CONDITIONS.into_iter().map(|condition| ("logs", condition));
-        let of_spans = CONDITIONS.into_iter()
-            .filter(|condition| !["severity", "level", "body"].iter()
-                .any(|log| condition.contains(log)));
-        for (table, condition) in of_logs.chain(of_spans.chain(SPAN_CONDITIONS)
-            .map(|condition| ("spans", condition))) {
-            let statement = |condition: &str| format!("SELECT record_id FROM {table} WHERE \
-                {condition} ORDER BY record_id");
-            let told = store.source();
-            let answer = |source: &QuerySource,
-            condition: &str| texts(&super::answer(source, &memory(), &statement(condition))
-                .unwrap_or_else(|error| panic!("{condition}: {error}")));
-            let here = answer(&told, &format!("CASE WHEN {condition} THEN 1 ELSE 0 END = 1"));
-            prop_assert_eq!(answer(&told, condition), here, "{} of {}", condition, table);
-        }
-        store.merge();
-        for condition in CONDITIONS {
-            let statement = |condition: &str| format!("SELECT record_id FROM logs WHERE \
-                {condition} ORDER BY record_id");
-            let here = rows(&store, &statement(&format!("CASE WHEN {condition} THEN 1 ELSE 0 END = \
-                1")));
-            prop_assert_eq!(rows(&store, &statement(condition)), here, "{}, merged", condition);
-        }
+        check_conditions(random);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+    #[test]
+    #[ignore = "needs soak"]
+    fn datafusion_and_storage_agree_on_conditions_in_many_stores(
+        random in prop::collection::vec(any_row(), 1..80),
+    ) {
+        check_conditions(random);
+    }
+}
+
+/// Checks that each condition selects the same rows in storage as inside `CASE`, where DataFusion
+/// evaluates it.
+fn check_conditions(mut random: Vec<Row>) {
+    // Add a row with every key, because only existing keys are columns.
+    let text = || Value::String("1".to_owned());
+    let keys = vec![
+        ("http.route", text()),
+        ("code", Value::Int(1)),
+        ("share", Value::Double(0.1)),
+        ("retried", Value::Bool(true)),
+        ("mixed", text()),
+    ];
+    random.push(row("till", 7, keys));
+    let store = TestStore::of(&random);
+    let statements = |table: &str, condition: &str| {
+        [condition, &format!("CASE WHEN {condition} THEN 1 ELSE 0 END = 1")].map(|filter| {
+            format!("SELECT record_id FROM {table} WHERE {filter} ORDER BY record_id")
+        })
+    };
+    let of_logs = CONDITIONS.into_iter().map(|condition| ("logs", condition));
+    let of_spans = CONDITIONS
+        .into_iter()
+        .filter(|condition| {
+            !["severity", "level", "body"].iter().any(|log| condition.contains(log))
+        })
+        .chain(SPAN_CONDITIONS)
+        .map(|condition| ("spans", condition));
+    for (table, condition) in of_logs.chain(of_spans) {
+        let source = store.source();
+        let [in_storage, in_datafusion] = statements(table, condition).map(|statement| {
+            let answer = super::answer(&source, &memory(), &statement);
+            texts(&answer.unwrap_or_else(|error| panic!("{statement}: {error}")))
+        });
+        assert_eq!(in_storage, in_datafusion, "{condition} of {table}");
+    }
+    store.merge();
+    for condition in CONDITIONS {
+        let [in_storage, in_datafusion] =
+            statements("logs", condition).map(|statement| rows(&store, &statement));
+        assert_eq!(in_storage, in_datafusion, "{condition}, merged");
     }
 }
 

@@ -476,9 +476,23 @@ fn check(rows: Vec<Row>, predicates: &[(Predicate, usize)], split: usize, delete
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 5, ..ProptestConfig::default() })]
     #[test]
     fn a_predicate_means_the_same_live_flushed_and_merged(
+        rows in prop::collection::vec(any_row(), 1..60),
+        predicates in prop::collection::vec((any_predicate(), 0..histogram::WAYS), 20),
+        split in 0..60_usize,
+        deleted in prop::option::of(prop::sample::select(&IDS[..])),
+    ) {
+        check(rows, &predicates, split, deleted);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #[test]
+    #[ignore = "needs soak"]
+    fn live_flushed_and_merged_records_agree_on_many_predicates(
         rows in prop::collection::vec(any_row(), 1..60),
         predicates in prop::collection::vec((any_predicate(), 0..histogram::WAYS), 20),
         split in 0..60_usize,
