@@ -24,15 +24,15 @@ class StepError(Exception):
 
 
 def build(targets: list[str]) -> set[str]:
-    """Builds test programs, and returns the files of all their crates."""
-    return {file for _, file in artifacts("test", "--no-run", *targets)}
+    """Builds test programs, and returns the configurations of all their crates."""
+    return {configuration for _, configuration in artifacts("test", "--no-run", *targets)}
 
 
 def build_with_program(targets: list[str]) -> None:
     """Builds test programs, and checks that `make run` needs no other build of any crate."""
     for_tests = build(targets)
-    for name, file in artifacts("build"):
-        if file not in for_tests:
+    for name, configuration in artifacts("build"):
+        if configuration not in for_tests:
             raise StepError(
                 f"`make run` and `make test` build {name} differently: "
                 "add it to the dependencies of the program, with the features that the tests use"
@@ -40,7 +40,7 @@ def build_with_program(targets: list[str]) -> None:
 
 
 def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
-    """Builds, and yields the name and the file of each crate.
+    """Builds, and yields the name and the configuration of each crate.
 
     The Makefile makes Clippy the compiler. A warning is a failure only with the version of CI,
     because each release of Clippy has new lints.
@@ -52,7 +52,9 @@ def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
     for line in lines([*CARGO, *arguments, "--locked", "--message-format=json"]):
         event = json.loads(line)
         if event["reason"] == "compiler-artifact":
-            yield event["target"]["name"], event["filenames"][0]
+            # The file names differ, because only `cargo build` links libraries out of `deps`.
+            configuration = [event[key] for key in ("package_id", "target", "features", "profile")]
+            yield event["target"]["name"], json.dumps(configuration)
         elif event["reason"] == "compiler-message" and event["message"]["rendered"] not in messages:
             messages.add(event["message"]["rendered"])
             print(event["message"]["rendered"], end="")

@@ -13,8 +13,8 @@ from pathlib import Path
 from cargo import CARGO
 
 PROGRAM = "needle"
-# They depend on everything, and `--benches` selects none of their targets.
-FEATURE_PACKAGES = [PROGRAM, "needle-fuzz", "needle-test-support"]
+# They depend on everything, and `--benches` selects only the empty library of the last one.
+FEATURE_PACKAGES = [PROGRAM, "needle-fuzz", "needle-test-support", "needle-same-build"]
 
 
 @dataclass(frozen=True)
