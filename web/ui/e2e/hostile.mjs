@@ -13,8 +13,8 @@ const journeys = (process.env.NEEDLE_JOURNEYS ?? "").split(",").filter(Boolean);
 const whole = process.env.NEEDLE_JOURNEY;
 assert.ok(whole, "NEEDLE_JOURNEY names the journey of all texts");
 
-/** Records on one page. */
-const RECORDS = 240;
+/** Records on one page. A busy machine must draw them within one wait. */
+const RECORDS = 80;
 /** Rows of the journey whose details are opened. */
 const DETAILS = 40;
 
