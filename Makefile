@@ -61,7 +61,7 @@ test: system-tools ## lints and tests; installs what is missing; IN=storage or I
 ifeq ($(origin SEED),file)
 soak: SEED := $(shell date +%Y%m%d)
 endif
-soak: system-tools ## random campaigns and long tests, about 20 minutes; DURATION=120 seconds for each campaign, SEED=the date, IN=suite ONLY=text
+soak: system-tools ## random campaigns and long tests; DURATION=120 seconds for each campaign, SEED=the date, IN=suite ONLY=text
 	@echo "SEED=$(SEED)"
 	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
 
