@@ -181,10 +181,12 @@ fn a_key_with_capitals_is_found_as_it_is_written() {
     let all = Vec::from_iter(CAPITALISED_KEYS.into_iter().flat_map(rows_of));
     let store = TestStore::of(&all);
     for key in CAPITALISED_KEYS {
-        let conditions = [":503", ":200", ">500"].map(|test| format!("{key}{test}"));
+        // The time of every record is above 500.
+        let ordered = if key == "Time" { "<300" } else { ">500" };
+        let conditions = [":503", ":200", ordered].map(|test| format!("{key}{test}"));
         let with_key = format!("attr.{key}:*");
         let counts = conditions.map(|condition| store.count(&condition).count);
-        assert_eq!(counts, [2, 1, 2], "{key}");
+        assert_eq!(counts, [2, 1, if key == "Time" { 1 } else { 2 }], "{key}");
         let values = BTreeMap::from([("200".to_owned(), 1), ("503".to_owned(), 2)]);
         assert_eq!(groups(&store, &with_key, key), values, "{key}");
         assert_eq!(facet(&store, key).get("503"), Some(&2), "{key}");
@@ -210,6 +212,7 @@ fn a_name_with_capitals_means_the_usual_field_in_a_record_without_that_key() {
         ("Status:5xx", 1),
         ("Level:info", 3),
         ("Service:till", 1),
+        ("MESSAGE:paid", 3),
         ("Duration>1us", 1),
     ] {
         assert_eq!(store.count(query).count, count, "{query}");

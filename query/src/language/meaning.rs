@@ -18,6 +18,12 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     {
         return compile(pattern, *ignore_case, operand.position).map(in_line);
     }
+    // `Level>500` and `ID>7` compare the key as it is written, whatever the lower case allows.
+    if let Some(key) = fields::capitalised_key(name).filter(|_| orders_number(operand)) {
+        let mut places = vec![field_predicate(&key, operand)?];
+        places.extend(meaning(&name.to_ascii_lowercase(), operand).ok());
+        return Ok(joined(places, Predicate::Or).expect("the key is a place"));
+    }
     let target = fields::target(name);
     let as_written = attribute_as_written(name, operand);
     let field = match &target {
@@ -26,7 +32,7 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
             on_fields(fields, operand).ok()
         }
         Target::Fields(fields) => match on_fields(fields, operand) {
-            // `Duration>100` has no unit, so it can only mean the key.
+            // `Duration:100` has no unit, so it can only mean the key.
             Err(_) if is_typed(fields) && fields::capitalised_key(name).is_some() => {
                 return field_predicate(&Field::Attribute(vec![name.to_owned()]), operand);
             }
@@ -64,6 +70,12 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     // query is no error here.
     places.extend(json_log_field.and_then(|field| in_json_log(name, &field, operand).ok()));
     Ok(joined(places, Predicate::Or).expect("a name has at least one meaning"))
+}
+
+/// Whether a condition has `<`, `<=`, `>` or `>=`, and a number without a unit.
+fn orders_number(operand: &Operand) -> bool {
+    !matches!(operand.operator, Operator::Equal | Operator::NotEqual)
+        && operand.as_written().parse::<f64>().is_ok_and(f64::is_finite)
 }
 
 fn is_typed(fields: &[Field]) -> bool {

@@ -29,8 +29,6 @@ fn regular_expressions() {
 fn fields_and_their_aliases() {
     same("service.name:checkout", "service:checkout");
     same("service=checkout", "service:checkout");
-    same("Service:checkout", "service:checkout");
-    same("MESSAGE:x", "message:x");
     same("level:>=warn", "level>=warn");
 }
 

@@ -62,7 +62,10 @@ pub(crate) fn exclusive_time_ns(tree: &Tree, node: &TreeNode, children: &[usize]
     let range_of = |node: &TreeNode| (node.corrected_start(), node.corrected_end());
     let mut busy: Vec<Range> = children.iter().map(|child| range_of(&tree.nodes[*child])).collect();
     merge(&mut busy);
-    without(&[range_of(node)], &busy).into_iter().map(|(from, to)| to.since(from)).sum()
+    without(&[range_of(node)], &busy)
+        .into_iter()
+        .map(|(from, to)| to.since(from))
+        .fold(0, i64::saturating_add)
 }
 
 /// What nodes wait for. All lists of ranges are sorted, and their ranges do not touch.
