@@ -202,7 +202,7 @@ async fn an_invalid_address_is_not_taken_for_a_folder() {
     let to = data.with_file_name("to");
     let decoder: SharedDecoder = Arc::new(decode);
     for address in
-        [format!("file://{}?region=eu", to.display()), format!("{}/s3://b", to.display())]
+        [format!("file://user:key@host{}", to.display()), format!("{}/s3://b", to.display())]
     {
         let from = DataLocation::Folder(data.clone());
         assert!(
