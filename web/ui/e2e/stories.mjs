@@ -150,12 +150,15 @@ try {
         const point = [x + width / 2, y + 60 + attempt * 40];
         await page.mouse.move(...point);
         await state("Paused while you read");
-        const under = await page.evaluate(
-          ([left, top]) => document.elementFromPoint(left, top)?.closest("li")?.textContent,
-          point,
-        );
+        const { under, middle } = await page.evaluate(([left, top]) => {
+          const row = document.elementFromPoint(left, top)?.closest("li");
+          const box = row?.getBoundingClientRect();
+          return { under: row?.textContent, middle: box && box.top + box.height / 2 };
+        }, point);
         meant = /tick number \d+/.exec(under ?? "")?.[0];
         assert.ok(meant, `a row below the pointer: ${under}`);
+        // On the border of two rows, the click could be rounded into the other one.
+        await page.mouse.move(point[0], middle);
         // What comes before the click would have moved the row.
         await page.getByRole("button", { name: /^[\d,]+ new$/ }).waitFor();
         await page.mouse.down();
