@@ -64,8 +64,8 @@ pub use settings::{Durability, StoreSettings};
 pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;
 pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, RecordCounts};
-#[doc(hidden)]
 pub use store::cluster::address_warning::ADDRESS_WARNING_TARGET;
+#[doc(hidden)]
 pub use store::cluster::contract;
 pub use store::cluster::{
     AccessMarks, AccessRecord, ClusterReport, ClusterSettings, NodeReport, NodeRoles, PeerSettings,
