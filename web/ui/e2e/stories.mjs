@@ -112,81 +112,77 @@ try {
     user.assertAtMost(4);
   });
 
-  await onPage(
-    "live at fifty records a second: the row that was meant opens",
-    async (page) => {
-      // Each run counts from a number of its own: the server may know the ticks of another.
-      let n = Date.now();
-      const send = async () => {
-        const lines = Array.from({ length: 10 }, () =>
-          JSON.stringify({
-            service: "till",
-            level: "info",
-            message: `tick number ${(n += 1)}`,
-            request_id: `tick-${n}-0000`,
-          }),
-        );
-        await fetch(`${base}/api/v1/logs`, {
-          method: "POST",
-          headers: { "content-type": "application/x-ndjson" },
-          body: lines.join("\n"),
-        });
-      };
-      const timer = setInterval(() => void send(), 200);
-      try {
-        await page.goto(`${base}/live?q=service%3Atill`);
-        const list = page.getByRole("list", { name: "Live records" });
-        await poll(
-          "a full page of ticks",
-          async () => (await list.getByRole("listitem").count()) > 20,
-        );
-        const { x, y, width } = await list.locator("xpath=..").boundingBox();
-        const state = (text) => page.getByRole("status").filter({ hasText: text }).waitFor();
-        const opened = list
-          .getByRole("listitem")
-          .filter({ has: page.getByRole("button", { name: "Fold", exact: true }) });
-        let meant = "";
-        for (let attempt = 0; attempt < 8; attempt += 1) {
-          await state("Following");
-          // As a hand does: into the list first, then to a row that is seen there.
-          const point = [x + width / 2, y + 60 + attempt * 40];
-          await page.mouse.move(...point);
-          await state("Paused while you read");
-          const under = await page.evaluate(
-            ([left, top]) => document.elementFromPoint(left, top)?.closest("li")?.textContent,
-            point,
-          );
-          meant = /tick number \d+/.exec(under ?? "")?.[0];
-          assert.ok(meant, `a row below the pointer: ${under}`);
-          // What comes before the click would have moved the row.
-          await page.getByRole("button", { name: /^[\d,]+ new$/ }).waitFor();
-          await page.mouse.down();
-          await page.mouse.up();
-          await opened.waitFor();
-          const text = await opened.innerText();
-          assert.ok(text.includes(meant), `${meant} was meant, opened: ${text.slice(0, 200)}`);
-          await page.keyboard.press("Escape");
-          await page.mouse.move(5, 5);
-        }
+  await onPage("live at fifty records a second: the row that was meant opens", async (page) => {
+    // Each run counts from a number of its own: the server may know the ticks of another.
+    let n = Date.now();
+    const send = async () => {
+      const lines = Array.from({ length: 10 }, () =>
+        JSON.stringify({
+          service: "till",
+          level: "info",
+          message: `tick number ${(n += 1)}`,
+          request_id: `tick-${n}-0000`,
+        }),
+      );
+      await fetch(`${base}/api/v1/logs`, {
+        method: "POST",
+        headers: { "content-type": "application/x-ndjson" },
+        body: lines.join("\n"),
+      });
+    };
+    const timer = setInterval(() => void send(), 200);
+    try {
+      await page.goto(`${base}/live?q=service%3Atill`);
+      const list = page.getByRole("list", { name: "Live records" });
+      await poll(
+        "a full page of ticks",
+        async () => (await list.getByRole("listitem").count()) > 20,
+      );
+      const { x, y, width } = await list.locator("xpath=..").boundingBox();
+      const state = (text) => page.getByRole("status").filter({ hasText: text }).waitFor();
+      const opened = list
+        .getByRole("listitem")
+        .filter({ has: page.getByRole("button", { name: "Fold", exact: true }) });
+      let meant = "";
+      for (let attempt = 0; attempt < 8; attempt += 1) {
         await state("Following");
-        await page.keyboard.press(" ");
-        await page.getByRole("button", { name: "Follow" }).waitFor();
-        const box = page.getByRole("textbox", { name: "Search or paste an ID" });
-        await box.fill(`service:till "${meant}"`);
-        await box.press("Enter");
-        await poll(
-          "only the one that was searched for",
-          async () => (await list.getByRole("listitem").count()) === 1,
+        // As a hand does: into the list first, then to a row that is seen there.
+        const point = [x + width / 2, y + 60 + attempt * 40];
+        await page.mouse.move(...point);
+        await state("Paused while you read");
+        const under = await page.evaluate(
+          ([left, top]) => document.elementFromPoint(left, top)?.closest("li")?.textContent,
+          point,
         );
-        const share = page.getByRole("link", { name: /Share these 1/ });
-        await share.click();
-        await page.getByRole("table", { name: "Records" }).getByText(meant).first().waitFor();
-      } finally {
-        clearInterval(timer);
+        meant = /tick number \d+/.exec(under ?? "")?.[0];
+        assert.ok(meant, `a row below the pointer: ${under}`);
+        // What comes before the click would have moved the row.
+        await page.getByRole("button", { name: /^[\d,]+ new$/ }).waitFor();
+        await page.mouse.down();
+        await page.mouse.up();
+        await opened.waitFor();
+        const text = await opened.innerText();
+        assert.ok(text.includes(meant), `${meant} was meant, opened: ${text.slice(0, 200)}`);
+        await page.keyboard.press("Escape");
+        await page.mouse.move(5, 5);
       }
-    },
-    { reducedMotion: "no-preference" },
-  );
+      await state("Following");
+      await page.keyboard.press(" ");
+      await page.getByRole("button", { name: "Follow" }).waitFor();
+      const box = page.getByRole("textbox", { name: "Search or paste an ID" });
+      await box.fill(`service:till "${meant}"`);
+      await box.press("Enter");
+      await poll(
+        "only the one that was searched for",
+        async () => (await list.getByRole("listitem").count()) === 1,
+      );
+      const share = page.getByRole("link", { name: /Share these 1/ });
+      await share.click();
+      await page.getByRole("table", { name: "Records" }).getByText(meant).first().waitFor();
+    } finally {
+      clearInterval(timer);
+    }
+  });
 
   await onPage("who calls whom, which call is slow, which is known from logs", async (page) => {
     await page.goto(`${base}/services`);
