@@ -1,8 +1,8 @@
 //! Tests expensive queries. They succeed or are rejected with a reason, at a limited cost, while
 //! records arrive and other queries run.
 //!
-//! `HOSTILE_RECORDS=300000` sets the number of records. The storage crate counts the work of long
-//! queries, in `a_thousand_alternatives_need_few_passes_over_the_rows`.
+//! `HOSTILE_RECORDS=300000` sets the number of records. The storage crate counts the work of such
+//! queries, in `expensive_patterns_and_a_thousand_alternatives_need_few_passes_over_the_rows`.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

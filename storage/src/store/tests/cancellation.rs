@@ -3,6 +3,8 @@
 
 use std::cell::Cell;
 
+use regex::Regex;
+
 use super::{incoming, open, word};
 use crate::model::Tenant;
 use crate::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
@@ -56,7 +58,7 @@ async fn a_cancelled_query_has_a_complete_result_or_none() {
 }
 
 #[tokio::test]
-async fn a_thousand_alternatives_need_few_passes_over_the_rows() {
+async fn expensive_patterns_and_a_thousand_alternatives_need_few_passes_over_the_rows() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     let snapshot = fill(&store).await;
@@ -79,7 +81,13 @@ async fn a_thousand_alternatives_need_few_passes_over_the_rows() {
         Predicate::Field { field, test }
     };
     let unwanted = texts().chain(["line".to_owned()]).map(|text| not(word(&text)));
+    let pattern = |text: &str| Predicate::Text(TextTest::Regex(Regex::new(text).unwrap()));
     let cases = [
+        ("nested repetition", pattern("(e+)+$")),
+        ("runs of anything", pattern(".*.*.*x")),
+        ("alternatives within a repetition", pattern("(1|11|111)*b$")),
+        ("letters of any alphabet", pattern(r"(\w+\s*){5}!")),
+        ("a large repetition", pattern("1{1000}b")),
         ("words", any(&|text| word(&text))),
         ("prefixes", any(&|text| Predicate::Text(TextTest::Prefix(text)))),
         ("phrases", any(&|text| Predicate::Text(TextTest::Phrase(vec!["of".to_owned(), text])))),
