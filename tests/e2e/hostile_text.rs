@@ -116,11 +116,22 @@ fn query_of(text: &str) -> String {
 }
 
 #[test]
+fn the_api_returns_hostile_texts_unchanged() {
+    check_api(&bare_texts());
+}
+
+#[test]
+#[ignore = "needs soak"]
 fn a_thousand_hostile_texts_are_returned_unchanged() {
     let texts = corpus();
     assert!(texts.len() >= 1_000, "{} texts", texts.len());
+    check_api(&texts);
+}
+
+/// Stores the texts, and checks each field that returns one.
+fn check_api(texts: &[String]) {
     say(&format!("hostile texts: {}", texts.len()));
-    let server = stocked(&texts);
+    let server = stocked(texts);
     let records = server.search("probe:*");
     assert_eq!(records.len(), 3 * texts.len());
     let colours = regex::Regex::new("\u{1b}\\[[0-9;]*m").unwrap();
@@ -145,7 +156,7 @@ fn a_thousand_hostile_texts_are_returned_unchanged() {
             assert_eq!(record["status_message"].as_str().unwrap_or_default(), text, "{probe}");
         }
     }
-    answers_are_not_documents(&server, &texts);
+    answers_are_not_documents(&server, texts);
     assert_inert("our own log", &server.process().stderr(), &['\n']);
 }
 

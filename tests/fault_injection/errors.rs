@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::harness::{Process, StopOnDrop, poll, try_get, try_post};
+use crate::harness::{Process, StopOnDrop, let_pass, poll, try_get, try_post};
 use crate::oracle::Verdict;
 use crate::program::{Life, Tally, live, mounted, start, url};
 use crate::random::Random;
@@ -250,6 +250,8 @@ logs = \"40s\"
         .expect(200);
     assert_eq!(counted["completeness"]["state"], "complete", "queries succeed: {counted}");
     poll("room again", || {
+        // The records expire after 40 s, and each try costs half a megabyte.
+        let_pass(Duration::from_millis(500));
         (post(&address, &incompressible(1_000_000 + sent)).status == 200).then_some(())
     });
     poll("it is ready again", || {

@@ -80,6 +80,7 @@ fn clocks_that_are_off_by_up_to_100_ms() {
 }
 
 #[test]
+#[ignore = "needs soak"]
 fn clocks_that_are_off_by_up_to_a_second() {
     campaign(1_000, &Floors { told: 82, all: 74, told_traces: 60, traces: 60 });
 }

@@ -406,6 +406,7 @@ fn without_earlier_records_the_baseline_is_the_first_part_of_the_range() {
 
 /// Traffic drifts by a factor of up to four, durations drift with it, and 1 % of the visits fail.
 #[test]
+#[ignore = "needs soak"]
 fn at_most_one_of_a_hundred_quiet_hours_has_a_cause() {
     let hours = std::env::var("WHY_QUIET_HOURS").map_or(8, |hours| hours.parse().unwrap());
     let has_cause = |seed: &u64| {

@@ -196,49 +196,80 @@ fn number_of(record: &Record) -> usize {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 8, ..ProptestConfig::default() })]
+/// Generates 24 queries, each with one of its spellings.
+fn any_queries() -> impl Strategy<Value = Vec<(GeneratedQuery, String)>> {
+    let spelled = any_query().prop_flat_map(|generated| {
+        let spelled = generated.spelled();
+        (Just(generated), spelled)
+    });
+    prop::collection::vec(spelled, 24)
+}
 
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(3))]
     #[test]
     fn a_query_finds_the_same_records_in_every_state_of_the_store(
         rows in prop::collection::vec(any_row(), 6..60),
-        queries in prop::collection::vec(any_query().prop_flat_map(|generated| {
-            let spelled = generated.spelled();
-            (Just(generated), spelled)
-        }), 24),
+        queries in any_queries(),
         limit in 1..9_usize,
         ascending: bool,
     ) {
-        let folder = tempfile::tempdir().expect("a folder");
-        let store_under_test = StoreUnderTest::new(rows, folder.path());
-        // A third of the rows is added while pages are read.
-        let stored = store_under_test.rows.len() * 2 / 3;
-        let store = store_under_test.open();
-        store_under_test.append(&store, 0..stored / 3);
-        store_under_test.runtime.block_on(store.flush()).expect("flushed");
-        store_under_test.append(&store, stored / 3..stored / 2);
-        store_under_test.runtime.block_on(store.flush()).expect("flushed");
-        store_under_test.append(&store, stored / 2..stored);
-        store_under_test.check(&store, stored, &queries, limit, "in memory and in shards");
-        store_under_test.runtime.block_on(store.flush()).expect("flushed");
-        store_under_test.check(&store, stored, &queries, limit, "flushed");
-        store_under_test.runtime.block_on(store.merge()).expect("merged");
-        store_under_test.check(&store, stored, &queries, limit, "merged");
-        let order = if ascending { Order::Ascending } else { Order::Descending };
-        store_under_test.check_while_arriving(&store, stored, &queries[0], order, limit);
-        drop(store);
-        // Rows that were added are in the write-ahead log only, and some may not have been added.
-        let (directory, all) = (store_under_test.settings.data.join("_needle/ids"),
-            store_under_test.open());
-        let stored = store_under_test.search(&QueryEngine::new(all.clone(),
-            &mut Registry::default()), SearchRequest { limit: 1_000, ..SearchRequest::default() })
-                .len();
-        store_under_test.check(&all, stored, &queries, limit, "after a restart");
-        drop(all);
-        if directory.exists() {
-            std::fs::remove_dir_all(directory).expect("removed");
-        }
-        store_under_test.check(&store_under_test.open(), stored, &queries, limit, "without the id \
-            directory");
+        check_every_state(rows, &queries, limit, ascending);
     }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+    #[test]
+    #[ignore = "needs soak"]
+    fn queries_find_the_same_records_in_every_state_of_many_stores(
+        rows in prop::collection::vec(any_row(), 6..60),
+        queries in any_queries(),
+        limit in 1..9_usize,
+        ascending: bool,
+    ) {
+        check_every_state(rows, &queries, limit, ascending);
+    }
+}
+
+/// Stores the rows, and checks the queries after each change of the store.
+fn check_every_state(
+    rows: Vec<Row>,
+    queries: &[(GeneratedQuery, String)],
+    limit: usize,
+    ascending: bool,
+) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let store_under_test = StoreUnderTest::new(rows, folder.path());
+    // A third of the rows is added while pages are read.
+    let stored = store_under_test.rows.len() * 2 / 3;
+    let store = store_under_test.open();
+    store_under_test.append(&store, 0..stored / 3);
+    store_under_test.runtime.block_on(store.flush()).expect("flushed");
+    store_under_test.append(&store, stored / 3..stored / 2);
+    store_under_test.runtime.block_on(store.flush()).expect("flushed");
+    store_under_test.append(&store, stored / 2..stored);
+    store_under_test.check(&store, stored, queries, limit, "in memory and in shards");
+    store_under_test.runtime.block_on(store.flush()).expect("flushed");
+    store_under_test.check(&store, stored, queries, limit, "flushed");
+    store_under_test.runtime.block_on(store.merge()).expect("merged");
+    store_under_test.check(&store, stored, queries, limit, "merged");
+    let order = if ascending { Order::Ascending } else { Order::Descending };
+    store_under_test.check_while_arriving(&store, stored, &queries[0], order, limit);
+    drop(store);
+
+    // Rows that were added are in the write-ahead log only, and some may not have been added.
+    let store = store_under_test.open();
+    let request = SearchRequest { limit: 1_000, ..SearchRequest::default() };
+    let engine = QueryEngine::new(store.clone(), &mut Registry::default());
+    let stored = store_under_test.search(&engine, request).len();
+    store_under_test.check(&store, stored, queries, limit, "after a restart");
+    drop((engine, store));
+
+    let id_index = store_under_test.settings.data.join("_needle/ids");
+    if id_index.exists() {
+        std::fs::remove_dir_all(id_index).expect("removed");
+    }
+    let store = store_under_test.open();
+    store_under_test.check(&store, stored, queries, limit, "without the id index");
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use needle_storage::model::{CommonFields, Log, Record, Severity, Tenant, UnixNanos, Value};
+use needle_test_support::campaign;
 use needle_test_support::random::Random;
 
 use crate::Query;
@@ -251,8 +252,15 @@ fn assert_rollups_change_no_answer(seed: u64) {
 
 #[test]
 fn rollups_change_no_answer_in_any_scope_and_range() {
-    let seeds = std::env::var("PROPTEST_CASES").map_or(3, |cases| cases.parse().unwrap());
-    (0..seeds).for_each(assert_rollups_change_no_answer);
+    assert_rollups_change_no_answer(0);
+}
+
+#[test]
+#[ignore = "needs soak"]
+fn rollups_change_no_answer_in_many_stores() {
+    let first = campaign::number("SEED").unwrap_or(1);
+    let stores = campaign::number("CASES").unwrap_or(3);
+    (first..first + stores).for_each(assert_rollups_change_no_answer);
 }
 
 #[test]

@@ -211,12 +211,12 @@ mod tests {
 
     #[test]
     fn a_text_without_any_place_to_cut_is_cut_at_a_line() {
-        let text = "  indented\n".repeat(3_000_000);
+        let text = format!("  {}\n", "indented ".repeat(40)).repeat(90_000);
         let batches = batches(&text);
         assert!(
             batches.len() > 1
                 && batches.iter().all(
-                    |batch| batch.body.ends_with(b"\n") && batch.body.len() <= (16 << 20) + 100
+                    |batch| batch.body.ends_with(b"\n") && batch.body.len() <= (16 << 20) + 400
                 )
         );
     }

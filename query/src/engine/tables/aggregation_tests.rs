@@ -176,36 +176,53 @@ fn table(store: &TestStore, query: &str) -> Table {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(8))]
     #[test]
     fn aggregations_match_a_simple_computation(
         rows in prop::collection::vec(any_row(), 1..80),
         pipes in prop::collection::vec(any_pipe(), 6),
     ) {
-        let test_store = TestStore::of(&rows);
-        for pipe in &pipes {
-            let query = written(pipe);
-            let answer = test_store.run_in_every_state(|_| texts(&table(&test_store, &query)));
-            // A step before the aggregation rules out the summaries, and a weight the functions of
-            // DataFusion.
-            for same in [format!("| set z = 1 {query}"), format!("{query} weight 1")] {
-                prop_assert_eq!(&answer, &texts(&table(&test_store, &same)), "{}", same);
-            }
-            // The minimum of mixed values is an integer if it is one in every group.
-            let is_mixed = query.contains("(mixed)");
-            let as_doubles = |rows: Vec<Vec<String>>| -> Vec<Vec<String>> {
-                let cell = |cell: String| match cell.parse::<f64>() {
-                    Ok(number) if is_mixed => format!("{number:.6e}"),
-                    _ => cell,
-                };
-                rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect()
-            };
-            let mut sorted = as_doubles(answer);
-            sorted.sort();
-            let mut expected = as_doubles(expected_rows(&rows, pipe));
-            expected.sort();
-            prop_assert_eq!(sorted, expected, "{}", query);
+        check_pipes(&rows, &pipes);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+    #[test]
+    #[ignore = "needs soak"]
+    fn aggregations_of_many_stores_match_a_simple_computation(
+        rows in prop::collection::vec(any_row(), 1..80),
+        pipes in prop::collection::vec(any_pipe(), 6),
+    ) {
+        check_pipes(&rows, &pipes);
+    }
+}
+
+/// Compares the table of each pipe with a simple computation, in every state of a store.
+fn check_pipes(rows: &[Row], pipes: &[PipeParts]) {
+    let test_store = TestStore::of(rows);
+    for pipe in pipes {
+        let query = written(pipe);
+        let answer = test_store.run_in_every_state(|_| texts(&table(&test_store, &query)));
+        // A step before the aggregation rules out the summaries, and a weight the functions of
+        // DataFusion.
+        for same in [format!("| set z = 1 {query}"), format!("{query} weight 1")] {
+            assert_eq!(answer, texts(&table(&test_store, &same)), "{same}");
         }
+        // The minimum of mixed values is an integer if it is one in every group.
+        let is_mixed = query.contains("(mixed)");
+        let as_doubles = |rows: Vec<Vec<String>>| -> Vec<Vec<String>> {
+            let cell = |cell: String| match cell.parse::<f64>() {
+                Ok(number) if is_mixed => format!("{number:.6e}"),
+                _ => cell,
+            };
+            rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect()
+        };
+        let mut sorted = as_doubles(answer);
+        sorted.sort();
+        let mut expected = as_doubles(expected_rows(rows, pipe));
+        expected.sort();
+        assert_eq!(sorted, expected, "{query}");
     }
 }
 
