@@ -200,6 +200,27 @@ async function serverAway(page, complaints) {
   complaints.splice(0, Infinity, ...complaints.filter((one) => !one.includes("net::ERR_FAILED")));
 }
 
+async function failedPage(page, complaints) {
+  const isNextPage = (url) => url.pathname === "/api/v1/search" && url.searchParams.has("cursor");
+  let asked = 0;
+  await page.route(isNextPage, (route) => {
+    asked += 1;
+    const error = { code: "timeout", message: "the page timed out" };
+    return route.fulfill({ status: 504, json: { error } });
+  });
+  await open(page, "service:cron");
+  await table(page, "Records").getByText("job 399 ").hover();
+  const failure = page.getByRole("alert").filter({ hasText: "the page timed out" });
+  await page.mouse.wheel(0, 100_000);
+  await failure.waitFor();
+  await assertAccessible(page, "a failed page");
+  assert.equal(asked, 1, "the list repeats no failed request");
+  await page.unroute(isNextPage);
+  await button(failure, "Retry").click();
+  await table(page, "Records").getByText("job 299 ").waitFor();
+  complaints.push(...complaints.splice(0).filter((text) => !text.includes("status of 504")));
+}
+
 try {
   await sendRecords(base, records());
   await onPage("a stored id opens in any format and text; other texts are searched", ids);
@@ -213,6 +234,7 @@ try {
     permissions: ["clipboard-read", "clipboard-write"],
   });
   await onPage("a search without the server keeps the results", serverAway);
+  await onPage("a further page that fails shows its error until the reader retries", failedPage);
 } finally {
   await browser.close();
 }

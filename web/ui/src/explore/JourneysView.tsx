@@ -8,6 +8,7 @@ import { CompletenessNote, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { Meter } from "../design/Meter";
+import { loadNextPage, NextPage } from "../design/NextPage";
 import { Failure } from "../design/Notice";
 import { Notes } from "../query/Notes";
 import { fieldColumn, FieldPairs } from "../records/fieldColumn";
@@ -59,18 +60,18 @@ export function JourneysView({ found: query, fields, sort, onSort, placeKey }: J
         sortedByServer
         detail={(row) => <JourneyPeek id={row.id} />}
         narrow={(row) => <NarrowRow row={row} fields={fields} />}
-        onEnd={() => {
-          if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
-        }}
+        onEnd={() => loadNextPage(query)}
         footer={
-          <span className="inline-flex flex-wrap justify-center gap-x-3">
-            {query.hasNextPage
-              ? "Loading more"
-              : `${counted(rows.length, "request")} · End of results`}
+          <div className="inline-flex flex-wrap items-center justify-center gap-x-3">
+            {query.hasNextPage ? (
+              <NextPage paging={query} />
+            ) : (
+              `${counted(rows.length, "request")} · End of results`
+            )}
             {completeness && (completeness.reasons?.length ?? 0) > 0 && (
               <CompletenessNote completeness={completeness} />
             )}
-          </span>
+          </div>
         }
       />
     </div>

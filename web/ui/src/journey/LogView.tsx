@@ -1,13 +1,14 @@
 // Every line of the request in time order, over the full width.
 
 import { useInfiniteQuery } from "@tanstack/react-query";
-import { useMemo } from "react";
+import { useMemo, type ReactNode } from "react";
 import { search, type ApiError, type JourneyHead, type LogOrSpan, type SearchAnswer } from "../api";
 import type { Filter } from "../components/RecordFields";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { Empty } from "../design/Empty";
 import { LoadingRows } from "../design/Loading";
+import { loadNextPage, NextPage } from "../design/NextPage";
 import { Failure } from "../design/Notice";
 import { levelOf } from "../level";
 import { condition } from "../query/edit";
@@ -75,7 +76,7 @@ function FetchedLogs({ head, onFilter }: Pick<LogViewProps, "head" | "onFilter">
     getNextPageParam: (page) => page.next_cursor ?? undefined,
   });
   const logs = useMemo(() => query.data?.pages.flatMap((page) => page.records) ?? [], [query.data]);
-  if (query.error)
+  if (query.error && logs.length === 0)
     return (
       <div className="p-4">
         <Failure error={query.error} retry={() => void query.refetch()} />
@@ -87,10 +88,14 @@ function FetchedLogs({ head, onFilter }: Pick<LogViewProps, "head" | "onFilter">
       head={head}
       logs={logs}
       onFilter={onFilter}
-      onEnd={() => {
-        if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
-      }}
-      footer={query.hasNextPage ? "Loading more" : `${logs.length.toLocaleString("en")} lines`}
+      onEnd={() => loadNextPage(query)}
+      footer={
+        query.hasNextPage ? (
+          <NextPage paging={query} />
+        ) : (
+          `${logs.length.toLocaleString("en")} lines`
+        )
+      }
     />
   );
 }
@@ -100,7 +105,7 @@ interface LinesProps {
   logs: readonly LogOrSpan[];
   onFilter: Filter;
   onEnd?: () => void;
-  footer: string;
+  footer: ReactNode;
 }
 
 /** "+3.11 ms": how long after the beginning of the journey. */

@@ -7,6 +7,7 @@ import type { Filter } from "../components/RecordFields";
 import { CompletenessNote, LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
+import { loadNextPage, NextPage } from "../design/NextPage";
 import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "../explore/Nothing";
 import { levelOf } from "../level";
@@ -73,23 +74,22 @@ export function RecordsView({
           <RecordDetail record={record} words={words} zone={zone} onFilter={onFilter} />
         )}
         narrow={(record) => <NarrowRecord record={record} words={words} columns={columns} />}
-        onEnd={found.loadMore}
+        onEnd={() => loadNextPage(found.paging)}
         footer={
-          <span className="inline-flex flex-wrap justify-center gap-x-3">
-            {endOf(found)}
+          <div className="inline-flex flex-wrap items-center justify-center gap-x-3">
+            {found.paging.hasNextPage ? <NextPage paging={found.paging} /> : endOf(found)}
             {found.completeness?.state !== "complete" && found.completeness && (
               <CompletenessNote completeness={found.completeness} />
             )}
-          </span>
+          </div>
         }
       />
     </div>
   );
 }
 
-function endOf({ more, cut, records }: Found): string {
+function endOf({ cut, records }: Found): string {
   const count = counted(records.length, "record");
-  if (more) return "Loading more";
   return cut ? `The first ${count} in this order` : `${count} · End of results`;
 }
 

@@ -10,6 +10,7 @@ import {
   type LogOrSpan,
   type SearchAnswer,
 } from "../api";
+import type { Paging } from "../design/NextPage";
 import type { Query } from "../query/described";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
@@ -27,11 +28,10 @@ export interface Found {
   pending: boolean;
   /** The records are those of the query before. */
   stale: boolean;
-  more: boolean;
+  paging: Paging;
   /** There may be more records, but no further page. */
   cut: boolean;
   error: ApiError | null;
-  loadMore: () => void;
   retry: () => void;
 }
 
@@ -73,12 +73,9 @@ export function useRecords(
     notes: pages?.[0]?.notes ?? [],
     pending: query.isPending || isSearching,
     stale: query.isPlaceholderData,
-    more: query.hasNextPage,
+    paging: query,
     cut: sorted && keys.size === SORTED_RECORDS,
     error: query.error,
-    loadMore: () => {
-      if (query.hasNextPage && !query.isFetchingNextPage) void query.fetchNextPage();
-    },
     retry: () => void query.refetch(),
   };
 }
