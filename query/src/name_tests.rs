@@ -221,6 +221,16 @@ fn a_name_with_capitals_means_the_usual_field_in_a_record_without_that_key() {
 }
 
 #[test]
+fn each_operator_reads_the_key_status_before_the_other_status_codes() {
+    let attributes = [log("Status", "200"), log("http.status_code", "503")].map(|it| it.attributes);
+    let both = Row { attributes: attributes.concat(), ..log("", "0") };
+    let store = TestStore::of(&[both, log("http.status_code", "503")]);
+    for query in ["Status:503", "Status:5xx", "Status>500", "Status:200", "Status<300"] {
+        assert_eq!(store.count(query).count, 1, "{query}");
+    }
+}
+
+#[test]
 fn null_and_nan_are_no_values() {
     let values = ["9", "null", "\"NaN\"", r#"{"$double":"NaN"}"#, "\"\""];
     let store = TestStore::of(

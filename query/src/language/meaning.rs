@@ -18,13 +18,15 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
     {
         return compile(pattern, *ignore_case, operand.position).map(in_line);
     }
+    let target = fields::target(name);
     // `Level>500` and `ID>7` compare the key as it is written, whatever the lower case allows.
-    if let Some(key) = fields::capitalised_key(name).filter(|_| orders_number(operand)) {
+    // `Status` is the first of the keys of status codes anyway.
+    let compares_key = target != Target::Status && orders_number(operand);
+    if let Some(key) = fields::capitalised_key(name).filter(|_| compares_key) {
         let mut places = vec![field_predicate(&key, operand)?];
         places.extend(meaning(&name.to_ascii_lowercase(), operand).ok());
         return Ok(joined(places, Predicate::Or).expect("the key is a place"));
     }
-    let target = fields::target(name);
     let as_written = attribute_as_written(name, operand);
     let field = match &target {
         // A time in the notation of a logger is found by its text alone.
