@@ -25,7 +25,7 @@ pub(crate) struct ConfigError(pub(crate) String);
 
 /// The time limit was reached.
 #[derive(Debug, thiserror::Error)]
-#[error("timed out: raise --timeout, or narrow a search with --since, --until or --limit")]
+#[error("timed out: raise --timeout, or narrow a search with --since or --until")]
 pub(crate) struct TimedOut;
 
 const UNUSABLE_SETTINGS: u8 = 78;

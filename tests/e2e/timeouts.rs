@@ -153,6 +153,22 @@ fn an_export_resumes_after_the_timeout_of_a_page_and_prints_a_cursor_at_its_own(
 }
 
 #[test]
+fn a_parquet_export_that_stops_has_its_footer_and_prints_a_cursor() {
+    let url = scripted_server(|request| {
+        if request.contains("cursor=") {
+            return (504, json!({"error": {"code": "timeout", "message": "timed out"}}));
+        }
+        let record = json!({"kind": "log", "timestamp": "2026-03-01T00:00:00Z", "body": "one"});
+        let whole = completeness(false);
+        (200, json!({"records": [record], "next_cursor": "second", "completeness": whole}))
+    });
+    let stopped = run(&mut needle(&["export", "--url", &url, "-o", "parquet", "--timeout", "5m"]));
+    assert_eq!(stopped.status.code(), Some(3), "{stopped:?}");
+    assert!(stopped.stdout.len() > 8 && stopped.stdout.ends_with(b"PAR1"), "{stopped:?}");
+    assert!(String::from_utf8_lossy(&stopped.stderr).contains("--cursor second"), "{stopped:?}");
+}
+
+#[test]
 fn the_command_line_allows_a_part_and_asks_a_released_server_again_without_that() {
     let count = |url: &str| run(&mut needle(&["grep", "--url", url, "--count", "paid"]));
     let current = scripted_server(|request| match request.contains("allow_partial=true") {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use jiff::Zoned;
@@ -113,7 +113,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
         interrupted: watch_ctrl_c()?,
         records: 0,
     };
-    let outcome = export.write_all(&mut pages);
+    let outcome = export.write_pages(&mut pages);
     export.progress.finish_and_clear();
     let records = plural(export.records, "record");
     let is_parquet = command.output == ExportFormat::Parquet;
@@ -121,14 +121,18 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
         let rest = if is_parquet { "write the rest to another file" } else { "append the rest" };
         format!("stopped after {records}; add --cursor {cursor} to {rest}")
     };
-    if let Err(error) = outcome {
+    if let Some(error) = outcome? {
+        if pages.cursor == command.cursor {
+            return Err(error);
+        }
         // A Parquet file without its footer cannot be read.
-        let is_resumable = pages.cursor != command.cursor && !is_parquet;
-        return Err(match pages.cursor.take().filter(|_| is_resumable) {
+        export.end()?;
+        return Err(match pages.cursor.take() {
             Some(cursor) => error.context(stopped(cursor)),
             None => error,
         });
     }
+    export.end()?;
     if let Some(cursor) = pages.timeout_cursor.take() {
         note(&stopped(cursor));
     }
@@ -158,20 +162,29 @@ struct Export {
 }
 
 impl Export {
-    /// Writes all pages. After an error, the cursor is that of the first page that is not written.
-    fn write_all(&mut self, pages: &mut Pages<'_>) -> anyhow::Result<()> {
+    /// Writes pages, and returns the reason if it stops before the last one. The cursor is then
+    /// that of the first page that is not written. It fails if it cannot write a page.
+    fn write_pages(&mut self, pages: &mut Pages<'_>) -> anyhow::Result<Option<anyhow::Error>> {
         loop {
             let begin = pages.cursor.clone();
-            let Some(page) = self.next_page(pages)? else { break };
+            let page = match self.next_page(pages) {
+                Ok(Some(page)) => page,
+                Ok(None) => return Ok(None),
+                Err(error) => return Ok(Some(error)),
+            };
             if self.interrupted.load(Ordering::Relaxed) {
                 pages.cursor = begin;
-                bail!("interrupted");
+                return Ok(Some(anyhow!("interrupted")));
             }
             let bytes = self.writer.page(&page)?;
             self.write(&bytes)?;
             self.records += page.len() as u64;
             self.progress.set_position(self.records);
         }
+    }
+
+    /// Writes the end of the file.
+    fn end(&mut self) -> anyhow::Result<()> {
         let bytes = self.writer.end()?;
         self.write(&bytes)
     }
