@@ -56,6 +56,8 @@ def record(program: str, folder: Path) -> bool:
 
 
 def main(program: str) -> None:
+    if not shutil.which(program):
+        sys.exit(f"{program} is not an executable file: name a built needle")
     version = subprocess.check_output([program, "--version"], text=True)
     commit = re.search(r"\b[0-9a-f]{7,}\b", version)
     if not commit:
