@@ -103,7 +103,7 @@ endif
 bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests and statements, slow stores, a million shards; ONLY=text
 	@CLUSTER_MINIO=1 CLUSTER_NODES=1,3,6 CLUSTER_RECORDS=1000000 CLUSTER_MERGED_RECORDS=8000000 \
 		CLUSTER_SHARDS=10000 CLUSTER_COLD_SHARDS=1000 CLUSTER_LISTED_SHARDS=1000000 CLUSTER_ROUNDS=300 \
-		CLUSTER_IDLE_SECONDS=30 $(CARGO) test --release --test cluster -- --include-ignored --nocapture --test-threads 1 costs::$(ONLY)
+		$(CARGO) test --release --test cluster -- --include-ignored --nocapture --test-threads 1 costs::$(ONLY)
 
 bench-flood: ## response times of one tenant while another sends as fast as it can
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --flood

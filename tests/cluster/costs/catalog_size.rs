@@ -88,7 +88,8 @@ fn an_idle_node_makes_few_statements() {
     poll("a sign of life of each node", || (cluster.postgres.sql(renewed) == "4\n").then_some(()));
     let began = Instant::now();
     let before = statements();
-    let_pass(Duration::from_secs(size("CLUSTER_IDLE_SECONDS", 10)));
+    // In a shorter time, the rest of the start and the rarer timers weigh too much.
+    let_pass(Duration::from_secs(60));
     let after = statements();
     // Timers cause the statements, so a busy machine can only lower the rates.
     let seconds = began.elapsed().as_secs_f64();
