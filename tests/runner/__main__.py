@@ -50,7 +50,9 @@ def command(*words: str) -> Callable[[], None]:
 def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> list[Step]:
     def rust_tests() -> None:
         selection = needs.select(goal, suite.folders)
-        report.skipped = {} if only else selection.skipped
+        for reason, tests in selection.skipped.items():
+            if named := [test for test in tests if not only or any(it in test for it in only)]:
+                report.skipped[reason] = named
         cargo.test(suite.arguments, [*selection.arguments, *only], report.test_seconds)
 
     tools = ("tools", command("sh", "tests/tools.sh", "test" if goal == "soak" else goal))
