@@ -231,6 +231,14 @@ fn each_operator_reads_the_key_status_before_the_other_status_codes() {
 }
 
 #[test]
+fn the_extreme_of_an_integer_and_an_equal_double_is_the_integer() {
+    for values in [["1", "1.0"], ["1.0", "1"]] {
+        let store = TestStore::of(&values.map(|value| log("n", value)));
+        assert_eq!(rows(&store, "| min(n), max(n)"), [["1", "1"]], "{values:?}");
+    }
+}
+
+#[test]
 fn null_and_nan_are_no_values() {
     let values = ["9", "null", "\"NaN\"", r#"{"$double":"NaN"}"#, "\"\""];
     let store = TestStore::of(

@@ -1,6 +1,7 @@
 //! Computes a function over rows of scalars. Plans and relations both use it, so each function has
 //! one meaning.
 
+use std::cmp::Ordering;
 use std::collections::HashSet;
 
 use needle_storage::model::{Number, Scalar};
@@ -131,7 +132,12 @@ impl Fold {
         match (&mut self.state, weight.as_f64()) {
             (State::Extreme(extreme), _) => {
                 let is_least = self.function == AggregateFunction::Least;
-                if extreme.is_none_or(|known| number.order(known).is_lt() == is_least) {
+                let replaces = |known| match number.order(known) {
+                    // Of 1 and 1.0, the integer is the result in any order of the rows.
+                    Ordering::Equal => matches!(number, Number::Int(_)),
+                    order => order.is_lt() == is_least,
+                };
+                if extreme.is_none_or(replaces) {
                     *extreme = Some(number);
                 }
             }
