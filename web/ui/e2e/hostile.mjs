@@ -155,7 +155,8 @@ try {
     });
     await openSearch("probe:*", range);
     await poll(`all of ${count} records`, async () => {
-      return Number(await table.getAttribute("aria-rowcount")) > count;
+      // The head and the footer are rows, too.
+      return Number(await table.getAttribute("aria-rowcount")) >= count + 2;
     });
     opened += await openAllRows();
     await assertInert(`records ${first} to ${first + count}`);

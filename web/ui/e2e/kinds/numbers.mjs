@@ -72,7 +72,8 @@ export async function overview(page, scope) {
 export async function table(page, scope) {
   const services = await servicesOf(scope);
   const all = page.getByRole("table", { name: "Services" });
-  assert.equal(Number(await all.getAttribute("aria-rowcount")), services.size + 1);
+  // The head and the footer are rows, too.
+  assert.equal(Number(await all.getAttribute("aria-rowcount")), services.size + 2);
   const rows = await cellsOf(all.locator(".table-row"));
   assert.ok(rows.length > 0);
   for (const [name, , rate, errors, , p95] of rows)

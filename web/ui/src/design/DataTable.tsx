@@ -166,7 +166,7 @@ function Table<Row extends object>(
       ref={scroller}
       role="table"
       aria-label={label}
-      aria-rowcount={sorted.length + 1}
+      aria-rowcount={sorted.length + (footer ? 2 : 1)}
       className="data-table"
       style={{ "--tracks": tracks } as React.CSSProperties}
       onScroll={(event) => change({ offset: event.currentTarget.scrollTop })}
@@ -234,7 +234,13 @@ function Table<Row extends object>(
           );
         })}
       </div>
-      {footer && <div className="px-4 py-3 text-center text-sm text-faint">{footer}</div>}
+      {footer && (
+        <div role="row" aria-rowindex={sorted.length + 2}>
+          <div role="cell" className="px-4 py-3 text-center text-sm text-faint">
+            {footer}
+          </div>
+        </div>
+      )}
     </div>
   );
 }
