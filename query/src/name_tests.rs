@@ -232,7 +232,8 @@ fn each_operator_reads_the_key_status_before_the_other_status_codes() {
 
 #[test]
 fn the_extreme_of_an_integer_and_an_equal_double_is_the_integer() {
-    for values in [["1", "1.0"], ["1.0", "1"]] {
+    // Without the text, all values of the field would be doubles.
+    for values in [["1", "1.0", "\"none\""], ["1.0", "1", "\"none\""]] {
         let store = TestStore::of(&values.map(|value| log("n", value)));
         assert_eq!(rows(&store, "| min(n), max(n)"), [["1", "1"]], "{values:?}");
     }
