@@ -157,10 +157,7 @@ mod tests {
             packed.add_all(&more);
             let mut sorted = [one, other].concat();
             sorted.sort_by(f64::total_cmp);
-            // Each lookup reads all values, so a long list checks its ends and 16 ranks between.
-            let last = sorted.len() - 1;
-            for rank in (0..last).step_by(last.div_ceil(17)).chain([last]) {
-                let value = &sorted[rank];
+            for (rank, value) in sorted.iter().enumerate() {
                 let ((found, next), expected) = (packed.at(rank), sorted.get(rank + 1));
                 let expected = [*value, *expected.unwrap_or(value)].map(f64::to_bits);
                 prop_assert_eq!([found, next].map(f64::to_bits), expected);
