@@ -95,6 +95,5 @@ fn an_idle_node_makes_few_statements() {
     let seconds = began.elapsed().as_secs_f64();
     let rates = [0, 1, 2, 3].map(|at| (nodes[at].0, (after[at] - before[at]) as f64 / seconds));
     say(&format!("statements a second of idle nodes: {rates:.1?}"));
-    // A node with all roles makes 4 to 5. Each thread that polled by itself would add 4.
-    assert!(rates.iter().all(|(_, rate)| *rate <= 6.0), "{rates:.1?}");
+    assert!(rates.iter().all(|(_, rate)| *rate <= 5.0), "{rates:.1?}");
 }

@@ -18,6 +18,7 @@ use object_store::path::Path;
 use super::log::log_object;
 use super::log::unlisted::{self, UnlistedObject};
 use super::objects::deletion::{delete_all, delete_some};
+use super::postgres::database::CALL_TIMEOUT;
 use super::postgres::row::unsigned;
 use super::{Node, flush_note};
 use crate::catalog::{Catalog as _, CatalogError};
@@ -45,7 +46,7 @@ impl Node {
         // The commit that is in the journal and has left no garbage: no round is needed then.
         let (mut tidy_at, mut listed_at) = (None, None::<Instant>);
         while !store.is_closing() {
-            let head = self.catalog.database.recent_head().filter(|head| !head.is_lost);
+            let head = self.catalog.database.recent_head(CALL_TIMEOUT).filter(|head| !head.is_lost);
             let commit = head.map(|head| head.commit);
             let is_tidy = commit.is_some() && tidy_at == commit;
             let interval = self.settings.lease() / LISTINGS_PER_LEASE;

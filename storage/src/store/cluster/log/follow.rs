@@ -154,10 +154,13 @@ impl Node {
             let is_idle = changed_at.elapsed() >= IDLE_AFTER
                 && store.accepted.receiver_count() == 0
                 && !self.follower.is_forgotten.load(Ordering::Acquire);
-            let polled = self.catalog.database.polled_head().filter(|head| !head.is_lost);
+            let is_unchanged = || {
+                let head = self.catalog.database.recent_head(PATIENCE);
+                head.is_some_and(|head| !head.is_lost && head.commit.version == known)
+            };
             if self.follower.is_outdated() {
                 self.run_round(store, &mut self.follower.copy.lock(), CALL_TIMEOUT);
-            } else if !is_idle || polled.is_none_or(|head| head.commit.version != known) {
+            } else if !is_idle || !is_unchanged() {
                 self.follow_now(store);
             }
         }

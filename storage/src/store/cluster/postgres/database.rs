@@ -26,6 +26,8 @@ use crate::store::cluster::network::Network;
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// With the 250 ms of the threads that ask, a revocation reaches every node within a second.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(600);
+/// How long a thread waits for the poll of another thread before it sends its own.
+const SHARED_POLL_WAIT_MAX: Duration = Duration::from_millis(100);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Both name their isolation, because a database or a role may have another default.
@@ -109,6 +111,8 @@ pub(crate) struct Database {
     seen: SeenCommits,
     /// The last state that [`Database::head`] has read, and when it asked for it.
     polled: Mutex<Option<(Instant, Head)>>,
+    /// Held during a poll of [`Database::recent_head`].
+    polling: Mutex<()>,
     /// Half of the connections, so that requests of clients leave some for commits.
     for_clients: Semaphore,
     /// Whether the last call that ended had no answer.
@@ -253,6 +257,7 @@ impl Database {
             network,
             seen: SeenCommits::default(),
             polled: Mutex::default(),
+            polling: Mutex::default(),
             for_clients: Semaphore::new(connections_max.div_ceil(2)),
             is_silent: AtomicBool::new(false),
             pages: Arc::default(),
@@ -277,17 +282,21 @@ impl Database {
         head
     }
 
-    /// The state of the catalog, unless it is older than an idle node may know it. So all threads
-    /// of the node share one poll.
-    pub(crate) fn polled_head(&self) -> Option<Head> {
-        let polled = self.polled.lock().filter(|(asked, _)| asked.elapsed() < IDLE_POLL_INTERVAL);
-        polled.map(|(_, head)| head)
+    /// The state of the catalog, from a poll that all threads of the node share. None if the poll
+    /// fails, and while the server is silent.
+    pub(crate) fn recent_head(&self, timeout: Duration) -> Option<Head> {
+        self.polled_head().or_else(|| {
+            // Threads with the same period find the last poll too old at the same moment.
+            let _polling = self.polling.try_lock_for(SHARED_POLL_WAIT_MAX);
+            let may_ask = !self.is_silent.load(Ordering::Relaxed);
+            self.polled_head().or_else(|| may_ask.then(|| self.head(timeout).ok())?)
+        })
     }
 
-    /// Like [`Database::polled_head`], but it polls if needed. None while the server is silent.
-    pub(crate) fn recent_head(&self) -> Option<Head> {
-        let may_ask = !self.is_silent.load(Ordering::Relaxed);
-        self.polled_head().or_else(|| may_ask.then(|| self.head(CALL_TIMEOUT).ok())?)
+    /// The result of the last poll, unless it is older than an idle node may know it.
+    fn polled_head(&self) -> Option<Head> {
+        let polled = self.polled.lock().filter(|(asked, _)| asked.elapsed() < IDLE_POLL_INTERVAL);
+        polled.map(|(_, head)| head)
     }
 
     /// Runs statements in one transaction and waits for them.

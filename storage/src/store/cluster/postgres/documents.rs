@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tokio_postgres::Row;
 
 use super::catalog::PostgresCatalog;
+use super::database::CALL_TIMEOUT;
 use crate::catalog::CatalogError;
 use crate::metadata::{
     Document, DocumentKey, DocumentKind, DocumentVersion, MetadataError, MetadataStore,
@@ -76,7 +77,7 @@ impl MetadataStore for PostgresCatalog {
     }
 
     fn revision(&self) -> Option<u64> {
-        self.database.recent_head().filter(|head| !head.is_lost).map(|head| head.files)
+        self.database.recent_head(CALL_TIMEOUT).filter(|head| !head.is_lost).map(|head| head.files)
     }
 
     fn place(&self, _key: &DocumentKey) -> String {
