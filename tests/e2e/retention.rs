@@ -269,6 +269,7 @@ fn a_disk_limit_deletes_the_oldest_records_while_new_ones_arrive() {
         settings_file(&settings, "[storage]\nwal_segment_bytes = 65536\nreserve_bytes = 4096\n");
     let server = Server::start_with(&["--config", &file, "--disk-limit", &LIMIT_BYTES.to_string()]);
     let (now, count) = (otlp::now(), 90_u64);
+    let mut was_near = false;
     for number in 0..count {
         // The text can be compressed by half at most.
         let text: String = (0..4_000).map(|_| otlp::unique_uuid()).collect();
@@ -284,6 +285,8 @@ fn a_disk_limit_deletes_the_oldest_records_while_new_ones_arrive() {
         });
         let used = disk_bytes(server.data());
         assert!(used <= LIMIT_BYTES, "{used} bytes after {number}");
+        // A deletion or a flush can free over a tenth of this limit, and then the gauge is 0 again.
+        was_near |= metric(&server, "needle_storage_disk_limit_near") == 1;
     }
     server.flush();
     let numbers: Vec<u64> = bodies(&server, "*")
@@ -295,5 +298,5 @@ fn a_disk_limit_deletes_the_oldest_records_while_new_ones_arrive() {
     assert!(numbers[0] > 0, "the oldest are gone");
     assert_eq!(numbers, (numbers[0]..count).collect::<Vec<_>>(), "and only they");
     assert!(server.process().stderr().contains("nearly reached disk_limit"));
-    assert_eq!(metric(&server, "needle_storage_disk_limit_near"), 1);
+    assert!(was_near, "the gauge needle_storage_disk_limit_near was never 1");
 }
