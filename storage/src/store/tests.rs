@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::disk::{DiskFile, Entry};
+use crate::memtable::mem_batch::to_coalesce;
 use crate::model::{CanonicalId, LogRow, LogsBuilder, Record, RowIds, Severity, Signal, UnixNanos};
 use crate::predicate::{IdKind, IdTest, Predicate, TextTest};
 use crate::read::snapshot::{ExcludedRecords, FoundRecords, Search};
@@ -130,6 +131,14 @@ async fn records_are_found_after_the_acknowledgement_and_a_flush_and_a_restart()
     check(&open(folder.path()));
 }
 
+pub(crate) fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+    while !is_so() {
+        assert!(std::time::Instant::now() < deadline, "timed out waiting for {what}");
+        std::thread::yield_now();
+    }
+}
+
 #[tokio::test]
 async fn many_small_requests_become_few_batches_in_memory() {
     let folder = tempfile::tempdir().unwrap();
@@ -137,8 +146,9 @@ async fn many_small_requests_become_few_batches_in_memory() {
     for n in 0..200 {
         store.append(incoming(&format!("{n} req-{n} text {n}"))).await.unwrap();
     }
-    // The store's own thread does the same.
-    while store.shared.tick_coalesce() {}
+    wait_for("the thread that coalesces batches", || {
+        to_coalesce(&store.shared.state.read().accepted.current).is_none()
+    });
     let batches = store.shared.state.read().accepted.current.len();
     assert!(batches < 10, "{batches} batches");
     let newest_first: Vec<String> = (0..200).rev().map(|n| format!("text {n}")).collect();

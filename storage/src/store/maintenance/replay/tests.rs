@@ -13,7 +13,7 @@ use crate::predicate::{IdKind, IdTest, Predicate};
 use crate::read::snapshot::{FoundRecords, Search};
 use crate::settings::StoreSettings;
 use crate::store::Store;
-use crate::store::tests::{decode, everything, incoming, open};
+use crate::store::tests::{decode, everything, incoming, open, wait_for};
 use crate::store::write_request::WriteResult;
 use std::sync::Arc;
 
@@ -91,14 +91,6 @@ fn accepted(store: &Store, from: u64) -> (Vec<u64>, u64, Vec<String>) {
         .unwrap();
     let numbers = after.records.iter().map(|record| record.common().record_id.0).collect();
     (numbers, after.next.0, after.coverage.failures)
-}
-
-fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
-    while !is_so() {
-        assert!(std::time::Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::yield_now();
-    }
 }
 
 async fn append(store: &Store, number: u64) -> WriteResult {
