@@ -28,6 +28,8 @@ pub(crate) struct ConfigError(pub(crate) String);
 #[error("timed out: raise --timeout, or narrow a search with --since or --until")]
 pub(crate) struct TimedOut;
 
+/// The exit code of an error that has no code of its own.
+pub(crate) const FAILURE: u8 = 2;
 const UNUSABLE_SETTINGS: u8 = 78;
 
 /// Returns the exit code of a result. Prints the error, if there is one.
@@ -45,7 +47,7 @@ pub(crate) fn code(outcome: anyhow::Result<ExitStatus>) -> ExitCode {
             } else if error.downcast_ref::<TimedOut>().is_some() {
                 ExitCode::from(3)
             } else {
-                ExitCode::from(2)
+                ExitCode::from(FAILURE)
             }
         }
     }

@@ -27,7 +27,7 @@ use crate::server::{
     peers, raise_descriptors,
 };
 use crate::settings::{PeerListener, ServeFlags, Settings};
-use crate::shutdown::Signals;
+use crate::shutdown::{Signals, exit_after};
 use crate::tokens::{TokenScope, TokenStore};
 use crate::waiting::{Unavailable, Waiting};
 use crate::{status, systemd, telemetry};
@@ -86,7 +86,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
         let failure = server.run_until(signals.next()).await;
         systemd::report(systemd::Progress::Stopping);
         tokio::select! {
-            () = server.stop() => {}
+            () = server.stop(failure.as_ref().err()) => {}
             signal = signals.next() => {
                 tracing::warn!("{signal} again: exiting at once; acknowledged records are in the \
                                 log and are restored at the next start");
@@ -461,43 +461,36 @@ impl Server {
         }
     }
 
-    /// Stops the server within the shutdown timeout: rejects new requests, finishes open ones
-    /// within the drain timeout, aborts the others, and flushes the records in memory.
-    pub(crate) async fn stop(&mut self) {
-        let drained = async {
-            let requests = async {
-                // The listeners stay open during this step. Clients that connect get a retry hint
-                // instead of a refused connection.
-                self.web.close();
-                self.ingest.lift_rate_limits();
-                self.sources_shutdown.cancel();
-                join_listeners(&mut self.sources).await;
-                self.ingest.drain().await;
-                self.shutdown.cancel();
-                join_listeners(&mut self.listening).await;
-            };
-            let requests = tokio::time::timeout(self.drain_timeout, requests);
-            if tokio::join!(self.alerts.stop(), requests).1.is_err() {
-                self.shutdown.cancel();
-                self.cut.cancel();
-                if !self.sources.is_empty() {
-                    tracing::warn!(
-                        "the store was busy until the shutdown: messages without an \
-                         acknowledgement may be lost"
-                    );
-                }
-                self.sources.shutdown().await;
-                join_listeners(&mut self.listening).await;
-            }
-            self.store.shutdown().await;
+    /// Stops the server: rejects new requests, finishes open ones within the drain timeout, aborts
+    /// the others, and flushes the records in memory. The process ends at the shutdown timeout at
+    /// the latest, and reports `failure` then.
+    pub(crate) async fn stop(&mut self, failure: Option<&anyhow::Error>) {
+        exit_after(self.shutdown_timeout, failure);
+        let requests = async {
+            // The listeners stay open during this step. Clients that connect get a retry hint
+            // instead of a refused connection.
+            self.web.close();
+            self.ingest.lift_rate_limits();
+            self.sources_shutdown.cancel();
+            join_listeners(&mut self.sources).await;
+            self.ingest.drain().await;
+            self.shutdown.cancel();
+            join_listeners(&mut self.listening).await;
         };
-        if tokio::time::timeout(self.shutdown_timeout, drained).await.is_err() {
-            let seconds = self.shutdown_timeout.as_secs();
-            tracing::warn!(
-                "the shutdown was not complete after {seconds} s: acknowledged records are in the \
-                 log and are restored at the next start"
-            );
+        let requests = tokio::time::timeout(self.drain_timeout, requests);
+        if tokio::join!(self.alerts.stop(), requests).1.is_err() {
+            self.shutdown.cancel();
+            self.cut.cancel();
+            if !self.sources.is_empty() {
+                tracing::warn!(
+                    "the store was busy until the shutdown: messages without an \
+                     acknowledgement may be lost"
+                );
+            }
+            self.sources.shutdown().await;
+            join_listeners(&mut self.listening).await;
         }
+        self.store.shutdown().await;
     }
 }
 

@@ -1,5 +1,7 @@
 //! A short failure has a short effect, and a failing step stops no other.
 
+use rustix::process::Signal;
+
 use crate::harness::poll;
 use crate::nodes::{Cluster, Node};
 use crate::proxy::{Fault, Proxy};
@@ -29,6 +31,25 @@ fn a_query_does_not_wait_for_a_catalog_that_is_known_to_be_silent() {
     assert!(failed_calls() < before + 30, "each request has waited for the catalog");
     *proxy.fault.lock() = Fault::None;
     poll("complete answers", || node.is_complete().then_some(()));
+}
+
+#[test]
+fn a_silent_catalog_does_not_keep_a_node_past_its_shutdown_timeout() {
+    let cluster = Cluster::on_files();
+    cluster.configure("shutdown_timeout_ms = 500\n[server]\ndrain_timeout_ms = 100\n");
+    let proxy = Proxy::to(cluster.postgres.port);
+    let mut command = cluster.serve("all");
+    command.env("NEEDLE_CATALOG", catalog_at(proxy.port)).args(["--log", "info"]);
+    let mut node = Node::start(&mut command);
+    node.send(&lines(0..10));
+    *proxy.fault.lock() = Fault::CutOff;
+    node.process.signal(Signal::TERM);
+    assert_eq!(node.process.wait(), Some(0));
+    let warning = "the shutdown was not complete after 0.5 s";
+    let said = poll(warning, || Some(node.process.stderr()).filter(|said| said.contains(warning)));
+    // A node logs this when it has waited 10 s for the catalog to close its session.
+    assert!(!said.contains("the other nodes notice later"), "{said}");
+    assert_has_lines(&cluster.node("query").url(), 10);
 }
 
 #[test]
