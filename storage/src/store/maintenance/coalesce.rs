@@ -24,8 +24,9 @@ impl StoreInner {
         }
     }
 
-    /// Coalesces some batches. Returns whether there were any.
-    pub(crate) fn tick_coalesce(&self) -> bool {
+    /// Coalesces some batches. Returns whether there were any. Only one thread may call it: two
+    /// could join the same batch, and its records would appear twice.
+    fn tick_coalesce(&self) -> bool {
         if self.closing.load(Ordering::Relaxed) {
             return false;
         }
