@@ -10,7 +10,7 @@ use super::*;
 use crate::catalog::{Catalog as _, SqliteCatalog};
 use crate::check::tests::{files, fill};
 use crate::metadata::{DocumentKey, DocumentKind, FolderMetadata, MetadataStore as _};
-use crate::store::tests::{decode, everything, incoming, open, settings};
+use crate::store::test_support::{decode, everything, incoming, open, settings};
 use crate::{Store, check, repair};
 
 const MARKER: &str = "_needle/unfinished-copy";

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::*;
-use crate::store::tests::{incoming, open};
+use crate::store::test_support::{incoming, open};
 
 /// Writes a merged shard of two, another shard, and records in the log.
 pub(crate) async fn fill(folder: &Path) {

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::*;
 use crate::check::tests::{files, fill};
 use crate::check::{FindingKind, check};
-use crate::store::tests::{everything, incoming, open};
+use crate::store::test_support::{everything, incoming, open};
 
 const CATALOG: &str = "_needle/catalog.db";
 

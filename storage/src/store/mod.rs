@@ -589,5 +589,7 @@ pub(crate) mod maintenance;
 mod mode;
 pub(crate) mod open;
 #[cfg(test)]
-pub(crate) mod tests;
+pub(crate) mod test_support;
+#[cfg(test)]
+mod tests;
 pub(crate) mod write_request;

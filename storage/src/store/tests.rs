@@ -5,84 +5,16 @@ mod failing_disk;
 
 use std::path::Path;
 
-use bytes::Bytes;
-
+use super::test_support::{
+    bodies, decode, everything, incoming, open, search, settings, wait_for, word,
+};
 use super::*;
 use crate::disk::{DiskFile, Entry};
 use crate::memtable::mem_batch::to_coalesce;
-use crate::model::{CanonicalId, LogRow, LogsBuilder, Record, RowIds, Severity, Signal, UnixNanos};
-use crate::predicate::{IdKind, IdTest, Predicate, TextTest};
+use crate::model::Record;
+use crate::predicate::{IdKind, IdTest, Predicate};
 use crate::read::snapshot::{ExcludedRecords, FoundRecords, Search};
 use crate::shard::ShardMeta;
-use crate::wal::{BodyFormat, DecodedRequest, RawRequest};
-
-/// Parses `time request_id text` per line, all of service `shop`.
-pub(crate) fn decode(request: &RawRequest) -> Result<DecodedRequest, String> {
-    let text = std::str::from_utf8(&request.body).map_err(|error| error.to_string())?;
-    let mut builder = LogsBuilder::with_capacity(0);
-    builder.set_resource(Some(r#"{"service.name":"shop"}"#), Some("shop"));
-    for line in text.lines() {
-        let mut parts = line.splitn(3, ' ');
-        let mut next = || parts.next().ok_or_else(|| format!("not a line: {line}"));
-        let (time, request_id, body) = (next()?.parse().map_err(|_| "no time")?, next()?, next()?);
-        builder.append(&LogRow {
-            timestamp: UnixNanos(time),
-            ids: RowIds {
-                request_id: CanonicalId::of(request_id).map(|_| request_id),
-                ..RowIds::default()
-            },
-            severity: Severity::INFO,
-            body: Some((crate::model::ValueKind::String, body)),
-            ..LogRow::default()
-        });
-    }
-    Ok(DecodedRequest { signal: Signal::Logs, records: builder.finish(), has_own_timestamps: true })
-}
-
-pub(crate) fn settings(folder: &Path) -> StoreSettings {
-    StoreSettings {
-        data: folder.to_owned(),
-        wal_segment_bytes: 64 << 10,
-        ..StoreSettings::default()
-    }
-}
-
-pub(crate) fn open(folder: &Path) -> Arc<Store> {
-    Store::open(&settings(folder), Arc::new(decode), &mut Registry::default()).unwrap()
-}
-
-pub(crate) fn incoming(text: &str) -> WriteRequest {
-    let request = RawRequest {
-        tenant: Tenant::default(),
-        format: BodyFormat::TextLogs,
-        arrival: SystemClock::default().now(),
-        service: None,
-        timezone: None,
-        options: Vec::new(),
-        body: Bytes::copy_from_slice(text.as_bytes()),
-    };
-    let decoded = decode(&request).unwrap();
-    WriteRequest { request, decoded, idempotency_key: None }
-}
-
-fn bodies(records: &[Record]) -> Vec<String> {
-    let body = |record: &Record| match record {
-        Record::Log(log) => log.body.as_ref().map(crate::model::Value::text).unwrap_or_default(),
-        Record::Span(span) => span.name.clone(),
-    };
-    records.iter().map(body).collect()
-}
-
-fn search(store: &Store, predicate: Predicate, limit: usize) -> Vec<String> {
-    let search = Search { predicate, start: None, end: None, ascending: false, after: None, limit };
-    let found = store.snapshot(&Tenant::default()).search(&search, &|| false).unwrap();
-    assert_eq!(found.coverage.failures, Vec::<String>::new());
-    bodies(&found.records)
-}
-
-pub(crate) fn everything(store: &Store) -> Vec<String> {
-    search(store, Predicate::All, usize::MAX)
-}
 
 /// All pages of a search. Each continues after the last record of the one before.
 fn pages(store: &Store, predicate: Predicate, ascending: bool, limit: usize) -> Vec<FoundRecords> {
@@ -96,10 +28,6 @@ fn pages(store: &Store, predicate: Predicate, ascending: bool, limit: usize) -> 
         pages.push(found);
     }
     pages
-}
-
-fn word(text: &str) -> Predicate {
-    Predicate::Text(TextTest::Word(text.to_owned()))
 }
 
 #[tokio::test]
@@ -129,14 +57,6 @@ async fn records_are_found_after_the_acknowledgement_and_a_flush_and_a_restart()
     store.shutdown().await;
     drop(store);
     check(&open(folder.path()));
-}
-
-pub(crate) fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
-    while !is_so() {
-        assert!(std::time::Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::yield_now();
-    }
 }
 
 #[tokio::test]

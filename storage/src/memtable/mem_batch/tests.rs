@@ -2,7 +2,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::store::tests::incoming;
+use crate::store::test_support::incoming;
 
 /// Batches of these sizes, each of one of these tenants, numbered in order.
 fn batches(sizes: &[(usize, u8)]) -> Vec<Arc<MemBatch>> {

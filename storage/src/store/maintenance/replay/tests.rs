@@ -13,7 +13,7 @@ use crate::predicate::{IdKind, IdTest, Predicate};
 use crate::read::snapshot::{FoundRecords, Search};
 use crate::settings::StoreSettings;
 use crate::store::Store;
-use crate::store::tests::{decode, everything, incoming, open, wait_for};
+use crate::store::test_support::{decode, everything, incoming, open, wait_for};
 use crate::store::write_request::WriteResult;
 use std::sync::Arc;
 
