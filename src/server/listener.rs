@@ -88,7 +88,8 @@ impl ListenerConfig {
         }
         drop(listener);
         let drained = async { while connections.join_next().await.is_some() {} };
-        if acceptor.serving.cut.run_until_cancelled(drained).await.is_none() {
+        acceptor.serving.cut.run_until_cancelled(drained).await;
+        if !connections.is_empty() {
             tracing::warn!(
                 "aborted {} connections of {name} at shutdown: their requests did not finish in \
                  time",
