@@ -86,7 +86,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
         let failure = server.run_until(signals.next()).await;
         systemd::report(systemd::Progress::Stopping);
         tokio::select! {
-            () = server.stop(failure.as_ref().err()) => {}
+            () = server.stop() => {}
             signal = signals.next() => {
                 tracing::warn!("{signal} again: exiting at once; acknowledged records are in the \
                                 log and are restored at the next start");
@@ -446,26 +446,25 @@ impl Server {
         announce(if self.has_announced { &[] } else { &self.addresses }, "ready\n");
     }
 
-    /// Serves until `end` completes or a listener fails.
+    /// Serves until `end` completes or a listener fails. The shutdown timeout starts then, and the
+    /// process exits when it runs out.
     pub(crate) async fn run_until(
         &mut self,
         end: impl Future<Output = &'static str>,
     ) -> anyhow::Result<()> {
-        tokio::select! {
-            reason = end => {
-                tracing::info!("{reason}: finishing open requests");
-                Ok(())
-            }
+        let reason = tokio::select! {
+            reason = end => Ok(reason),
             Some(ended) = self.listening.join_next() => Err(failure(ended)),
             Some(ended) = self.sources.join_next() => Err(failure(ended)),
-        }
+        };
+        // The timeout starts first, because a write to the log can block.
+        exit_after(self.shutdown_timeout, reason.as_ref().err());
+        reason.map(|reason| tracing::info!("{reason}: finishing open requests"))
     }
 
     /// Stops the server: rejects new requests, finishes open ones within the drain timeout, aborts
-    /// the others, and flushes the records in memory. The process ends at the shutdown timeout at
-    /// the latest, and reports `failure` then.
-    pub(crate) async fn stop(&mut self, failure: Option<&anyhow::Error>) {
-        exit_after(self.shutdown_timeout, failure);
+    /// the others, and flushes the records in memory.
+    pub(crate) async fn stop(&mut self) {
         let requests = async {
             // The listeners stay open during this step. Clients that connect get a retry hint
             // instead of a refused connection.

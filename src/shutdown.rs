@@ -7,6 +7,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{exit, terminal};
 
+/// How long the last warning may delay the exit. A write to a full pipe blocks until its reader
+/// reads (pipe(7)).
+const WARNING_WAIT_MAX: Duration = Duration::from_millis(500);
+
 /// The signals that stop the program. They are registered before anything is served, so none is
 /// missed.
 pub(crate) struct Signals {
@@ -39,19 +43,29 @@ impl Signals {
 /// (<https://docs.rs/tokio/1/tokio/runtime/struct.Runtime.html#shutdown>), and a store for its
 /// threads. Both may wait for a disk or a server that does not answer.
 pub(crate) fn exit_after(timeout: Duration, failure: Option<&anyhow::Error>) {
+    let code = if failure.is_some() { exit::FAILURE.into() } else { 0 };
     let failure = failure.map(|error| format!("{error:#}"));
-    let timer = move || {
-        std::thread::sleep(timeout);
+    run_after(timeout, move || {
         let seconds = timeout.as_secs_f64();
         tracing::warn!(
             "the shutdown was not complete after {seconds} s: acknowledged records are in the log \
              and are restored at the next start"
         );
-        let Some(failure) = failure else { std::process::exit(0) };
-        terminal::note(&failure);
-        std::process::exit(exit::FAILURE.into());
-    };
-    if let Err(error) = std::thread::Builder::new().name("shutdown".to_owned()).spawn(timer) {
-        tracing::warn!(%error, "the shutdown has no time limit");
+        if let Some(failure) = failure {
+            terminal::note(&failure);
+        }
+        std::process::exit(code);
+    });
+    run_after(timeout.saturating_add(WARNING_WAIT_MAX), move || std::process::exit(code));
+}
+
+/// Runs `action` in a new thread after `delay`.
+fn run_after(delay: Duration, action: impl FnOnce() + Send + 'static) {
+    let started = std::thread::Builder::new().name("shutdown".to_owned()).spawn(move || {
+        std::thread::sleep(delay);
+        action();
+    });
+    if let Err(error) = started {
+        tracing::warn!(%error, "the shutdown may exceed its time limit");
     }
 }

@@ -141,7 +141,7 @@ async fn demonstrate(
         closed = closing.close() => closed?,
         _ = signals.next() => {}
     }
-    server.stop(outcome.as_ref().err()).await;
+    server.stop().await;
     outcome.map(|()| ExitStatus::Found)
 }
 

@@ -1,16 +1,20 @@
 //! Checks that acknowledged records survive a crash, and are stored exactly once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use prost::Message;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::harness::{Server, StopOnDrop, metric, poll, try_post};
+use crate::harness::{Server, StopOnDrop, finish, metric, needle, poll, try_post};
 use crate::otlp::{self, MS};
 
 const SENDERS: usize = 4;
@@ -253,6 +257,28 @@ fn an_endless_request_does_not_prevent_the_flush_at_a_stop() {
     drop(never_ends);
     server.start_again();
     assert_eq!(server.search("\"last words\"").len(), 1);
+}
+
+#[test]
+fn a_stop_ends_at_its_timeout_while_nobody_reads_stderr() {
+    let folder = TempDir::new().unwrap();
+    let settings = folder.path().join("needle.toml");
+    std::fs::write(&settings, "shutdown_timeout_ms = 200\n").unwrap();
+    let (reader, mut stderr) = UnixStream::pair().unwrap();
+    let mut command = needle(&["serve", "--log", "info", "--config", settings.to_str().unwrap()]);
+    command.arg("--data").arg(folder.path().join("data"));
+    for listener in ["--otlp-grpc", "--otlp-http", "--http"] {
+        command.args([listener, "127.0.0.1:0"]);
+    }
+    let mut server = command.stderr(OwnedFd::from(stderr.try_clone().unwrap())).spawn().unwrap();
+    reader.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
+    assert!(BufReader::new(&reader).lines().any(|line| line.unwrap() == "ready"));
+    // With a full buffer, each write of the server blocks.
+    stderr.set_nonblocking(true).unwrap();
+    while stderr.write(&[b'\n'; 4096]).is_ok() {}
+    stderr.set_nonblocking(false).unwrap();
+    kill_process(Pid::from_child(&server), Signal::TERM).unwrap();
+    assert_eq!(finish(&mut server, "the end of the server").status.code(), Some(0));
 }
 
 fn newest_log_file(data: &std::path::Path) -> std::path::PathBuf {
