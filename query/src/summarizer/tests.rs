@@ -190,8 +190,13 @@ impl Pages<'_> {
     }
 }
 
+/// Compares two printed answers, except for their number of shards. The maintenance thread of each
+/// store changes that number at its own time.
 #[track_caller]
 fn assert_same_text(found: &str, expected: &str, case: &str) {
+    let [found, expected] = [found, expected].map(|text| {
+        Vec::from_iter(text.lines().filter(|line| !line.contains("shards_searched:"))).join("\n")
+    });
     let lines =
         |text: &str, from: usize| Vec::from_iter(text.lines().skip(from).take(12)).join("\n");
     let same = found.lines().zip(expected.lines()).take_while(|(one, other)| one == other).count();
@@ -199,8 +204,8 @@ fn assert_same_text(found: &str, expected: &str, case: &str) {
     assert!(
         found == expected,
         "{case}:\n{}\nand not\n{}",
-        lines(found, from),
-        lines(expected, from)
+        lines(&found, from),
+        lines(&expected, from)
     );
 }
 
@@ -243,8 +248,10 @@ fn assert_rollups_change_no_answer(seed: u64) {
         );
     }
     assert_same_answers(&stores, "", (None, None));
-    stores.iter().for_each(TestStore::merge);
-    assert_same_answers(&stores, "", (None, None));
+    for store in &stores {
+        store.merge();
+        assert_same_answers(&stores, "", (None, None));
+    }
     let [with_rollups, _] = stores;
     let report = needle_storage::check(with_rollups.closed().path(), Some(super::summarize));
     assert!(report.as_ref().unwrap().is_sound(), "{report:?}");
