@@ -190,13 +190,14 @@ impl Pages<'_> {
     }
 }
 
-/// Compares two printed answers, except for their number of shards. The maintenance thread of each
-/// store changes that number at its own time.
+/// Removes the number of shards from a printed answer. The maintenance thread of each store changes
+/// that number at its own time.
+fn without_shard_count(answer: &str) -> String {
+    Vec::from_iter(answer.lines().filter(|line| !line.contains("shards_searched:"))).join("\n")
+}
+
 #[track_caller]
 fn assert_same_text(found: &str, expected: &str, case: &str) {
-    let [found, expected] = [found, expected].map(|text| {
-        Vec::from_iter(text.lines().filter(|line| !line.contains("shards_searched:"))).join("\n")
-    });
     let lines =
         |text: &str, from: usize| Vec::from_iter(text.lines().skip(from).take(12)).join("\n");
     let same = found.lines().zip(expected.lines()).take_while(|(one, other)| one == other).count();
@@ -204,8 +205,8 @@ fn assert_same_text(found: &str, expected: &str, case: &str) {
     assert!(
         found == expected,
         "{case}:\n{}\nand not\n{}",
-        lines(&found, from),
-        lines(&expected, from)
+        lines(found, from),
+        lines(expected, from)
     );
 }
 
@@ -213,7 +214,7 @@ fn assert_same_answers(stores: &[TestStore; 2], query: &str, range: Range) {
     let case = format!("{query:?} in {range:?}");
     let [found, expected] = stores.each_ref().map(|store| Pages { store, query, range });
     for (found, expected) in found.exact().iter().zip(expected.exact()) {
-        assert_same_text(found, &expected, &case);
+        assert_same_text(&without_shard_count(found), &without_shard_count(&expected), &case);
     }
     let (found, expected) = (found.approximate(), expected.approximate());
     assert_same_text(&found.0, &expected.0, &case);
