@@ -3,10 +3,12 @@
 
 use std::rc::Rc;
 
-use needle_storage::DecodedRequest;
+use needle_storage::{DecodedRequest, RawRequest};
 
 use crate::ids::IdFinder;
 use crate::line_formats::LineFormatCache;
+use crate::notes::is_replayed;
+use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;
@@ -19,13 +21,20 @@ pub(crate) struct Decoder {
     pub(crate) line_formats: LineFormatCache,
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
+    pub(crate) open_records: OpenRecords,
 }
 
 impl Decoder {
     pub(crate) fn new(settings: IngestSettings) -> Decoder {
         let ids = IdFinder::new(&settings.request_id_keys);
         let line_formats = LineFormatCache::new(&settings.line_formats);
-        Decoder { settings, ids, line_formats, keeps_lines: false }
+        Decoder {
+            settings,
+            ids,
+            line_formats,
+            keeps_lines: false,
+            open_records: OpenRecords::default(),
+        }
     }
 }
 
@@ -39,6 +48,10 @@ pub(crate) struct DecodeResult {
     pub(crate) warnings: ParseWarnings,
     /// The lines of each record, if the decoder keeps them.
     pub(crate) lines: Vec<String>,
+    /// The last record of each source.
+    pub(crate) open_rows: Vec<OpenRow>,
+    /// The records of earlier requests that it continues, by the place of the next line.
+    pub(crate) continued: Vec<(usize, EarlierPart)>,
 }
 
 /// Why a whole body was rejected.
@@ -120,14 +133,24 @@ impl DecodeBudget {
         }
     }
 
+    /// The budget of a request of log lines. Replay must not refuse a request that was accepted,
+    /// even if an earlier version counted less in it.
+    pub(crate) fn of(settings: &IngestSettings, request: &RawRequest) -> DecodeBudget {
+        let mut budget = DecodeBudget::new(settings, request.body.len());
+        if is_replayed(request) {
+            budget.lift_counts();
+        }
+        budget
+    }
+
     /// Allows for so many bytes of attributes that the request adds to every record. The path of a
     /// file does not lower the number of records.
     pub(crate) fn add_to_each_row(&mut self, bytes: usize) {
-        self.rows_max = self.rows_max * ROW_BYTES / ROW_BYTES.max(bytes / AMPLIFICATION_MAX);
+        self.rows_max =
+            self.rows_max.saturating_mul(ROW_BYTES) / ROW_BYTES.max(bytes / AMPLIFICATION_MAX);
     }
 
-    /// Takes any number of records and elements. Replay must not refuse a request that was
-    /// accepted, even if an earlier version counted less in it.
+    /// Takes any number of records and elements.
     pub(crate) fn lift_counts(&mut self) {
         (self.rows_max, self.elements_max) = (usize::MAX, usize::MAX);
     }

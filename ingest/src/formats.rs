@@ -2,17 +2,14 @@
 
 use std::sync::Arc;
 
-use needle_storage::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
+use needle_storage::{DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
 use crate::decode::{DecodeError, DecodeResult, Decoder};
+use crate::notes::{self, READER_VERSION};
 use crate::policy::PolicyOutcome;
 use crate::redaction::redact_messages;
 use crate::settings::IngestSettings;
 use crate::{lines, sources};
-
-/// Raise it when a release finds other records in a body than the release before it. Older nodes
-/// of a cluster then leave such bodies to newer ones.
-const READER_VERSION: u32 = 2;
 
 /// What decides which records are found in a body.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -33,7 +30,7 @@ pub fn decoder(settings: &IngestSettings) -> SharedDecoder {
 
 impl RequestDecoder for Decoder {
     fn decode(&self, request: &RawRequest) -> Result<DecodedRequest, String> {
-        self.decode_numbered(request, usize::MAX)
+        self.read(request).map(|outcome| outcome.decoded).map_err(|error| error.to_string())
     }
 
     fn decode_numbered(
@@ -41,9 +38,9 @@ impl RequestDecoder for Decoder {
         request: &RawRequest,
         records_max: usize,
     ) -> Result<DecodedRequest, String> {
-        self.read(request, records_max)
-            .map(|outcome| outcome.decoded)
-            .map_err(|error| error.to_string())
+        let mut decoded = RequestDecoder::decode(self, &notes::replayed(request))?;
+        lines::fold(&mut decoded, records_max);
+        Ok(decoded)
     }
 
     fn description(&self) -> String {
@@ -103,7 +100,7 @@ impl RequestDecoder for Decoder {
 
 impl Decoder {
     pub(crate) fn decode(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-        let (mut read, rules) = (self.read(request, usize::MAX), &self.settings.policy.redaction);
+        let (mut read, rules) = (self.read(request), &self.settings.policy.redaction);
         // Reasons reach the status and the log of the server.
         match &mut read {
             Ok(read) => redact_messages(
@@ -121,8 +118,13 @@ impl Decoder {
         read
     }
 
-    /// Decodes a request to at most `records_max` records.
-    fn read(&self, request: &RawRequest, records_max: usize) -> Result<DecodeResult, DecodeError> {
+    /// Adds to a request that has arrived what replay needs to read it in the same way.
+    pub(crate) fn note_arrival(&self, request: &mut RawRequest) {
+        self.line_formats.add_to(request);
+        notes::note_arrival(request);
+    }
+
+    fn read(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
         #[cfg(test)]
         assert!(
             request.body != crate::otlp::tests::FATAL_BODY,
@@ -130,16 +132,10 @@ impl Decoder {
              panics"
         );
         self.line_formats.of(request).map_err(DecodeError::LineFormat)?;
-        match request.format {
-            // Only the number of records in lines has changed between versions.
-            BodyFormat::JsonLogs | BodyFormat::TextLogs => {
-                lines::decode(self, request, records_max)
-            }
-            format if format.is_decoded() => {
-                Err(DecodeError::Protocol("only the log has this format".into()))
-            }
-            format => sources::decoder_of(format)(self, request),
+        if request.format.is_decoded() {
+            return Err(DecodeError::Protocol("only the log has this format".into()));
         }
+        sources::decoder_of(request.format)(self, request)
     }
 }
 
@@ -170,7 +166,7 @@ impl Previewer {
 
     /// The records of a request, or why it would be refused.
     pub fn preview(&self, mut request: RawRequest) -> Result<Preview, String> {
-        self.0.line_formats.add_to(&mut request);
+        self.0.note_arrival(&mut request);
         let mut outcome = self.0.decode(&request).map_err(|error| error.to_string())?;
         let policy =
             self.0.settings.policy.apply(&request.tenant, &self.0.ids, &mut outcome.decoded);

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod body;
+mod colours;
 mod compression;
 mod cpu_pool;
 mod decode;
@@ -12,6 +13,8 @@ mod ids;
 mod line_formats;
 mod lines;
 mod metrics;
+mod notes;
+mod open_records;
 mod otlp;
 mod parse_warnings;
 mod policy;
@@ -31,6 +34,7 @@ pub use body::MayStayOpen;
 pub use formats::{Preview, Previewer, decoder};
 pub use line_formats::LineFormat;
 pub use lines::{Charset, CutLine, LineCutter, TextDecoder, TextNotice, workload_of};
+pub use notes::ClientAddress;
 pub use policy::{DropRule, PolicyOutcome, StoragePolicy};
 pub use redaction::{Redaction, RedactionCounts};
 pub use request::RejectedRecords;

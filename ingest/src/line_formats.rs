@@ -31,6 +31,27 @@ pub struct LineFormat {
     /// A regular expression that the first line of each record matches, and no other line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_line: Option<String>,
+    /// The key of JSON, pairs and columns that has the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_key: Option<String>,
+    /// The key that has the level.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub level_key: Option<String>,
+    /// The key that has the message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message_key: Option<String>,
+    /// The only key that names the service. If it is empty, the name of the sender counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_key: Option<String>,
+}
+
+/// The keys that a line format names.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct FormatKeys {
+    pub(crate) time: Option<String>,
+    pub(crate) level: Option<String>,
+    pub(crate) message: Option<String>,
+    pub(crate) service: Option<String>,
 }
 
 /// A line format that is ready for use.
@@ -40,6 +61,7 @@ pub(crate) struct CompiledFormat {
     pub(crate) pattern: Option<Regex>,
     pub(crate) time_format: Option<String>,
     pub(crate) first_line: Option<Regex>,
+    pub(crate) keys: FormatKeys,
 }
 
 /// The line formats of one request.
@@ -105,7 +127,13 @@ impl LineFormatCache {
 
 impl CompiledFormat {
     fn of(format: &LineFormat) -> Result<CompiledFormat, String> {
-        let LineFormat { service, pattern, time_format, first_line } = format;
+        let LineFormat { service, pattern, time_format, first_line, .. } = format;
+        let keys = FormatKeys {
+            time: format.time_key.clone(),
+            level: format.level_key.clone(),
+            message: format.message_key.clone(),
+            service: format.service_key.clone(),
+        };
         let compile = |name: &str, pattern: &Option<String>| {
             let compiled = pattern.as_deref().map(Regex::new).transpose();
             compiled.map_err(|error| format!("{name} is not a valid regular expression: {error}"))
@@ -113,8 +141,12 @@ impl CompiledFormat {
         let (pattern, first_line) =
             (compile("pattern", pattern)?, compile("first_line", first_line)?);
         let groups = || pattern.iter().flat_map(|pattern| pattern.capture_names().flatten());
-        if pattern.is_none() && time_format.is_none() && first_line.is_none() {
-            return Err("it is empty: set pattern, time_format or first_line".to_owned());
+        if pattern.is_none()
+            && time_format.is_none()
+            && first_line.is_none()
+            && keys == FormatKeys::default()
+        {
+            return Err("it is empty: set pattern, time_format, first_line or a key".to_owned());
         }
         if pattern.is_some() && groups().next().is_none() {
             return Err("pattern has no named group: add one, such as (?<message>.*)".to_owned());
@@ -126,7 +158,7 @@ impl CompiledFormat {
             check_time_format(time_format)?;
         }
         let (service, time_format) = (Wildcard::new(service), time_format.clone());
-        Ok(CompiledFormat { service, pattern, time_format, first_line })
+        Ok(CompiledFormat { service, pattern, time_format, first_line, keys })
     }
 
     /// Whether it says more than how times are written.

@@ -11,6 +11,7 @@ use needle_storage::{BodyFormat, RawRequest};
 use crate::body::{idempotency_key, receive};
 use crate::compression::{Compression, EXPANSION};
 use crate::error::{ACCEPTED, IngestError};
+use crate::notes::note_client;
 use crate::service::{ExportResult, Ingest, Transport, now, tenant_of};
 use crate::tenant_limits::ByteReservation;
 
@@ -55,12 +56,14 @@ impl Ingest {
     ) -> Result<Received, IngestError> {
         let (arrival, tenant) = (now(), tenant_of(request.extensions())?);
         let _request_guard = self.begin_request()?;
+        let client = request.extensions().get().copied();
         let (headers, body, _in_flight) = self.read_http(&tenant, request, compression).await?;
         let is_lines = matches!(format, BodyFormat::JsonLogs | BodyFormat::TextLogs);
         let charset = is_lines.then(|| charset_of(&headers, &body)).flatten();
         options.extend(charset.map(|label| ("encoding".to_owned(), label)));
-        let request =
+        let mut request =
             RawRequest { tenant, format, arrival, service, timezone, options, body: body.clone() };
+        note_client(&mut request, client);
         let result = self.accept(transport, request, idempotency_key(&headers)?).await?;
         Ok(Received { result, body, _in_flight })
     }

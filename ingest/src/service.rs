@@ -20,6 +20,8 @@ use crate::cpu_pool::CpuPool;
 use crate::decode::{DecodeResult, Decoder};
 use crate::error::IngestError;
 use crate::metrics::{MalformedInputLabel, Metrics, RejectionLabels, RequestLabels};
+use crate::notes::note_result;
+use crate::open_records::Replaced;
 use crate::parse_warnings::ParseWarnings;
 use crate::policy::PolicyOutcome;
 use crate::settings::{IngestSettings, MetricsPolicy};
@@ -298,7 +300,7 @@ impl Ingest {
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
         self.inner.target.check_accepting()?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
-        let DecodedBatch { usable, received, rejections, warnings, outcome, ready } =
+        let DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready } =
             self.decode(request, idempotency_key).await?;
         metrics.requests.get_or_create(&source).inc();
         let forms: Vec<_> = warnings.forms().into_iter().filter(|(_, count)| *count > 0).collect();
@@ -313,10 +315,14 @@ impl Ingest {
         let dropped = outcome.dropped.iter().sum();
         entry.dropped(dropped);
         metrics.count_policy(&self.settings().policy, &outcome);
-        let WriteResult { stored, deduplicated: repeats } = match ready {
-            Some(ready) => self.inner.target.append(ready, entry).await?,
-            None => WriteResult { stored: 0, deduplicated: 0 },
+        let written = match ready {
+            Some(ready) => self.inner.target.append(ready, entry).await,
+            None => Ok(WriteResult { stored: 0, deduplicated: 0 }),
         };
+        if !matches!(written, Ok(WriteResult { deduplicated: 0, .. })) {
+            self.inner.decoder.open_records.restore(replaced);
+        }
+        let WriteResult { stored, deduplicated: repeats } = written?;
         let accepted = stored + repeats + dropped;
         Ok(ExportResult {
             signal,
@@ -336,20 +342,10 @@ impl Ingest {
         mut request: RawRequest,
         idempotency_key: Option<String>,
     ) -> Result<DecodedBatch, IngestError> {
-        self.inner.decoder.line_formats.add_to(&mut request);
+        self.inner.decoder.note_arrival(&mut request);
         let (letter, inner) = (request.clone(), self.inner.clone());
-        let decoded = self.spawn_cpu(request.body.len(), move || {
-            let DecodeResult { mut decoded, rejections, received, warnings, .. } =
-                inner.decoder.decode(&request)?;
-            let (usable, policy) = (decoded.records.num_rows(), &inner.decoder.settings.policy);
-            let outcome = policy.apply(&request.tenant, &inner.decoder.ids, &mut decoded);
-            let ready = (decoded.records.num_rows() > 0).then(|| {
-                let incoming = WriteRequest { request, decoded, idempotency_key };
-                inner.target.prepare(incoming, policy.may_keep_body(&outcome))
-            });
-            let ready = ready.transpose()?;
-            Ok(DecodedBatch { usable, received, rejections, warnings, outcome, ready })
-        });
+        let decoded =
+            self.spawn_cpu(request.body.len(), move || inner.decode(request, idempotency_key));
         let decoded = decoded.await;
         if matches!(decoded, Err(IngestError::Fault)) {
             self.inner.metrics.dead_letters.inc();
@@ -411,6 +407,39 @@ impl Ingest {
     }
 }
 
+impl IngestInner {
+    /// Decodes a request, applies the policy, and prepares the records for the store.
+    fn decode(
+        &self,
+        mut request: RawRequest,
+        idempotency_key: Option<String>,
+    ) -> Result<DecodedBatch, IngestError> {
+        let Decoder { settings, ids, open_records, .. } = &self.decoder;
+        let DecodeResult {
+            mut decoded, rejections, received, warnings, open_rows, continued, ..
+        } = self.decoder.decode(&request)?;
+        note_result(&mut request, &continued);
+        let valid = decoded.records.clone();
+        let usable = valid.num_rows();
+        let policy = &settings.policy;
+        let outcome = policy.apply(&request.tenant, ids, &mut decoded);
+        // Open rows count the records before some were dropped, and those are not redacted.
+        let open = match decoded.records.num_rows() == usable {
+            true => Some(&decoded.records),
+            false => Some(&valid).filter(|_| !policy.redaction.is_on()),
+        };
+        let replaced = open_records.remember(&open_rows, open, request.arrival);
+        // The store can only shrink columns that nothing else refers to.
+        drop(valid);
+        let ready = (decoded.records.num_rows() > 0).then(|| {
+            let incoming = WriteRequest { request, decoded, idempotency_key };
+            self.target.prepare(incoming, policy.may_keep_body(&outcome))
+        });
+        let ready = ready.transpose()?;
+        Ok(DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready })
+    }
+}
+
 /// A decoded request.
 struct DecodedBatch {
     /// The number of valid records.
@@ -420,6 +449,7 @@ struct DecodedBatch {
     rejections: Rejections,
     warnings: ParseWarnings,
     outcome: PolicyOutcome,
+    replaced: Replaced,
     /// `None` if no record is left.
     ready: Option<PreparedBatch>,
 }

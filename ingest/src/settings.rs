@@ -28,9 +28,9 @@ pub struct IngestSettings {
     /// Attribute keys that hold a request id, in order of preference. Case is ignored, and `-`, `_`
     /// and `.` are equal. A list in the file replaces the default one.
     pub request_id_keys: Vec<String>,
-    /// How the lines of a service are read: `service`, and any of `pattern`, `time_format` and
-    /// `first_line`. The first format whose service matches is used. To try them, use
-    /// `needle send --dry-run --config FILE`.
+    /// How the lines of a service are read: `service`, and any of `pattern`, `time_format`,
+    /// `first_line`, `time_key`, `level_key`, `message_key` and `service_key`. The first format
+    /// whose service matches is used. To try them, use `needle send --dry-run --config FILE`.
     /// Example: `[{ service = "billing", first_line = '^\d{8};' }]`.
     pub line_formats: Vec<LineFormat>,
     /// An additional prefix of OTLP paths, such as `/tenant/x`. Paths without it work too.

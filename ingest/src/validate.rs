@@ -37,6 +37,12 @@ impl Rejections {
             self.first.push(Rejection { place, reason: reason.into() });
         }
     }
+
+    /// Sorts them by their places.
+    pub(crate) fn sort(&mut self) {
+        self.places.sort_unstable();
+        self.first.sort_by_key(|rejection| rejection.place);
+    }
 }
 
 /// The properties of a record that are validated.

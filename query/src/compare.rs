@@ -76,6 +76,7 @@ impl ComparePlan {
             Predicate::Field { field, .. } => self.queried.push(field.clone()),
             Predicate::All
             | Predicate::Text(_)
+            | Predicate::AnyValue(_)
             | Predicate::Id(_)
             | Predicate::HasId(_)
             | Predicate::HasResource

@@ -101,11 +101,12 @@ impl OutputArguments {
     /// Refuses raw text on a terminal without `--yes`, because control characters would take
     /// effect.
     fn checked(&self, mut output: Output) -> anyhow::Result<Output> {
-        if self.format() == Format::Raw && output.terminal && !self.quiet {
+        if matches!(self.format(), Format::Raw | Format::Line) && output.terminal && !self.quiet {
             if !self.yes {
                 bail!(
-                    "-o raw prints control characters, which this terminal would interpret: add \
-                     --yes to print them anyway"
+                    "-o {} prints control characters, which this terminal would interpret: add \
+                     --yes to print them anyway",
+                    if self.format() == Format::Raw { "raw" } else { "line" }
                 );
             }
             output.terminal = false;
@@ -141,6 +142,8 @@ pub(crate) enum Format {
     Csv,
     /// Unchanged bodies and span names; further lines are indented. On a terminal with --yes only.
     Raw,
+    /// The lines that the applications wrote, without envelopes. On a terminal with --yes only.
+    Line,
 }
 
 /// Time before and after `--at`.

@@ -155,6 +155,8 @@ pub(crate) struct Record {
     pub(crate) severity: Option<String>,
     pub(crate) severity_number: Option<u8>,
     pub(crate) body: Option<Value>,
+    #[serde(default)]
+    pub(crate) app_line: Option<String>,
     pub(crate) name: Option<String>,
     pub(crate) status: Option<String>,
     pub(crate) status_message: Option<String>,
@@ -201,6 +203,12 @@ impl Record {
             .get("log.record.original")
             .and_then(Value::as_str)
             .map_or_else(|| self.text(), str::to_owned)
+    }
+
+    /// The line that the application wrote. The line break that a client sent with it is left out.
+    pub(crate) fn line(&self) -> String {
+        let line = self.app_line.clone().unwrap_or_else(|| self.sent());
+        line.trim_end_matches(['\r', '\n']).to_owned()
     }
 
     /// A unique key.

@@ -95,7 +95,9 @@ pub(crate) fn lines<R: Row>(
             let rows: Vec<_> = std::iter::once(header).chain(values().map(cells)).collect();
             aligned(&rows, |_| false).iter().map(|row| joined(row)).collect()
         }
-        Format::Raw => rows.iter().map(|(_, row)| continued(&row.name()).into_owned()).collect(),
+        Format::Raw | Format::Line => {
+            rows.iter().map(|(_, row)| continued(&row.name()).into_owned()).collect()
+        }
         Format::Csv => std::iter::once(csv_row(names())).chain(values().map(csv_row)).collect(),
         Format::Logfmt => {
             let is_printed = |value: &String| !R::OMITS_EMPTY || !value.is_empty();

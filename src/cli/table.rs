@@ -96,7 +96,7 @@ impl Table {
             Format::Json => {
                 return self.rows.iter().map(|row| self.object(row, terminal)).collect();
             }
-            Format::Raw => {
+            Format::Raw | Format::Line => {
                 self.rows.iter().map(|row| continued(&cells(row).join("\t")).into_owned()).collect()
             }
             Format::Csv => std::iter::once(csv_row(names()))

@@ -168,6 +168,7 @@ impl Connection {
             return Ok(too_many_headers().map(|body| TrackedBody::new(body, guard)));
         }
         request.extensions_mut().insert(self.peer);
+        request.extensions_mut().insert(self.peer.client_address());
         let response = self.router.oneshot(request).await?;
         Ok(response.map(|body| TrackedBody::new(body, guard)))
     }

@@ -27,6 +27,10 @@ impl Peer {
             address => address,
         })
     }
+
+    pub(crate) fn client_address(self) -> needle_ingest::ClientAddress {
+        needle_ingest::ClientAddress(self.0)
+    }
 }
 
 impl std::fmt::Display for Peer {

@@ -24,7 +24,7 @@ static ALLOCATOR: PeakAlloc = PeakAlloc;
 
 /// A decoded request can use this many times the size of its body.
 const TIMES_MAX: usize = 4;
-/// Log text can use this instead: a record keeps its line beside what is read of it.
+/// Log lines can use this instead: a record keeps its line beside what is read of it.
 const TEXT_TIMES_MAX: usize = 6;
 /// Bodies that contain almost only empty records can use this amount instead.
 const FREE_BYTES: usize = 64 << 20;
@@ -156,7 +156,8 @@ fn decoding_uses_a_small_multiple_of_the_body() {
         );
         println!("{line}");
         let free = if NEARLY_EMPTY.contains(&name) { FREE_BYTES } else { CONSTANT_BYTES };
-        let times = if format == BodyFormat::TextLogs { TEXT_TIMES_MAX } else { TIMES_MAX };
+        let has_lines = matches!(format, BodyFormat::TextLogs | BodyFormat::JsonLogs);
+        let times = if has_lines { TEXT_TIMES_MAX } else { TIMES_MAX };
         if peak > (times * body.len()).max(free) {
             beyond.push(line);
         }

@@ -157,7 +157,7 @@ fn a_bad_file_keeps_the_rules_and_a_removed_rule_ends_its_alerts() {
     start.args(["--otlp-http", "127.0.0.1:0"]).arg("--data").arg(setup.path("other"));
     assert_eq!(run(&mut start).status.code(), Some(78));
 
-    std::fs::write(&file, "[[rule]]\nname = 'silent'\nquery = 'a | count() | where count=0'")
+    std::fs::write(&file, "[[rule]]\nname = 'silent'\nquery = 'zz | count() | where count=0'")
         .unwrap();
     let mut sent = Vec::from_iter(
         setup.hook.requests("/json", 3)[1..]

@@ -146,8 +146,8 @@ fn extreme_numbers_are_exact_and_ordered() {
         "application/x-ndjson",
         format!("{{\"ts\":{START},\"msg\":\"too large\",\"amount\":1e400}}\n"),
     );
-    assert_eq!(too_large.status, 400);
-    assert!(too_large.text().contains("number out of range"), "{}", too_large.text());
+    assert_eq!(too_large.status, 200);
+    assert_eq!(only(&server, "\"too large\"")["attributes"]["amount"], "1e400");
 }
 
 /// Fault 52: an id that all records share does not belong to a request.

@@ -90,9 +90,8 @@ fn otlp_can_be_sent_to_another_server() {
         for record in &mut records {
             let record = record.as_object_mut().unwrap();
             // The first server read them from lines, the second one from OTLP.
-            record.retain(|key, _| {
-                !["record_id", "observed_timestamp", "resource", "scope"].contains(&key.as_str())
-            });
+            let others = ["record_id", "observed_timestamp", "resource", "scope", "app_line"];
+            record.retain(|key, _| !others.contains(&key.as_str()));
         }
         records.sort_by_key(|record| record["timestamp"].as_str().unwrap().to_owned());
         records

@@ -30,7 +30,7 @@ fn objects_arrays_and_lines_are_accepted() {
 #[test]
 fn the_response_says_how_many_records_were_repeats() {
     let server = Server::start();
-    let body = "2026-01-01T10:00:00Z INFO one\n2026-01-01T10:00:00Z INFO two\n";
+    let body = "2026-01-01T10:00:00Z INFO one\n2026-01-01T10:00:01Z INFO two\n";
     let send = || server.post("/api/v1/logs?service=twice", "text/plain", body).expect(200);
     assert_eq!(send(), json!({"accepted": 2, "rejected": []}));
     assert_eq!(send(), json!({"accepted": 2, "repeats": 2, "rejected": []}));
@@ -135,7 +135,7 @@ fn the_same_body_with_two_time_zones_is_not_a_duplicate() {
             .post(
                 &format!("/api/v1/logs?timezone={zone}"),
                 "text/plain",
-                "2018-06-27 06:39:57 twice",
+                "2018-06-27 06:39:57.250 twice",
             )
             .expect(200);
     }

@@ -23,7 +23,8 @@ fn the_body_of_an_otlp_record_is_stored_as_sent() {
     assert_eq!(json!(bodies), json!([texts[0], texts[1], texts[2], line, {"event": "purchase"}]));
     assert_eq!(stored[1]["timestamp"], "2026-12-01T10:00:05.000000000Z");
     let read = [&stored[3]["timestamp"], &stored[3]["severity"], &stored[3]["attributes"]];
-    assert_eq!(json!(read), json!(["2026-12-01T10:00:00.000000000Z", "ERROR", {"user": 7}]));
+    let attributes = json!({"needle.message": "no card", "user": 7});
+    assert_eq!(json!(read), json!(["2026-12-01T10:00:00.000000000Z", "ERROR", attributes]));
 }
 
 #[test]

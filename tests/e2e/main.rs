@@ -70,6 +70,7 @@ mod timeouts;
 mod traces;
 mod typed_queries;
 mod ui;
+mod whole_lines;
 mod why;
 mod words;
 

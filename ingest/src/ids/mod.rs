@@ -296,6 +296,14 @@ impl IdFinder {
         self.text.find(text, found);
     }
 
+    /// Finds the ids that a key or a pattern names in the text of an object. A UUID that nothing
+    /// names is the value of some other field.
+    pub(crate) fn named_in(&self, text: &str, found: &mut FoundIds) {
+        let unnamed = found.unnamed.take();
+        self.text.find(text, found);
+        found.unnamed = unnamed;
+    }
+
     /// Finds the ids that a text names: a status message, the events of a span.
     pub(crate) fn text(&self, text: &str, found: &mut FoundIds) {
         if !text.is_empty() {
@@ -436,6 +444,24 @@ impl FoundIds {
     fn context(&mut self, place: IdSource, (trace, span): (Option<TraceId>, Option<SpanId>)) {
         trace.into_iter().for_each(|id| self.trace(place, id));
         self.spans.extend(span.map(|id| (place, id)));
+    }
+
+    /// Takes a trace id that stands alone in brackets before a message. Within a message the same
+    /// digits may be a checksum.
+    pub(crate) fn take_head(&mut self, head: &str) {
+        const DIGITS: usize = 32;
+        for start in memchr::memchr_iter(b'[', head.as_bytes()).map(|at| at + 1) {
+            let digits = head.get(start..=start + DIGITS).and_then(|it| it.strip_suffix(']'));
+            let is_hex = |digits: &&str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+            if let Some(id) = digits.filter(is_hex).and_then(parse_trace) {
+                self.trace(IdSource::Text, id);
+            }
+        }
+    }
+
+    /// Takes a request id of the record that this one continues.
+    pub(crate) fn inherit(&mut self, id: &str) {
+        self.request(IdSource::Record, 0, id);
     }
 
     /// The request and trace ids that a key or a pattern has named.

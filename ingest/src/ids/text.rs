@@ -45,6 +45,7 @@ impl TextPatterns {
             |(?P<traceparent>[0-9a-f]{{2}}-[0-9a-f]{{32}}-[0-9a-f]{{16}}-[0-9a-f]{{2}})\b
             |x-amzn-trace-id{between}(?P<amzn>[0-9a-z=;-]+)
             |uber-trace-id{between}(?P<jaeger>[0-9a-f]{{1,32}}:[0-9a-f]{{1,16}}:[0-9a-f]+:[0-9a-f]+)
+            |(?-i:TID):\x20?(?P<skywalking>[0-9a-f][0-9a-f.-]{{15,}})
             |(?P<xray>1-[0-9a-f]{{8}}-[0-9a-f]{{24}})\b
             |(?P<bare>{UUID})\b)
             |(?:^|[\s\]])\[(?P<bracket>{UUID})\]
@@ -178,6 +179,9 @@ fn take(captures: &Captures<'_>, found: &mut FoundIds) {
         found.take(IdSource::Text, KeyKind::AmznTrace, value);
     } else if let Some(value) = group("jaeger") {
         found.take(IdSource::Text, KeyKind::Jaeger, value);
+    } else if let Some(value) = group("skywalking") {
+        // apache/skywalking-java, the toolkits for loggers: `%tid`
+        found.take(IdSource::Text, KeyKind::Trace, value.trim_end_matches(['.', '-']));
     } else if let Some(id) = group("xray").and_then(parse_trace) {
         found.trace(IdSource::Text, id);
     }

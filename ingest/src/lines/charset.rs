@@ -1,4 +1,4 @@
-//! Turns bytes into text, for the server and for `needle send`, and removes terminal codes.
+//! Turns bytes into text, for the server and for `needle send`.
 //!
 //! The character set is the first of these:
 //!
@@ -29,9 +29,6 @@ const SAMPLE_BYTES_MAX: usize = 64 << 10;
 const VARIETY_MIN: usize = 6;
 /// Text is UTF-8 if it has at most so many broken runs of bytes for each sound one.
 const BROKEN_PER_SOUND_MAX: usize = 4;
-const ESCAPE: u8 = 0x1b;
-/// How rsyslog writes `ESC [`.
-const SYSLOG_CODE: &str = "#033[";
 
 /// The text of a request. Its option `encoding` states the character set.
 pub(crate) fn text_of<'b>(
@@ -374,86 +371,6 @@ fn cut_letter_bytes(text: &[u8]) -> usize {
             .is_err_and(|error| error.valid_up_to() == 0 && error.error_len().is_none())
     };
     (1..=text.len().min(3)).find(is_cut).unwrap_or(0)
-}
-
-/// A text without the codes that control a terminal: `ESC [ ... letter`, `ESC ] ... BEL`, and the
-/// escaped form in syslog, `#033[`. Of a code that is cut, only its beginning is removed.
-pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
-    let bytes = text.as_bytes();
-    if memchr::memchr(ESCAPE, bytes).is_none()
-        && memchr::memmem::find(bytes, SYSLOG_CODE.as_bytes()).is_none()
-    {
-        return Cow::Borrowed(text);
-    }
-    let mut plain = String::with_capacity(text.len());
-    let mut copied = 0;
-    for at in memchr::memchr2_iter(ESCAPE, b'#', bytes) {
-        if at < copied {
-            continue;
-        }
-        let length = match &bytes[at..] {
-            [ESCAPE, b'[', rest @ ..] => 2 + control_sequence_bytes(rest),
-            [ESCAPE, b']', rest @ ..] => 2 + system_command_bytes(rest),
-            // Selects a font, as `tput sgr0` does.
-            [ESCAPE, b'(' | b')', b'A' | b'B' | b'0', ..] => 3,
-            [ESCAPE, ..] => 1,
-            code => match code.strip_prefix(SYSLOG_CODE.as_bytes()) {
-                Some(rest) => SYSLOG_CODE.len() + control_sequence_bytes(rest),
-                None => continue,
-            },
-        };
-        plain.push_str(&text[copied..at]);
-        copied = at + length;
-    }
-    plain.push_str(&text[copied..]);
-    Cow::Owned(plain)
-}
-
-/// The length of what follows `ESC [`: parameters and a final letter (ECMA-48, 5.4). The first
-/// letter of a word behind a cut code is not taken for that letter.
-fn control_sequence_bytes(code: &[u8]) -> usize {
-    let parameters = code.iter().take_while(|byte| matches!(byte, b'0'..=b'?')).count();
-    let is_final = match &code[parameters..] {
-        // Colours, erasing, and the place of the cursor.
-        [b'm' | b'K' | b'J' | b'H', ..] => true,
-        [b'A'..=b'G', ..] if parameters > 0 => true,
-        [b'h' | b'l', ..] if code[0] == b'?' => true,
-        [b'@'..=b'~', rest @ ..] => !rest.first().is_some_and(u8::is_ascii_alphanumeric),
-        _ => false,
-    };
-    parameters + usize::from(is_final)
-}
-
-/// The length of what follows `ESC ]`: up to `BEL` or `ESC \` in the same line, else only the
-/// number of the command.
-fn system_command_bytes(code: &[u8]) -> usize {
-    const BELL: u8 = 0x07;
-    let end = memchr::memchr3(BELL, ESCAPE, b'\n', code).unwrap_or(code.len());
-    let digits = code.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    match &code[end..] {
-        [BELL, ..] => end + 1,
-        [ESCAPE, b'\\', ..] => end + 2,
-        _ if code.get(digits) == Some(&b';') => digits + 1,
-        _ => 0,
-    }
-}
-
-/// A text of an application without the codes for colours alone (`ESC [ 31 m`): what else it holds
-/// is kept as it was sent.
-pub(super) fn without_text_colours(text: &str) -> Cow<'_, str> {
-    if memchr::memchr(0x1b, text.as_bytes()).is_none() {
-        return Cow::Borrowed(text);
-    }
-    let mut parts = text.split("\u{1b}[");
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let code = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        match code.strip_prefix('m') {
-            Some(rest) => plain.push_str(rest),
-            None => plain.extend(["\u{1b}[", part]),
-        }
-    }
-    Cow::Owned(plain)
 }
 
 #[cfg(test)]

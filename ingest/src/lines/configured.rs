@@ -71,8 +71,10 @@ impl CompiledFormat {
         times: &TimestampParser<'_>,
     ) -> Option<UnixNanos> {
         self.time_format.as_ref()?;
-        let is_time =
-            |field: &&Field<'_>| role_of(&field.key).is_some_and(|key| key.role == Role::Time);
+        let is_time = |field: &&Field<'_>| match &self.keys.time {
+            Some(key) => field.key == *key,
+            None => role_of(&field.key).is_some_and(|key| key.role == Role::Time),
+        };
         fields.iter().filter(is_time).find_map(|field| self.time(&field.value.to_text(), times))
     }
 

@@ -5,15 +5,14 @@ use std::cmp::Reverse;
 
 use needle_storage::model::{Severity, UnixNanos, Value, ValueKind};
 
-use super::charset::without_text_colours;
 use super::evidence::{Evidence, Grounds};
-use super::fields::{Field, FieldValue};
-use super::keys::{KeyRole, OF_PEERS, Role, TimeKey, role_of, time_key};
+use super::fields::{Field, FieldValue, rename_conflicts};
+use super::key_choice::{Candidate, SourceKeys, candidates};
+use super::keys::{KeyRole, Role, TimeKey, role_of, time_key};
+use super::kind::Kind;
+use crate::colours::without_text_colours;
 use crate::severity::{Scale, severity_of_letter, severity_of_word};
 use crate::timestamps::{TimestampParser, of_number};
-
-/// The attribute that holds a line as it was sent, where the body is only a part of it.
-pub(crate) const ORIGINAL: &str = "log.record.original";
 
 /// A record while it is read.
 #[derive(Clone, Debug, Default)]
@@ -52,19 +51,24 @@ impl<'t> Level<'t> {
 
 /// The most that the keys of an object count for, by where the object stands.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Weight {
+pub(super) struct Weight<'k> {
     pub(super) time: Evidence,
     pub(super) level: Evidence,
     /// `None` if they name no service at all.
     pub(super) service: Option<Evidence>,
+    pub(super) keys: SourceKeys<'k>,
 }
 
-impl Weight {
-    /// Of an object that is a whole line.
-    pub(super) const LINE: Weight =
-        Weight { time: Evidence::Stated, level: Evidence::Stated, service: Some(Evidence::Stated) };
-    /// Of an object within an envelope: applications also use `time` for what a record is about.
-    pub(super) const WITHIN: Weight = Weight { time: Evidence::Form, ..Weight::LINE };
+impl Weight<'static> {
+    /// Of an object that is around a line.
+    pub(super) const LINE: Weight<'static> = Weight {
+        time: Evidence::Stated,
+        level: Evidence::Stated,
+        service: Some(Evidence::Stated),
+        keys: SourceKeys { votes: None, named: None, is_of_earlier_version: false },
+    };
+    /// Of an object that is a line: applications also use `time` for what a record is about.
+    pub(super) const WITHIN: Weight<'static> = Weight { time: Evidence::Form, ..Weight::LINE };
 }
 
 impl<'t> Entry<'t> {
@@ -97,60 +101,21 @@ impl<'t> Entry<'t> {
         self.add_fields(fields);
     }
 
-    /// Takes an object, a line of pairs or a row of columns. A field that gives the time, the level
-    /// or the service stays a field, unless a query for its name and value finds the record anyway.
+    /// Takes an object, a line of pairs or a row of columns.
     pub(super) fn take_fields(
         &mut self,
         mut fields: Vec<Field<'t>>,
-        weight: Weight,
+        weight: Weight<'_>,
         times: &TimestampParser<'_>,
     ) {
-        let roles = roles(&fields);
-        let of = |role| roles.iter().filter(move |(found, _)| found.role == role).copied();
-        let body = of(Role::Text).map(|(_, at)| at).find(|at| match &fields[*at].value {
-            FieldValue::Empty => false,
-            FieldValue::Text(_) => true,
-            // `"error": true` is no text.
-            _ => !is_kept(&fields[*at].key),
-        });
-        // A name beats a number.
-        let levels =
-            || of(Role::Level).filter_map(|(key, at)| Some((key, at, level_of(&fields, at)?)));
-        let level = levels().find(|(.., level)| !level.text.is_empty()).or_else(|| levels().next());
-        let (has_level, has_text) = (level.is_some(), body.is_some());
-        let mut implied = [None; 4];
-        if let Some((key, at, level)) = level {
-            let evidence = match key.evidence {
-                Evidence::Envelope => Evidence::of_priority(level.severity),
-                _ if weight.level == Evidence::Envelope => Evidence::of_priority(level.severity),
-                evidence => evidence,
-            };
-            let is_implied = implies_level(&fields[at].key, &level);
-            let is_taken = self.offer_level(level, evidence.min(weight.level));
-            implied[0] = (is_taken && is_implied).then_some(at);
-        }
-        if let Some((at, time)) =
-            of(Role::Time).find_map(|(_, at)| Some((at, time_of(&fields, at, times)?)))
-        {
-            let is_taken = self.offer_time(time, weight.time);
-            implied[1] = (is_taken && implies_time(&fields[at])).then_some(at);
-        } else if let Some(time) = guessed_time(&fields, has_level, has_text, times) {
-            self.offer_time(time, weight.time.min(Evidence::Guess));
-        }
-        self.note_zone(times);
-        if let Some(most) = weight.service
-            && let Some((key, at, name)) =
-                of(Role::Service).find_map(|(key, at)| Some((key, at, name_of(&fields[at], key)?)))
-        {
-            let is_taken = self.offer_service(name, key.evidence.min(most));
-            implied[2] = (is_taken && implies_service(&fields[at].key)).then_some(at);
-        }
-        self.body = body.map(|at| take_text(&mut fields[at]));
-        implied[3] = body.filter(|at| !is_kept(&fields[*at].key));
-        implied.sort_unstable_by_key(|at| Reverse(*at));
-        for at in implied.into_iter().flatten() {
-            fields.remove(at);
-        }
+        let roles = candidates(&fields, weight.keys);
+        let body = text_among(&roles, &fields);
+        let [level, time, service] =
+            self.offer_keys(&fields, &roles, body.is_some(), weight, times);
+        self.body =
+            body.map(|at| take_text(&mut fields[at])).map(|(kind, it)| (kind, plain_text(it)));
+        let body = body.filter(|at| !is_kept(&fields[*at].key));
+        remove(&mut fields, [level, time, service, body]);
         if self
             .body
             .as_ref()
@@ -160,6 +125,91 @@ impl<'t> Entry<'t> {
             self.body = Some((ValueKind::String, Cow::Owned(text)));
         }
         self.add_fields(fields);
+    }
+
+    /// Takes the fields that stand around a line.
+    pub(super) fn take_envelope(
+        &mut self,
+        mut fields: Vec<Field<'t>>,
+        weight: Weight<'_>,
+        times: &TimestampParser<'_>,
+    ) {
+        let roles = candidates(&fields, weight.keys);
+        let [level, time, service] = self.offer_keys(&fields, &roles, true, weight, times);
+        remove(&mut fields, [level, time, service, None]);
+        self.add_fields(fields);
+    }
+
+    /// Offers the level, the time and the service that fields name. Returns the place of each, if a
+    /// query for its key and value finds the record without the field.
+    fn offer_keys(
+        &mut self,
+        fields: &[Field<'t>],
+        roles: &[Candidate],
+        has_text: bool,
+        weight: Weight<'_>,
+        times: &TimestampParser<'_>,
+    ) -> [Option<usize>; 3] {
+        let of = |role| roles.iter().filter(move |it| it.key.role == role).copied();
+        // Of equal rank, a name beats a number.
+        let levels = of(Role::Level).filter_map(|it| Some((it, level_of(fields, it.at)?)));
+        let level = levels.min_by_key(|(it, level)| (it.rank, level.text.is_empty()));
+        let has_level = level.is_some();
+        let mut implied = [None; 3];
+        if let Some((Candidate { key, at, .. }, level)) = level {
+            let evidence = match key.evidence {
+                Evidence::Envelope => Evidence::of_priority(level.severity),
+                _ if weight.level == Evidence::Envelope => Evidence::of_priority(level.severity),
+                evidence => evidence,
+            };
+            let is_implied = implies_level(&fields[at].key, &level);
+            let is_taken = self.offer_level(level, evidence.min(weight.level));
+            implied[0] = (is_taken && is_implied).then_some(at);
+        }
+        if let Some((it, time)) =
+            of(Role::Time).find_map(|it| Some((it, time_of(fields, it.at, times)?)))
+        {
+            let is_taken =
+                self.offer_time(time, if it.rank == 0 { Evidence::Stated } else { weight.time });
+            implied[1] = (is_taken && implies_time(&fields[it.at])).then_some(it.at);
+        } else if let Some(time) = guessed_time(fields, has_level, has_text, times) {
+            self.offer_time(time, weight.time.min(Evidence::Guess));
+        }
+        self.note_zone(times);
+        if let Some(most) = weight.service
+            && let Some((Candidate { key, at, .. }, name)) =
+                of(Role::Service).find_map(|it| Some((it, name_of(&fields[it.at], it.key)?)))
+        {
+            let is_taken = self.offer_service(name, key.evidence.min(most));
+            implied[2] = (is_taken && implies_service(&fields[at].key)).then_some(at);
+        }
+        implied
+    }
+
+    /// Puts the fields of an outer envelope before its own. A repeated key is renamed.
+    pub(super) fn put_within(&mut self, mut outer: Vec<Field<'t>>, kind: Kind) {
+        match kind {
+            Kind::Entry | Kind::Body => rename_conflicts(&mut self.fields, &outer, "_extracted"),
+            _ => rename_conflicts(&mut outer, &self.fields, "_envelope"),
+        }
+        self.fields.splice(..0, outer);
+    }
+
+    /// The time, unless it only tells when a shipper read a backlog.
+    pub(super) fn stamp(&self) -> Option<UnixNanos> {
+        self.time.filter(|_| !self.grounds.is_stamped_late || self.grounds.time > Evidence::Default)
+    }
+
+    /// The service, unless it is a default.
+    pub(super) fn sender(&self) -> Option<Cow<'t, str>> {
+        self.service.clone().filter(|_| self.grounds.service > Evidence::Default)
+    }
+
+    /// Its time, level and service, without a copy of their texts.
+    pub(super) fn borrowed(&self) -> Entry<'_> {
+        let level = self.level.as_ref().map(|it| Level { text: Cow::Borrowed(&*it.text), ..*it });
+        let service = self.service.as_deref().map(Cow::Borrowed);
+        Entry { time: self.time, level, service, grounds: self.grounds, ..Entry::default() }
     }
 
     /// Adds fields as they are.
@@ -227,16 +277,40 @@ fn is_kept(key: &str) -> bool {
     KEPT.iter().any(|kept| kept.eq_ignore_ascii_case(key))
 }
 
-/// The text of a record out of its field. What stands there only for want of a text stays a field.
-fn take_text<'t>(field: &mut Field<'t>) -> (ValueKind, Cow<'t, str>) {
-    let kind = match &field.value {
-        FieldValue::Other(Value::Array(bytes)) if is_bytes(bytes) => ValueKind::String,
-        value => value.kind(),
-    };
-    if is_kept(&field.key) {
-        return (kind, field.value.to_text().into_owned().into());
+/// Removes the fields at some places.
+fn remove(fields: &mut Vec<Field<'_>>, mut places: [Option<usize>; 4]) {
+    places.sort_unstable_by_key(|at| Reverse(*at));
+    for at in places.into_iter().flatten() {
+        fields.remove(at);
     }
-    (kind, text_of(std::mem::replace(&mut field.value, FieldValue::Empty)))
+}
+
+/// The place of the field that is the text of a record.
+pub(super) fn text_place(fields: &[Field<'_>]) -> Option<usize> {
+    text_among(&candidates(fields, SourceKeys::default()), fields)
+}
+
+fn text_among(roles: &[Candidate], fields: &[Field<'_>]) -> Option<usize> {
+    let places = roles.iter().filter(|it| it.key.role == Role::Text).map(|it| it.at);
+    places.into_iter().find(|at| match &fields[*at].value {
+        FieldValue::Empty => false,
+        FieldValue::Text(_) => true,
+        // `"error": true` is no text.
+        _ => !is_kept(&fields[*at].key),
+    })
+}
+
+/// The text of a record out of its field. What stands there only for want of a text stays a field.
+pub(super) fn take_text<'t>(field: &mut Field<'t>) -> (ValueKind, Cow<'t, str>) {
+    let value = match is_kept(&field.key) {
+        true => field.value.clone(),
+        false => std::mem::replace(&mut field.value, FieldValue::Empty),
+    };
+    match (text_of_bytes(&field.key, &value), value) {
+        (Some(text), _) => (ValueKind::String, Cow::Owned(text)),
+        (_, FieldValue::Text(text)) => (ValueKind::String, text),
+        (_, value) => (value.kind(), Cow::Owned(value.to_text().into_owned())),
+    }
 }
 
 fn is_one_of(key: &str, names: &[&str]) -> bool {
@@ -316,34 +390,8 @@ pub(super) fn stated_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
 
 /// Whether fields have a key for the time, the level or the text of a record.
 pub(super) fn is_record(fields: &[Field<'_>]) -> bool {
-    roles(fields).iter().any(|(key, _)| key.role != Role::Service && key.evidence > Evidence::Guess)
-}
-
-/// The fields that say something, the first of a role first; of a repeated key the last.
-fn roles(fields: &[Field<'_>]) -> Vec<(KeyRole, usize)> {
-    let has = |key: &str| fields.iter().any(|field| field.key.eq_ignore_ascii_case(key));
-    let known =
-        fields.iter().enumerate().filter_map(|(at, field)| Some((role_of(&field.key)?, at)));
-    let mut roles: Vec<(KeyRole, usize)> =
-        known.filter(|(role, _)| role.beside.is_none_or(has)).collect();
-    roles.retain(|(_, at)| {
-        !OF_PEERS.iter().any(|(key, beside)| fields[*at].key == *key && has(beside))
-    });
-    // Beside a message, `data` and its like hold what the message is about.
-    if roles.iter().any(|(key, _)| key.role == Role::Text && !key.is_in_payload) {
-        roles.retain(|(key, _)| !key.is_in_payload);
-    }
-    // Go's slog writes its own three keys first, and then those of the user, whatever their names.
-    if let [time, level, rest @ ..] = fields
-        && (&*time.key, &*level.key) == ("time", "level")
-        && level.value.as_str().is_some_and(|level| !level.contains(char::is_lowercase))
-        && let Some(message) = rest.iter().position(|field| !field.key.starts_with("source"))
-        && rest[message].key == "msg"
-    {
-        roles.retain(|(key, at)| *at <= message + 2 || key.role == Role::Service);
-    }
-    roles.sort_unstable_by_key(|(role, at)| (role.role, role.order, Reverse(*at)));
-    roles
+    let roles = candidates(fields, SourceKeys::default());
+    roles.iter().any(|it| it.key.role != Role::Service && it.key.evidence > Evidence::Guess)
 }
 
 /// The time of a field, with what stands in another: a fraction, or the date before a clock.
@@ -462,44 +510,22 @@ fn name_of<'t>(field: &Field<'t>, key: KeyRole) -> Option<Cow<'t, str>> {
     Some(if bare.len() == name.len() { name.clone() } else { Cow::Owned(bare.to_owned()) })
 }
 
-/// journald writes a text with control characters, such as colour codes, as the list of its bytes.
-fn is_bytes(values: &[Value]) -> bool {
-    !values.is_empty() && values.iter().all(|value| matches!(value, Value::Int(0..=255)))
-}
-
-fn text_of_bytes(values: &[Value]) -> Cow<'static, str> {
-    let byte = |value: &Value| if let Value::Int(byte) = value { *byte as u8 } else { b'?' };
-    let bytes: Vec<u8> = values.iter().map(byte).collect();
-    Cow::Owned(without_text_colours(&String::from_utf8_lossy(&bytes)).into_owned())
+/// journald writes a message with control characters, such as colour codes, as the list of its
+/// bytes (systemd, "Journal JSON Format").
+pub(super) fn text_of_bytes(key: &str, value: &FieldValue<'_>) -> Option<String> {
+    let (FieldValue::Other(Value::Array(values)), "MESSAGE") = (value, key) else { return None };
+    let byte = |it: &Value| if let Value::Int(byte) = it { u8::try_from(*byte).ok() } else { None };
+    let bytes: Vec<u8> = values.iter().map(byte).collect::<Option<_>>()?;
+    (!bytes.is_empty()).then(|| String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// A text of JSON without colour codes. They and NUL are escaped there, so that a text with them is
 /// no part of its line.
-pub(super) fn plain_text(text: Cow<'_, str>) -> Cow<'_, str> {
+fn plain_text(text: Cow<'_, str>) -> Cow<'_, str> {
     let Cow::Owned(mut text) = text else { return text };
     text.truncate(text.trim_end_matches('\0').len());
     match without_text_colours(&text) {
         Cow::Borrowed(_) => Cow::Owned(text),
         Cow::Owned(plain) => Cow::Owned(plain),
-    }
-}
-
-/// A text without the blanks and breaks at its end.
-pub(super) fn trimmed_end(text: Cow<'_, str>) -> Cow<'_, str> {
-    match text {
-        Cow::Borrowed(text) => Cow::Borrowed(text.trim_end()),
-        Cow::Owned(mut text) => {
-            text.truncate(text.trim_end().len());
-            Cow::Owned(text)
-        }
-    }
-}
-
-fn text_of(value: FieldValue<'_>) -> Cow<'_, str> {
-    match value {
-        FieldValue::Text(text) => plain_text(text),
-        FieldValue::Other(Value::Array(bytes)) if is_bytes(&bytes) => text_of_bytes(&bytes),
-        FieldValue::Other(Value::Empty) | FieldValue::Empty => Cow::Borrowed(""),
-        value => Cow::Owned(value.to_text().into_owned()),
     }
 }

@@ -54,13 +54,15 @@ impl Evidence {
 /// The evidence for what an entry holds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Grounds {
-    time: Evidence,
+    pub(super) time: Evidence,
     pub(super) level: Evidence,
     pub(super) service: Evidence,
     /// Whether the time was written without a year and a zone, as the older syslog does.
     pub(super) is_time_partial: bool,
     /// Whether the time of a line counts before that of its envelope, also if they disagree.
     pub(super) does_envelope_yield: bool,
+    /// Whether a shipper has stamped the line long after it was written.
+    pub(super) is_stamped_late: bool,
     /// Whether the time was read as UTC for want of a zone.
     pub(super) is_zone_assumed: bool,
 }
@@ -72,7 +74,30 @@ const DELAY_MAX_NS: i128 = 60 * SECOND_NS;
 const LEAD_MAX_NS: i128 = 2 * SECOND_NS;
 
 impl Grounds {
-    /// The same for a time. One that agrees with that of the envelope is taken, too: it names the
+    /// Makes what a protocol says count less than the line within it, unless it is stated.
+    pub(super) fn yield_to_line(&mut self, is_time_stated: bool) {
+        for evidence in [&mut self.level, &mut self.service] {
+            *evidence = match evidence {
+                Evidence::Default | Evidence::Guess => Evidence::Default,
+                Evidence::Form | Evidence::Envelope => Evidence::Guess,
+                Evidence::Stated => Evidence::Stated,
+            };
+        }
+        if !is_time_stated {
+            self.time = Evidence::Envelope;
+            self.does_envelope_yield = true;
+            self.is_zone_assumed = false;
+        }
+    }
+
+    /// Makes the time of the envelope one that only fills a gap.
+    pub(super) fn set_stamped_late(&mut self) {
+        self.time = Evidence::Default;
+        self.does_envelope_yield = false;
+        self.is_stamped_late = true;
+    }
+
+    /// Offers a time. One that agrees with that of the envelope is taken, too: it names the
     /// same moment, by the clock of the application. No further time moves the record again.
     pub(super) fn offer_time(
         &mut self,

@@ -17,7 +17,7 @@ fn check_all(body: &str, expected: &[&str]) {
 
 fn read(settings: IngestSettings, mut request: RawRequest) -> Vec<Log> {
     let decoder = Decoder::new(settings);
-    decoder.line_formats.add_to(&mut request);
+    decoder.note_arrival(&mut request);
     logs_of(&decoder.decode(&request).unwrap())
 }
 
@@ -348,9 +348,17 @@ fn a_message_that_is_a_line_of_another_form_stays_a_message() {
 }
 
 #[test]
-fn a_request_with_any_time_of_its_own_can_be_recognised_when_it_is_repeated() {
-    let outcome = super::tests::outcome(b"starting\n2026-12-01T10:00:00Z INFO up");
-    assert!(outcome.decoded.has_own_timestamps);
+fn a_request_is_recognised_as_a_retry_by_a_fraction_of_a_second_or_by_two_times() {
+    for (body, has_identity) in [
+        ("starting\n2026-12-01T10:00:00.5Z INFO up", true),
+        ("2026-12-01T10:00:00Z INFO up\n2026-12-01T10:00:01Z INFO up", true),
+        (r#"{"date":1796119200.25,"log":"2026-12-01T10:00:00Z INFO up"}"#, true),
+        ("2026-12-01T10:00:00Z INFO up\n2026-12-01T10:00:00Z INFO up", false),
+        ("starting", false),
+    ] {
+        let outcome = super::tests::outcome(body.as_bytes());
+        assert_eq!(outcome.decoded.has_own_timestamps, has_identity, "{body}");
+    }
 }
 
 #[test]
@@ -478,7 +486,13 @@ fn the_sender_can_name_attributes_and_a_resource() {
 fn billing(pattern: Option<&str>, time: Option<&str>, first_line: Option<&str>) -> IngestSettings {
     let [pattern, time_format, first_line] =
         [pattern, time, first_line].map(|it| it.map(String::from));
-    let format = LineFormat { service: "bill*".to_owned(), pattern, time_format, first_line };
+    let format = LineFormat {
+        service: "bill*".to_owned(),
+        pattern,
+        time_format,
+        first_line,
+        ..LineFormat::default()
+    };
     IngestSettings { line_formats: vec![format], ..IngestSettings::default() }
 }
 

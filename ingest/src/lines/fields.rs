@@ -27,8 +27,17 @@ pub(crate) enum FieldValue<'t> {
 /// a record. Beyond it, the key is a repeated one, of which the last counts.
 const SUFFIXES_MAX: usize = 4;
 
+/// Whether two lists may have different values for a key.
+pub(super) fn have_conflict(one: &[Field<'_>], other: &[Field<'_>]) -> bool {
+    /// Beyond so many pairs, sorting costs less.
+    const PAIRS_MAX: usize = 4_096;
+    let differs =
+        |own: &Field<'_>| other.iter().any(|it| it.key == own.key && it.value != own.value);
+    one.len() * other.len() > PAIRS_MAX || one.iter().any(differs)
+}
+
 /// Adds a suffix to each key that has another value in `kept`, so that neither value is lost.
-pub(crate) fn rename_conflicts(fields: &mut [Field<'_>], kept: &[Field<'_>], suffix: &str) {
+pub(super) fn rename_conflicts(fields: &mut [Field<'_>], kept: &[Field<'_>], suffix: &str) {
     if fields.is_empty() || kept.is_empty() {
         return;
     }
@@ -54,6 +63,12 @@ impl<'t> Field<'t> {
     /// With a number where the text is one, as it would be in JSON.
     pub(crate) fn typed(key: impl Into<Cow<'t, str>>, text: Cow<'t, str>) -> Field<'t> {
         Field { key: key.into(), value: FieldValue::typed(text) }
+    }
+
+    /// The same field without a copy of its texts.
+    pub(super) fn borrowed(&self) -> Field<'_> {
+        let text = self.value.as_str().map(|text| FieldValue::Text(Cow::Borrowed(text)));
+        Field { key: Cow::Borrowed(&self.key), value: text.unwrap_or_else(|| self.value.clone()) }
     }
 
     pub(crate) fn into_owned(self) -> Field<'static> {
@@ -149,6 +164,19 @@ impl<'t> FieldValue<'t> {
 /// About the size of fields as text.
 pub(super) fn bytes_of(fields: &[Field<'_>]) -> usize {
     fields.iter().map(|field| field.key.len() + field.value.to_text().len()).sum()
+}
+
+/// Writes fields that have no text of their own as a JSON object.
+pub(super) fn to_json(fields: &[Field<'_>]) -> String {
+    let member = |field: &Field<'_>| {
+        let value = match &field.value {
+            FieldValue::Empty => "null".to_owned(),
+            FieldValue::Text(text) => serde_json::Value::from(&**text).to_string(),
+            value => value.to_text().into_owned(),
+        };
+        format!("{}:{value}", serde_json::Value::from(&*field.key))
+    };
+    format!("{{{}}}", Vec::from_iter(fields.iter().map(member)).join(","))
 }
 
 /// Adds a value to `fields`, members of maps under dotted keys.

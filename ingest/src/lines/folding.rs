@@ -4,74 +4,66 @@
 //! request are fixed, so replay *folds* each surplus record into the record before it. It folds the
 //! records that lose least by it: those of the same service, and closest in time.
 
-use needle_storage::model::UnixNanos;
+use std::cmp::Reverse;
 
-use super::opening::SOURCE_HASHER;
+use needle_storage::DecodedRequest;
+use needle_storage::model::{
+    Log, ORIGINAL_KEY, Record, RecordsView, Signal, Value, record_batches,
+};
 
-/// How the valid records of a request get their ids.
-#[derive(Debug)]
-pub(super) enum Numbering {
-    /// The request arrives: there is an id for each record.
-    Free,
-    /// The first pass of replay, which notes what it would cost to fold each record.
-    Counting { ids: usize, costs: Vec<Cost>, last: (u64, u64) },
-    /// The second pass, which is needed only if the ids did not suffice.
-    Folding(std::vec::IntoIter<bool>),
-}
+/// A record takes the ids of folded ones until it has so many.
+const IDS_MAX: usize = 16;
 
-/// Whether a record has another service than the one before it, and the time between them.
-type Cost = (bool, u64);
-
-/// What happens to a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
-    Append,
-    /// It has no id, and a second pass follows.
-    Count,
-    /// It is appended once no more records are folded into it.
-    Hold,
-    Fold,
-}
-
-impl Numbering {
-    /// For a request that has so many ids; `usize::MAX` if it arrives.
-    pub(super) fn of(ids: usize) -> Numbering {
-        match ids {
-            usize::MAX => Numbering::Free,
-            ids => Numbering::Counting { ids, costs: Vec::new(), last: (0, 0) },
-        }
+/// Folds logs until at most so many are left.
+pub(crate) fn fold(decoded: &mut DecodedRequest, records_max: usize) {
+    let surplus = decoded.records.num_rows().saturating_sub(records_max.max(1));
+    if surplus == 0 || decoded.signal != Signal::Logs {
+        return;
     }
-
-    pub(super) fn is_replay(&self) -> bool {
-        !matches!(self, Numbering::Free)
-    }
-
-    /// Takes the next record.
-    pub(super) fn next(&mut self, time: Option<UnixNanos>, service: &str) -> Step {
-        match self {
-            Numbering::Free => Step::Append,
-            Numbering::Counting { ids, costs, last } => {
-                let own = (SOURCE_HASHER.hash_one(service), time.map_or(last.1, |time| time.0));
-                costs.push((own.0 != last.0, own.1.abs_diff(last.1)));
-                *last = own;
-                if costs.len() <= *ids { Step::Append } else { Step::Count }
-            }
-            Numbering::Folding(folds) => match folds.next() {
-                Some(false) => Step::Hold,
-                _ => Step::Fold,
-            },
-        }
-    }
-
-    /// The numbering of a second pass, if the first has found more records than ids.
-    pub(super) fn second_pass(self) -> Option<Numbering> {
-        let Numbering::Counting { ids, costs, .. } = self else { return None };
-        let surplus = costs.len().checked_sub(ids.max(1)).filter(|surplus| *surplus > 0)?;
-        let mut order: Vec<usize> = (1..costs.len()).collect();
+    let view = RecordsView::new(Signal::Logs, &decoded.records);
+    let cost = |row: usize| {
+        let is_other = view.service(row) != view.service(row - 1);
         // Reversed bits spread the folds evenly over records of equal cost.
-        order.sort_unstable_by_key(|at| (costs[*at], std::cmp::Reverse(at.reverse_bits())));
-        let mut folds = vec![false; costs.len()];
-        order[..surplus].iter().for_each(|at| folds[*at] = true);
-        Some(Numbering::Folding(folds.into_iter()))
+        (is_other, view.time(row).0.abs_diff(view.time(row - 1).0), Reverse(row.reverse_bits()))
+    };
+    let mut order = Vec::from_iter(1..view.len());
+    order.sort_by_cached_key(|row| cost(*row));
+    let mut is_folded = vec![false; view.len()];
+    order[..surplus].iter().for_each(|row| is_folded[*row] = true);
+
+    let mut kept: Vec<Record> = Vec::new();
+    let mut reader = view.reader();
+    for (row, is_folded) in is_folded.into_iter().enumerate() {
+        match (kept.last_mut(), reader.record(row)) {
+            (Some(Record::Log(before)), Record::Log(log)) if is_folded => add(before, log),
+            (_, record) => kept.push(record),
+        }
+    }
+    if let Some((_, records)) = record_batches(&kept).pop() {
+        decoded.records = records;
+    }
+}
+
+/// Adds the lines and the ids of a log to the one before it.
+fn add(before: &mut Log, log: Log) {
+    let line = log.line().unwrap_or_default();
+    let original = log.common.attributes.iter().find(|(key, _)| key == ORIGINAL_KEY);
+    let sent = original.and_then(|(_, text)| text.as_str()).filter(|it| it.ends_with(&*line));
+    let sent = sent.unwrap_or(&line);
+    let original = before.common.attributes.iter_mut().find(|(key, _)| key == ORIGINAL_KEY);
+    let body = before.body.get_or_insert(Value::String(String::new()));
+    for text in original.map(|(_, text)| text).into_iter().chain([body]) {
+        match text {
+            Value::String(text) => text.extend(["\n", sent]),
+            other => *other = Value::String(format!("{}\n{sent}", other.text())),
+        }
+    }
+    before.app_line.iter_mut().for_each(|own| own.extend(["\n", &line]));
+    let ids = &mut before.common.request_ids;
+    let trace_id = log.common.trace_id.filter(|id| before.common.trace_id != Some(*id));
+    for id in log.common.request_ids.iter().cloned().chain(trace_id.map(|id| id.to_string())) {
+        if ids.len() < IDS_MAX && !ids.contains(&id) {
+            ids.push(id);
+        }
     }
 }

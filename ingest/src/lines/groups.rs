@@ -72,6 +72,22 @@ pub(super) fn process(text: &str) -> Option<(Vec<Field<'_>>, usize)> {
     Some((fields, end + 2))
 }
 
+/// Whether the text behind a word shows that the word is the first item of a list:
+/// `Fatal: 0, skipped: 3`, or for a letter `(E) exit, (R) retry`.
+pub(super) fn begins_list(after: &str, is_letter: bool) -> bool {
+    if is_letter {
+        let is_choice = |it: &[u8]| matches!(it, [b' ', b'(' | b'[', b'A'..=b'Z', b')' | b']']);
+        return after.starts_with([')', ']']) && after.as_bytes().windows(4).any(is_choice);
+    }
+    let Some(count) = after.strip_prefix(": ") else { return false };
+    let rest = count.trim_start_matches(|c: char| c.is_ascii_digit());
+    let next = rest.strip_prefix(", ").and_then(|rest| rest.split_once(": "));
+    rest.len() < count.len()
+        && next.is_some_and(|(name, count)| {
+            name.chars().all(char::is_alphabetic) && count.starts_with(|c: char| c.is_ascii_digit())
+        })
+}
+
 /// ` NETWORK  [listener] ...`: a component of MongoDB and its thread.
 pub(super) fn is_component(text: &str) -> bool {
     let Some(rest) = text.strip_prefix(' ') else { return false };

@@ -285,7 +285,8 @@ impl<'t> Scanner<'t, '_> {
                 .filter(|_| self.is_level(word, after, bracket))
                 .and_then(|_| Level::of_word(word)),
         };
-        let Some(level) = level else { return false };
+        let is_item = || self.head.time.is_none() && groups::begins_list(after, word.len() == 1);
+        let Some(level) = level.filter(|_| !is_item()) else { return false };
         if !bracket && self.is_in_sentence(word) {
             // "database error: disk full" has a level, and all its words are the message.
             self.head.level = Some(level);

@@ -8,18 +8,8 @@
 use super::groups::is_ids;
 use super::head::Head;
 use super::settled::Token;
+pub(super) use crate::open_records::Tail;
 use crate::severity::severity_of_word;
-
-/// What a record shows of the lines that may follow it.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tail {
-    /// Its first line was indented itself, and was no frame of a stack trace.
-    is_indented: bool,
-    /// A stack trace has begun.
-    is_trace: bool,
-    /// The next line says what this one announced.
-    takes_next: bool,
-}
 
 impl Tail {
     /// Of a record whose first line is this one.
@@ -42,6 +32,10 @@ impl Tail {
         // Rust writes the reason of a panic on the line below it.
         let takes_next = line.ends_with(':') && is_rust_panic(line);
         Tail { is_trace: begins || goes_on, takes_next, ..self }
+    }
+
+    pub(super) fn is_indented(self) -> bool {
+        self.is_indented
     }
 
     pub(super) fn is_trace(self) -> bool {
@@ -222,6 +216,11 @@ pub(super) fn exception_type(text: &str) -> Option<&str> {
 
 fn is_thrown(name: &str) -> bool {
     ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
+}
+
+/// Whether a line is like the first of a stack trace of Node.js: `TypeError: no x`.
+pub(super) fn names_error(line: &str) -> bool {
+    is_error(line) && line.split(':').next().is_some_and(is_thrown)
 }
 
 /// `java.lang.IllegalStateException: no`

@@ -18,6 +18,9 @@ use serde_json::value::RawValue;
 use super::fields::{Field, FieldValue};
 use crate::decode::{DecodeBudget, DecodeError};
 
+/// Why a message that has to be an object is rejected.
+pub(super) const NO_OBJECT: &str = "it is no valid JSON object";
+
 /// What stands where an object may begin.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Object<'t> {
@@ -35,12 +38,18 @@ pub(crate) fn object<'t>(
     budget: &mut DecodeBudget,
 ) -> Result<Object<'t>, DecodeError> {
     let strict = strict_object(text, budget)?;
-    if let Object::Read(fields, end) = &strict
-        && fields.iter().any(|field| may_be_rounded(&field.value))
-        && let Object::Read(exact, _) =
-            strict_object(&long_integers_as_text(&text[..*end]), budget)?
+    let end_of_inexact = match &strict {
+        Object::Read(fields, end) => {
+            fields.iter().any(|it| may_be_rounded(&it.value)).then_some(*end)
+        }
+        Object::Refused(_, end) => Some(*end),
+        Object::None => None,
+    };
+    if let Some(end) = end_of_inexact
+        && let Cow::Owned(quoted) = large_numbers_as_text(&text[..end])
+        && let Object::Read(exact, _) = strict_object(&quoted, budget)?
     {
-        return Ok(Object::Read(exact.into_iter().map(Field::into_owned).collect(), *end));
+        return Ok(Object::Read(exact.into_iter().map(Field::into_owned).collect(), end));
     }
     if strict != Object::None {
         return Ok(strict);
@@ -73,15 +82,16 @@ fn may_be_rounded(value: &FieldValue<'_>) -> bool {
     }
 }
 
-/// Valid JSON with quotes around the integers beyond 64 bits, so that they keep all their digits.
-fn long_integers_as_text(json: &str) -> Cow<'_, str> {
+/// Valid JSON with quotes around the numbers beyond 64 bits, so that they keep all their digits.
+fn large_numbers_as_text(json: &str) -> Cow<'_, str> {
     static TEXT_OR_NUMBER: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#""(?:\\.|[^"\\])*"|-?[0-9][0-9.eE+-]*"#).expect("the pattern is valid")
     });
     TEXT_OR_NUMBER.replace_all(json, |found: &Captures<'_>| {
         let token = &found[0];
         let is_long = !token.contains(['"', '.', 'e', 'E']) && token.parse::<i64>().is_err();
-        if is_long { format!("\"{token}\"") } else { token.to_owned() }
+        let is_infinite = token.parse().is_ok_and(f64::is_infinite);
+        if is_long || is_infinite { format!("\"{token}\"") } else { token.to_owned() }
     })
 }
 

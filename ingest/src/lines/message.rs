@@ -184,7 +184,12 @@ impl<'t> Entry<'t> {
             self.offer_service(Cow::Owned(service.to_owned()), Evidence::Form);
         }
         if is_whole && (!has_level || before.is_empty() && !form.has_sentences) {
-            let gaps = Weight { time: Evidence::Guess, level: Evidence::Default, service: None };
+            let gaps = Weight {
+                time: Evidence::Guess,
+                level: Evidence::Default,
+                service: None,
+                ..Weight::LINE
+            };
             self.take_fields(fields, if has_level { gaps } else { Weight::WITHIN }, times);
             let has_text = self.body.is_some();
             if !has_text {

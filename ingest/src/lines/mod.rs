@@ -1,21 +1,21 @@
-//! Reads log lines: text, JSON and rows of columns, as `POST /api/v1/logs`, `needle send` and OTLP
-//! bodies bring them.
+//! Reads log lines: text, JSON and rows of columns, by whatever protocol they come.
 //!
 //! A *source* is one writer of lines, such as a stream of a container. An *envelope* is what a
-//! runtime, a collector or syslog puts around a line. A *head* is what a logger writes before a
-//! message: time, level, thread, logger. A body goes through these steps:
+//! runtime, a collector or a protocol puts around a line. A *head* is what a logger writes before a
+//! message: time, level, thread, logger. A request goes through these steps:
 //!
-//! 1. `splitter` cuts it into lines and objects, and takes their envelopes off (`opening`).
-//! 2. `votes` finds the form of each source from its lines (`settled`).
-//! 3. `text` tells what each line is, and `join` whether it is a part of the record before it.
-//! 4. `evidence` decides between the times, levels and services that the parts of a line offer.
-//! 5. `records` appends the finished records to the columns (`rows`).
+//! 1. `input` gathers the lines of one origin: a body, or the `messages` of a protocol.
+//! 2. `splitter` cuts them into lines and objects, and takes their envelopes off (`opening`). The
+//!    line within a `carrier` goes into a further input.
+//! 3. `votes` and `key_choice` find the form of each source from its lines (`settled`).
+//! 4. `text` tells what each line is, and `joining` whether it is a part of the record before it.
+//! 5. `evidence` decides between the times, levels and services that the parts of a line offer.
+//! 6. `records` appends the finished records to the columns (`rows`).
 //!
-//! `messages` reads the records of a protocol that has separated them already.
-//!
-//! No step drops a word: where the body of a record is less than its lines, the record keeps them.
+//! No step drops a word: each record keeps the line that the application wrote.
 
-mod body;
+mod backlog;
+mod carried;
 mod carrier;
 mod charset;
 mod columns;
@@ -30,36 +30,56 @@ mod folding;
 mod forms;
 mod groups;
 mod head;
+mod input;
+mod input_reader;
 mod join;
+mod joining;
 mod journal;
 mod json;
+mod key_choice;
 mod keys;
+mod kind;
 mod message;
 mod messages;
+mod open_end;
 mod opening;
 mod options;
+mod otlp;
 mod pairs;
+mod parts;
+mod piece;
+mod pushing;
 mod reader;
 mod records;
+mod request;
 pub(crate) mod rows;
+mod sent_log;
 mod settled;
 mod splitter;
 mod starts;
 mod text;
 mod votes;
 
+pub(crate) use carrier::has_own_fields;
 pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
 pub(crate) use evidence::Evidence;
-pub(crate) use fields::{Field, FieldValue, rename_conflicts};
+pub(crate) use fields::{Field, FieldValue};
+pub(crate) use folding::fold;
 pub(crate) use json::{Object, object};
-pub(crate) use messages::{Message, MessageReader};
+pub(crate) use kind::Kind;
+pub(crate) use messages::Message;
 pub(crate) use options::options_of;
-pub(crate) use reader::decode;
+pub(crate) use reader::LineReader;
+pub(crate) use request::decode;
 
 #[cfg(test)]
 mod evidence_tests;
+#[cfg(test)]
+mod law_tests;
+#[cfg(test)]
+mod line_tests;
 #[cfg(test)]
 mod logger_tests;
 #[cfg(test)]

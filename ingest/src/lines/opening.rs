@@ -33,6 +33,24 @@ pub(super) struct Opened {
     pub(super) inner: usize,
 }
 
+impl Opened {
+    /// These envelopes with a further one within them.
+    fn and(self, next: &Envelope<'_>) -> Opened {
+        let is_named = !next.source.is_empty() || !next.stream.is_empty();
+        Opened {
+            name: if self.name.is_empty() { next.name } else { self.name },
+            source: match is_named {
+                true => SOURCE_HASHER.hash_one((self.source, next.source, next.stream)),
+                false => self.source,
+            },
+            is_part: next.is_part,
+            of_records: next.of_records,
+            lacks_process: next.of_records && matches!(next.stream, "" | "-"),
+            inner: self.inner + next.inner,
+        }
+    }
+}
+
 /// Takes the envelopes off a line, and offers what they say to the entry. `accepts` decides on the
 /// outermost; one within another must be certain. What a container runtime has wrapped stays whole,
 /// because it may be only a part of a line.
@@ -49,18 +67,7 @@ pub(super) fn open<'t>(
         let Some(next) = envelope::open_if(&line[all.inner..], times, is_accepted) else {
             break;
         };
-        let is_named = !next.source.is_empty() || !next.stream.is_empty();
-        all = Opened {
-            name: if all.name.is_empty() { next.name } else { all.name },
-            source: match is_named {
-                true => SOURCE_HASHER.hash_one((all.source, next.source, next.stream)),
-                false => all.source,
-            },
-            is_part: next.is_part,
-            of_records: next.of_records,
-            lacks_process: next.of_records && matches!(next.stream, "" | "-"),
-            inner: all.inner + next.inner,
-        };
+        all = all.and(&next);
         let is_runtime = next.name == CRI;
         offer(next, entry, times);
         if is_runtime {
@@ -71,27 +78,30 @@ pub(super) fn open<'t>(
 }
 
 /// Takes the header off a message that is known to be syslog, and offers what it says to the entry.
-/// Returns where the line within begins.
 pub(super) fn open_syslog<'t>(
     message: &'t str,
     entry: &mut Entry<'t>,
     times: &TimestampParser<'_>,
-) -> usize {
+) -> Opened {
     let is_syslog = |it: &Envelope<'_>| it.name.starts_with("syslog") && it.sign >= Sign::Likely;
     let header =
         envelope::open_if(message, times, is_syslog).or_else(|| syslog::bare_priority(message));
-    let Some(mut header) = header else { return 0 };
+    let Some(mut header) = header else { return Opened { of_records: true, ..Opened::default() } };
     if header.time.is_none() && !header.of_records {
         syslog::add_program(&mut header, message);
     }
-    let inner = header.inner;
-    offer(header, entry, times);
-    inner
+    let mut opened = Opened::default().and(&header);
+    opened.source = SOURCE_HASHER.hash_one((opened.source, &header.service));
+    opened.of_records = true;
+    // A message is sent when it is written, so its arrival tells the zone that RFC 3164 lacks.
+    times.within(Some(times.arrival()), || offer(header, entry, times));
+    entry.grounds.yield_to_line(false);
+    opened
 }
 
 fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampParser<'_>) {
     let Envelope { time, clock, level, service, fields, .. } = envelope;
-    let time = time.and_then(|text| times.within(entry.time, || times.leading(text)));
+    let time = time.and_then(|text| times.within(entry.stamp(), || times.leading(text)));
     if time.is_some_and(|leading| entry.offer_time(leading.time, clock.evidence())) {
         entry.grounds.is_time_partial = clock == Clock::Local;
     }

@@ -1,7 +1,6 @@
 //! Defines what the sender of log lines can say about them, beside `service` and `timezone`.
 
 use needle_storage::RawRequest;
-use needle_storage::model::Value;
 
 use super::fields::Field;
 
@@ -33,7 +32,7 @@ pub(crate) fn options_of(
 }
 
 /// The options of a request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Options<'r> {
     /// Whether each line is stored as it was sent.
     pub(super) is_raw: bool,
@@ -43,8 +42,8 @@ pub(super) struct Options<'r> {
     pub(super) default_service: Option<&'r str>,
     /// Attributes of every record.
     pub(super) attributes: Vec<Field<'r>>,
-    /// The resource of every record, as JSON.
-    pub(super) resource: Option<String>,
+    /// The resource of every record.
+    pub(super) resource: Vec<(&'r str, &'r str)>,
 }
 
 impl<'r> Options<'r> {
@@ -54,14 +53,6 @@ impl<'r> Options<'r> {
             options
                 .filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
         };
-        let members: std::collections::BTreeMap<&str, &str> = with_prefix("resource.").collect();
-        let resource = (!members.is_empty()).then(|| {
-            let member =
-                |(key, value): (&str, &str)| (key.to_owned(), Value::String(value.to_owned()));
-            let mut json = String::new();
-            Value::Map(members.into_iter().map(member).collect()).write_json(&mut json);
-            json
-        });
         let default_service = request.option("default_service");
         // The name of a pod's file is an envelope, and no mere default.
         let of_pod = default_service.filter(|_| request.option("resource.k8s.pod.name").is_some());
@@ -74,7 +65,7 @@ impl<'r> Options<'r> {
                 .or(of_pod),
             default_service,
             attributes: with_prefix("attr.").map(|(key, value)| Field::text(key, value)).collect(),
-            resource,
+            resource: with_prefix("resource.").collect(),
         }
     }
 }

@@ -13,7 +13,7 @@ const TIME: UnixNanos = UnixNanos(1_796_119_200_000_000_000);
 
 /// The layouts of loggers. `{L}` is the level, `{L<}` and `{L>}` the level with padding, `{M}` the
 /// message and `{J}` the message as JSON.
-const LAYOUTS: [&str; 16] = [
+pub(super) const LAYOUTS: [&str; 16] = [
     "2026-12-01 10:00:00,000 {L<} {M}",
     "2026-12-01 10:00:00,000 {L>} {M}",
     "2026-12-01 10:00:00 {L<} shop.cart: {M}",
@@ -80,7 +80,7 @@ const TRAPS: [&str; 34] = [
     "=",
 ];
 
-fn fill(template: &str, level: &str, message: &str, json: &str) -> String {
+pub(super) fn fill(template: &str, level: &str, message: &str, json: &str) -> String {
     let (before, after) = template.split_once("{M}").or(template.split_once("{J}")).unwrap();
     let before =
         before.replace("{L<}", &format!("{level:<8}")).replace("{L>}", &format!("{level:>5}"));
@@ -112,8 +112,12 @@ fn with_unique_words(body: &str) -> (String, usize) {
 }
 
 fn all_text(logs: &[Log]) -> String {
-    let of =
-        |log: &Log| format!("{:?} {} {:?}", log.body, log.common.service, log.common.attributes);
+    let of = |log: &Log| {
+        format!(
+            "{:?} {} {:?} {:?}",
+            log.body, log.common.service, log.common.attributes, log.app_line
+        )
+    };
     logs.iter().map(of).collect()
 }
 
@@ -187,7 +191,9 @@ proptest! {
     ) {
         let (body, words) = with_unique_words(&body);
         let arrived = logs(&body);
-        let decoded = DECODER.decode_numbered(&request(body.as_bytes()), ids).unwrap();
+        let mut logged = request(body.as_bytes());
+        DECODER.note_arrival(&mut logged);
+        let decoded = DECODER.decode_numbered(&logged, ids).unwrap();
         let view = RecordsView::new(Signal::Logs, &decoded.records);
         let log = |row| if let Record::Log(log) = view.record(row) { Some(log) } else { None };
         let replayed: Vec<Log> = (0..view.len()).filter_map(log).collect();

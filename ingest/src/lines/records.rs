@@ -1,88 +1,111 @@
-//! Holds the records to which lines may still be joined, and appends them in the order of their
-//! first lines.
+//! Holds a record while lines may be joined to it, and makes its row.
 
 use std::borrow::Cow;
-use std::collections::VecDeque;
 
-use needle_storage::model::{UnixNanos, ValueKind};
+use needle_storage::model::{AttributesBuilder, SENDER_KEY, Severity, UnixNanos, ValueKind};
 
-use super::entry::{Entry, ORIGINAL};
-use super::folding::{Numbering, Step};
-use super::join::{RepeatedHead, Tail};
-use super::options::Options;
-use super::rows::{LogAppender, RawLog};
-use super::splitter::Line;
+use super::entry::{Entry, Level};
+use super::fields::{Field, have_conflict, rename_conflicts};
+use super::input::{Framing, Input};
+use super::kind::Kind;
+use super::messages::Message;
+use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
+use super::piece::{Line, Lines};
+use super::reader::LineReader;
+use super::rows::{RawLog, ReadLog};
+use crate::colours::without_colours;
+use crate::open_records::{EarlierPart, OpenRow};
 
-/// Of interleaved sources so many records wait for lines that may still belong to them.
-const OPEN_MAX: usize = 256;
+/// The keys under which shippers send what Kubernetes calls a container, and their names in
+/// OpenTelemetry's conventions. They are those of Fluent Bit's filter `kubernetes`, Vector's source
+/// `kubernetes_logs`, Filebeat's `add_kubernetes_metadata` and the tags of the Datadog Agent.
+const KUBERNETES_NAMES: [(&str, &[&str]); 5] = [
+    (
+        "k8s.namespace.name",
+        &[
+            "kubernetes.namespace_name",
+            "kubernetes.pod_namespace",
+            "kubernetes.namespace",
+            "kube_namespace",
+        ],
+    ),
+    ("k8s.pod.name", &["kubernetes.pod_name", "kubernetes.pod.name", "pod_name"]),
+    ("k8s.pod.uid", &["kubernetes.pod_id", "kubernetes.pod_uid", "kubernetes.pod.uid"]),
+    (
+        "k8s.container.name",
+        &["kubernetes.container_name", "kubernetes.container.name", "kube_container_name"],
+    ),
+    ("k8s.node.name", &["kubernetes.host", "kubernetes.pod_node_name", "kubernetes.node.name"]),
+];
 
 /// A record with its lines.
 #[derive(Debug)]
 pub(super) struct Record<'t> {
+    /// What its envelopes and its line say. The fields are those of the line.
     pub(super) entry: Entry<'t>,
-    /// Its lines, if they stand in one row; else the first.
-    pub(super) line: Line,
-    /// Where each of its lines stands, if they do not stand in one row; else empty.
-    pub(super) lines: Vec<(usize, usize)>,
-    /// The text that it was read from, unless that is `line` of the body or is an object.
-    pub(super) original: Option<Cow<'t, str>>,
-    /// Whether it was read from the text at `line`.
-    pub(super) is_verbatim: bool,
+    /// The fields of the envelopes that are text.
+    pub(super) envelope: Vec<Field<'t>>,
+    /// The service that its envelopes or its request name.
+    pub(super) sender: Option<Cow<'t, str>>,
+    pub(super) lines: Lines,
+    /// Whether it begins with an object or a row.
+    pub(super) is_object: bool,
+    /// The text of a member of a list, which has no line.
+    pub(super) member: Option<String>,
+    /// The line of the application, if its object only has it as a field.
+    pub(super) merged: Option<String>,
     /// The size of its lines.
     pub(super) bytes: usize,
+    /// The length of the head of its first line.
+    pub(super) head_bytes: usize,
     pub(super) open: Option<OpenEnd>,
-}
-
-/// What decides whether the next line of its source belongs to a record.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct OpenEnd {
-    pub(super) tail: Tail,
-    /// Where the text begins within the envelopes of its first line.
-    pub(super) inner: usize,
-    /// The length of its head, if that has a time and a level.
-    pub(super) head_bytes: Option<usize>,
-    /// Where the level stands in its first line.
-    pub(super) level_at: (usize, usize),
-    pub(super) repeated: RepeatedHead,
-    /// The time of the envelope of its last line.
-    pub(super) time: Option<UnixNanos>,
-    /// How many more lines without any mark it takes.
-    pub(super) plain_lines_left: usize,
+    /// The key of its source, if the next request may continue it.
+    pub(super) source: Option<u64>,
+    /// The record of an earlier request that it continues.
+    pub(super) earlier: Option<Box<EarlierPart>>,
 }
 
 impl<'t> Record<'t> {
-    /// The record of an object or a row.
-    pub(super) fn new(entry: Entry<'t>, line: Line) -> Record<'t> {
-        let (bytes, open) = (line.end - line.start, Some(OpenEnd::default()));
-        Record { entry, line, lines: Vec::new(), original: None, is_verbatim: false, bytes, open }
-    }
-
-    /// The text that it was read from. For an object that is its message, if it has one.
-    pub(super) fn sent<'s>(&'s self, body: &'s str) -> &'s str {
-        let message = || self.entry.text().filter(|_| !self.is_verbatim);
-        self.original.as_deref().or_else(message).unwrap_or(&body[self.line.start..self.line.end])
-    }
-
-    /// Joins a line: `text` to the message, and `sent`, which has its envelope, to the original.
-    pub(super) fn join(&mut self, body: &str, line: Line, text: &str, sent: &str) {
-        // The lines stand in one row unless another source wrote between them.
-        let is_in_row = self.is_verbatim
-            && self.original.is_none()
-            && sent.len() == line.end - line.start
-            && body.get(self.line.end..line.start).is_some_and(|it| it.trim_start().is_empty());
-        if is_in_row {
-            self.line.end = line.end;
-        } else {
-            if self.lines.is_empty() {
-                self.lines.push((self.line.start, self.line.end));
-            }
-            self.lines.push((line.start, line.end));
-            if self.original.is_none() {
-                self.original = Some(Cow::Owned(self.sent(body).to_owned()));
-            }
-            self.original.iter_mut().for_each(|original| original.to_mut().extend(["\n", sent]));
+    /// A record that has only what its envelopes say.
+    pub(super) fn new(mut entry: Entry<'t>, lines: Lines, input: &Input<'_>) -> Record<'t> {
+        let bytes = match input.framing {
+            Framing::Body => lines.bytes(),
+            Framing::Messages => input.message(lines.first.number).bytes,
+        };
+        Record {
+            envelope: std::mem::take(&mut entry.fields),
+            sender: entry.sender(),
+            open: Some(OpenEnd::of(&entry)),
+            entry,
+            lines,
+            is_object: false,
+            member: None,
+            merged: None,
+            bytes,
+            head_bytes: 0,
+            source: None,
+            earlier: None,
         }
-        self.bytes += 1 + sent.len();
+    }
+
+    /// Makes it a continuation, whose first line has this text.
+    pub(super) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>) {
+        let severity = Severity(earlier.severity);
+        let level = Level { severity, text: earlier.severity_text.clone().into() };
+        let tail = earlier.end.tail.after(&text);
+        self.open =
+            self.open.map(|open| OpenEnd { tail, plain_lines_left: PLAIN_LINES_MAX, ..open });
+        self.entry.time = Some(UnixNanos(earlier.time));
+        self.entry.level = Some(level).filter(|_| severity != Severity::UNSPECIFIED);
+        self.entry.service = Some(earlier.service.clone().into());
+        self.entry.set_text(text);
+        self.earlier = Some(Box::new(earlier));
+    }
+
+    /// Joins lines, and adds `text` to the message.
+    pub(super) fn join(&mut self, lines: Lines, text: &str) {
+        self.bytes += 1 + lines.bytes();
+        self.lines.more.extend(lines.iter());
         let (kind, message) = self.entry.body.get_or_insert((ValueKind::String, Cow::Borrowed("")));
         *kind = ValueKind::String;
         if !text.is_empty() {
@@ -91,167 +114,176 @@ impl<'t> Record<'t> {
         }
     }
 
-    /// All that it says, as one text.
-    fn to_text(&self, body: &str) -> String {
-        let line = &body[self.line.start..self.line.end];
-        if !line.is_empty() && self.lines.is_empty() {
-            return line.to_owned();
+    /// Puts together the text that `text_of` gives for each line. Lines that follow each other in
+    /// the input keep what is between them.
+    fn text<'i>(
+        &self,
+        input: &'i Input<'_>,
+        text_of: impl Fn(Line, &'i Message<'_>) -> Cow<'i, str>,
+    ) -> Cow<'i, str> {
+        let first = self.lines.first;
+        let mut text = text_of(first, input.message(first.number));
+        let mut end = first.end;
+        for line in &self.lines.more {
+            let between = input.text.get(end..line.start).filter(|it| it.trim_start().is_empty());
+            let between = if line.is_next_part { "" } else { between.unwrap_or("\n") };
+            // A message may end with a line break of its own.
+            let between =
+                between.strip_prefix('\n').filter(|_| text.ends_with('\n')).unwrap_or(between);
+            text.to_mut().extend([between, &text_of(*line, input.message(line.number))]);
+            end = line.end;
         }
-        let fields = self.entry.fields.iter();
-        let fields = fields.map(|field| format!(" {}={}", field.key, field.value.to_text()));
-        let text: String = std::iter::once(self.sent(body).to_owned()).chain(fields).collect();
-        text.trim_start().to_owned()
+        text
     }
 
-    fn raw(&self) -> RawLog<'_> {
-        let level = self.entry.level.as_ref();
-        RawLog {
-            time: self.entry.time.map_or(0, |time| time.0),
+    /// Its lines as they were sent, with all that was around them.
+    fn sent<'i>(&self, input: &'i Input<'_>) -> Cow<'i, str> {
+        self.text(input, |line, message| match &message.sent {
+            Some(sent) => Cow::Borrowed(&**sent),
+            None => input.written(line.first_byte()..line.end),
+        })
+    }
+
+    /// Whether its lines were sent without anything around them.
+    fn is_bare(&self, message: &Message<'_>) -> bool {
+        message.sent.is_none()
+            && self.merged.is_none()
+            && self.lines.iter().all(|line| line.inner == line.first_byte())
+    }
+
+    /// What the application wrote.
+    fn app_line<'i>(&self, input: &'i Input<'_>) -> Cow<'i, str> {
+        let is_doubtful = input.message(self.lines.first.number).whole.is_some();
+        self.text(input, |line, message| match message.whole.as_deref().filter(|_| is_doubtful) {
+            Some(whole) => Cow::Borrowed(whole),
+            None => input.written(line.inner..line.end),
+        })
+    }
+
+    /// Its lines as they stand in the body of a request, without colour codes.
+    fn previewed(&self, input: &Input<'_>) -> String {
+        let text_of = |line: Line| match &input.message(line.number).sent {
+            Some(sent) => without_colours(sent),
+            None => Cow::Borrowed(&input.text[line.start..line.end]),
+        };
+        match self.lines.iter().any(|line| line.is_cut) {
+            true => Vec::from_iter(self.lines.iter().map(text_of)).join("\n"),
+            false => self.text(input, |line, _| text_of(line).into_owned().into()).into_owned(),
+        }
+    }
+
+    /// Stages the fields of its envelopes and of its line.
+    fn push_fields(&mut self, message: &Message<'t>, attributes: &mut AttributesBuilder) {
+        // The address of a syslog client only stands in for its host.
+        let has_host = || self.envelope.iter().any(|field| field.key == "host.name");
+        let is_named = message.kind == Kind::Syslog && has_host();
+        let outer = if is_named { &[] } else { message.entry.fields.as_slice() };
+        let own = &mut self.entry.fields;
+        if have_conflict(&self.envelope, own) {
+            rename_conflicts(&mut self.envelope, own, "_envelope");
+        }
+        own.splice(..0, self.envelope.drain(..));
+        let mut outer = Cow::Borrowed(outer);
+        match message.kind {
+            Kind::Body => {
+                let mut sent = Vec::from_iter(outer.iter().map(|field| &field.key));
+                sent.sort_unstable();
+                own.retain(|field| sent.binary_search(&&field.key).is_err());
+            }
+            _ if !have_conflict(&outer, own) => {}
+            Kind::Entry => rename_conflicts(own, &outer, "_extracted"),
+            _ => rename_conflicts(outer.to_mut(), own, "_envelope"),
+        }
+        outer.iter().chain(own.iter()).for_each(|field| field.push(attributes));
+    }
+
+    /// What it adds to the resource of its message.
+    fn resource_names<'r>(&'r self, message: &'r Message<'_>) -> Vec<(&'static str, &'r str)> {
+        let mut names = Vec::new();
+        let fields = message.entry.fields.iter().chain(&self.entry.fields);
+        let is_of_kubernetes = |field: &&Field<'_>| field.key.starts_with("kube");
+        if message.kind != Kind::Body && fields.clone().any(|field| is_of_kubernetes(&field)) {
+            for (name, keys) in KUBERNETES_NAMES {
+                let found = fields.clone().find(|field| keys.contains(&&*field.key));
+                names.extend(found.and_then(|field| Some((name, field.value.as_str()?))));
+            }
+        }
+        let sender = self.sender.as_deref().filter(|_| self.sender != self.entry.service);
+        names.extend(sender.map(|sender| (SENDER_KEY, sender)));
+        names
+    }
+}
+
+impl LineReader<'_> {
+    /// Appends the row of a record.
+    pub(super) fn append<'t>(&mut self, input: &Input<'t>, mut record: Record<'t>) {
+        let first = record.lines.first;
+        let message = input.message(first.number);
+        self.without_zone += usize::from(record.entry.grounds.is_zone_assumed);
+        self.rows.note_time(message.entry.time);
+        self.rows.note_time(record.open.and_then(|open| open.time));
+        let names = (!self.is_of_earlier_version).then(|| record.resource_names(message));
+        self.rows.use_origin(&message.origin, &names.unwrap_or_default());
+        self.rows.builder.set_service(record.entry.service.as_deref().or(self.default_service));
+        let attributes = self.rows.builder.attributes();
+        record.push_fields(message, attributes);
+        self.options.attributes.iter().for_each(|field| field.push(attributes));
+
+        let plain = record.text(input, |line, _| input.text[line.first_byte()..line.end].into());
+        let sent = matches!(message.kind, Kind::Entry | Kind::Body).then(|| record.sent(input));
+        let is_bare_object = record.is_object && first.inner == first.start;
+        let original = match message.kind {
+            Kind::Line | Kind::Object if is_bare_object => None,
+            Kind::Entry => sent.as_deref(),
+            Kind::Body => None,
+            _ => Some(&*plain).filter(|_| record.member.is_none()),
+        };
+        let original = original.filter(|original| record.entry.text() != Some(original));
+        let merged = record.merged.as_deref().filter(|_| record.lines.more.is_empty());
+        let line = match (&record.member, &sent) {
+            (Some(member), _) => Cow::Borrowed(member.as_str()) + record.app_line(input),
+            // A client of Loki has queries for the line that it pushed.
+            (_, Some(sent)) if message.kind == Kind::Entry => Cow::Borrowed(&**sent),
+            (_, Some(sent)) if record.is_bare(message) => Cow::Borrowed(&**sent),
+            _ => merged.map_or_else(|| record.app_line(input), Cow::Borrowed),
+        };
+        let body = sent.as_deref().filter(|_| message.kind == Kind::Body);
+        // Only a line that is stored as it was sent has colour codes, and they may touch an id.
+        let searched = if self.options.is_raw { without_colours(&plain) } else { (&*plain).into() };
+        let level = record.entry.level.as_ref();
+        let mut raw = RawLog {
+            time: record.entry.time.map_or(0, |time| time.0),
             severity_number: level.map_or(0, |level| level.severity.0.into()),
             severity_text: level.map_or("", |level| level.text()),
-            body: self.entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
-            bytes: self.bytes,
-            is_read: true,
+            body: record.entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
+            bytes: record.bytes,
+            read: Some(ReadLog {
+                message: record.entry.text().unwrap_or_default(),
+                searched: &searched,
+                is_object: record.is_object,
+                head: input
+                    .text
+                    .get(first.inner..first.inner + record.head_bytes)
+                    .unwrap_or_default(),
+                earlier: record.earlier.as_deref(),
+                original,
+                app_line: Some(&*line).filter(|line| original.or(body) != Some(line)),
+            }),
             ..RawLog::default()
+        };
+        if let Some((otlp, body)) = message.otlp.as_ref().zip(body) {
+            raw = otlp.row(raw, body, record.lines.more.is_empty());
         }
-    }
-}
-
-/// The records of one body.
-pub(super) struct Records<'t> {
-    body: &'t str,
-    options: &'t Options<'t>,
-    pub(super) rows: LogAppender<'t>,
-    /// Records to which lines may still be joined, and those behind them, in order.
-    waiting: VecDeque<Record<'t>>,
-    /// The number of the first of them.
-    first: usize,
-    numbering: &'t mut Numbering,
-    /// In replay: the record into which the next may be folded.
-    held: Option<Record<'t>>,
-    /// The lines of each record that was appended, if they are asked for.
-    pub(super) sent: Option<Vec<String>>,
-    /// Records whose time was read as UTC for want of a zone.
-    pub(super) without_zone: usize,
-}
-
-impl<'t> Records<'t> {
-    pub(super) fn new(
-        body: &'t str,
-        options: &'t Options<'t>,
-        mut rows: LogAppender<'t>,
-        numbering: &'t mut Numbering,
-        keeps_lines: bool,
-    ) -> Records<'t> {
-        rows.builder.set_resource(options.resource.as_deref(), None);
-        let (waiting, sent) = (VecDeque::new(), keeps_lines.then(Vec::new));
-        Records {
-            body,
-            options,
-            rows,
-            waiting,
-            first: 0,
-            numbering,
-            held: None,
-            sent,
-            without_zone: 0,
+        let place = if input.framing == Framing::Body { first.number } else { message.place };
+        let row = self.rows.builder.len();
+        if !self.rows.append(place, &raw) {
+            return;
         }
-    }
-
-    /// The record with this number, if lines can still be joined to it.
-    pub(super) fn open(&mut self, number: Option<usize>) -> Option<&mut Record<'t>> {
-        let at = number?.checked_sub(self.first)?;
-        self.waiting.get_mut(at).filter(|record| record.open.is_some())
-    }
-
-    /// Adds a record behind the record `before` of the same source, and returns its number.
-    pub(super) fn begin(&mut self, before: Option<usize>, record: Record<'t>) -> usize {
-        if let Some(before) = self.open(before) {
-            before.open = None;
+        // A stack trace goes on behind an empty line.
+        let source = record.source.filter(|_| !plain.trim_start().is_empty());
+        if let Some((source, end)) = source.zip(record.open) {
+            self.rows.open_rows.push(OpenRow { source, row, end: end.stored() });
         }
-        self.waiting.push_back(record);
-        let number = self.first + self.waiting.len() - 1;
-        while self.waiting.front().is_some_and(|record| record.open.is_none())
-            || self.waiting.len() > OPEN_MAX
-        {
-            self.pass_on_first();
-        }
-        number
-    }
-
-    /// Appends all that is left.
-    pub(super) fn finish(&mut self) {
-        while !self.waiting.is_empty() {
-            self.pass_on_first();
-        }
-        if let Some(held) = self.held.take() {
-            self.append(&held);
-        }
-    }
-
-    fn set_service(&mut self, record: &Record<'_>) {
-        self.rows
-            .builder
-            .set_service(record.entry.service.as_deref().or(self.options.default_service));
-    }
-
-    fn pass_on_first(&mut self) {
-        let Some(record) = self.waiting.pop_front() else { return };
-        self.first += 1;
-        self.set_service(&record);
-        if !self.numbering.is_replay() || self.rows.validate(&record.raw()).is_err() {
-            return self.append(&record);
-        }
-        match (self.numbering.next(record.entry.time, self.rows.builder.service()), &mut self.held)
-        {
-            (Step::Append, _) => self.append(&record),
-            (Step::Count, _) => {}
-            (Step::Fold, Some(held)) => {
-                let (text, bytes) = (record.to_text(self.body), held.bytes);
-                held.join(self.body, record.line, &text, &text);
-                // Both were accepted, so no limit applies to them together.
-                held.bytes = bytes;
-            }
-            (Step::Hold | Step::Fold, held) => {
-                if let Some(held) = held.replace(record) {
-                    self.append(&held);
-                }
-            }
-        }
-    }
-
-    fn append(&mut self, record: &Record<'t>) {
-        if self.numbering.is_replay() {
-            self.set_service(record);
-        }
-        let Record { entry, line, lines, original, is_verbatim, .. } = record;
-        self.without_zone += usize::from(entry.grounds.is_zone_assumed);
-        let attributes = self.rows.builder.attributes();
-        entry
-            .fields
-            .iter()
-            .chain(&self.options.attributes)
-            .for_each(|field| field.push(attributes));
-        let original = original
-            .as_deref()
-            .or(is_verbatim.then(|| &self.body[line.start..line.end]))
-            .filter(|original| entry.text() != Some(*original));
-        if let Some(original) = original {
-            attributes.push_str(ORIGINAL, original);
-        }
-        let raw = RawLog { has_original: original.is_some(), ..record.raw() };
-        // Only a line that is stored as it was sent has colour codes, and they may touch an id.
-        let plain =
-            entry.text().filter(|_| self.options.is_raw).map(super::charset::without_colours);
-        let plain = plain.filter(|plain| matches!(plain, Cow::Owned(_)));
-        if self.rows.append_row(line.number, &raw, plain.as_deref())
-            && let Some(sent) = &mut self.sent
-        {
-            let whole = [(line.start, line.end)];
-            let lines = if lines.is_empty() { &whole[..] } else { lines };
-            let lines: Vec<&str> =
-                lines.iter().map(|(start, end)| &self.body[*start..*end]).collect();
-            sent.push(lines.join("\n"));
-        }
+        self.previewed.iter_mut().for_each(|previewed| previewed.push(record.previewed(input)));
     }
 }

@@ -1,23 +1,23 @@
 //! Appends records of all decoders to the columns: finds their ids, validates them and adds a row.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
+use std::rc::Rc;
 
+use arrow::array::UInt32Array;
+use arrow::compute::take_record_batch;
 use needle_storage::model::{
-    Attributes, LogRow, LogsBuilder, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder,
-    TraceId, UnixNanos, Value, ValueKind,
+    Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds, Severity,
+    Signal, SpanId, SpanRow, SpansBuilder, TraceId, UnixNanos, Value, ValueKind,
 };
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
-use super::body::{SentRecord, is_file_key};
-use super::entry::Entry;
 use super::envelope::workload_of;
-use super::fields::Field;
-use super::join::exception_type;
+use super::join::{exception_type, is_of_stack};
+use super::opening::SOURCE_HASHER;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
-use crate::line_formats::LineFormats;
-use crate::timestamps::TimestampParser;
+use crate::open_records::{EarlierPart, OpenRow, STACK_TRACE_KEY};
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
 /// The resource of the following records: typed JSON, the service, and the ids in its attributes.
@@ -103,11 +103,35 @@ pub(crate) struct RawLog<'a> {
     pub(crate) dropped_attributes_count: u32,
     /// The size of the record in the request.
     pub(crate) bytes: usize,
-    /// Whether the parser of log lines has read the record. The body of other records without a
-    /// level is passed to that parser.
-    pub(crate) is_read: bool,
-    /// Whether the text of the body is also in an attribute, in which ids are found.
-    pub(crate) has_original: bool,
+    /// What the reader of lines adds, if it has made the record.
+    pub(crate) read: Option<ReadLog<'a>>,
+}
+
+/// The texts of a record that was read from lines.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadLog<'a> {
+    /// What people read of it.
+    pub(super) message: &'a str,
+    /// Its lines without colour codes, in which ids are found.
+    pub(super) searched: &'a str,
+    pub(super) is_object: bool,
+    /// What its logger wrote before the message.
+    pub(super) head: &'a str,
+    pub(super) earlier: Option<&'a EarlierPart>,
+    /// The attribute `log.record.original`.
+    pub(super) original: Option<&'a str>,
+    pub(super) app_line: Option<&'a str>,
+}
+
+/// The resource and the scope of some records.
+#[derive(Debug, Default)]
+pub(super) struct Origin {
+    resource: Rc<Resource>,
+    /// The service that the resource names.
+    pub(super) service: Option<String>,
+    scope: String,
+    /// The hash of both.
+    pub(super) key: u64,
 }
 
 /// Collects log records.
@@ -117,46 +141,31 @@ pub(crate) struct LogAppender<'d> {
     arrival: UnixNanos,
     retention: Cow<'d, Retention>,
     default_service: Option<&'d str>,
-    /// The service that the resource names.
-    service: Option<String>,
-    resource_ids: FoundIds,
+    origin: Rc<Origin>,
+    /// The JSON of resources with further names, by the hash of their origin and those names.
+    named_resources: HashMap<u64, String, ahash::RandomState>,
     known_keys: KnownKeys,
     rejections: Rejections,
-    times: TimestampParser<'static>,
-    formats: LineFormats,
-    /// The budget for parsing bodies.
-    budget: DecodeBudget,
+    /// The place of each row in the request.
+    places: Vec<usize>,
+    pub(super) open_rows: Vec<OpenRow>,
     /// Records that got the arrival time because they have no time.
-    pub(crate) without_time: usize,
+    pub(super) without_time: usize,
+    /// The first time that a record or an envelope had.
+    first_time: Option<UnixNanos>,
+    /// Whether an equal request is a retry. Equal events may happen within one second.
+    pub(crate) has_identity: bool,
 }
 
 impl<'d> LogAppender<'d> {
-    pub(crate) fn new(
+    /// An appender with room for so many rows, and so many bytes of their messages.
+    pub(super) fn new(
         decoder: &'d Decoder,
         request: &'d RawRequest,
         rows: usize,
+        bytes: usize,
     ) -> LogAppender<'d> {
-        LogAppender::of(LogsBuilder::with_capacity(rows), decoder, request)
-    }
-
-    /// Creates an appender for a body that has only messages.
-    pub(crate) fn of_messages(
-        decoder: &'d Decoder,
-        request: &'d RawRequest,
-        rows: usize,
-    ) -> LogAppender<'d> {
-        LogAppender::of(
-            LogsBuilder::with_message_capacity(rows, request.body.len()),
-            decoder,
-            request,
-        )
-    }
-
-    fn of(
-        mut builder: LogsBuilder,
-        decoder: &'d Decoder,
-        request: &'d RawRequest,
-    ) -> LogAppender<'d> {
+        let mut builder = LogsBuilder::with_message_capacity(rows, bytes);
         builder.set_service(request.service.as_deref());
         LogAppender {
             builder,
@@ -164,29 +173,61 @@ impl<'d> LogAppender<'d> {
             arrival: request.arrival,
             retention: decoder.settings.retention.of_tenant(&request.tenant),
             default_service: request.service.as_deref(),
-            service: None,
-            resource_ids: FoundIds::default(),
+            origin: Rc::default(),
+            named_resources: HashMap::default(),
             known_keys: KnownKeys::default(),
             rejections: Rejections::default(),
-            times: TimestampParser::at(request.arrival),
-            // `Decoder::read` has refused a request whose formats are not valid.
-            formats: decoder.line_formats.of(request).unwrap_or_default(),
-            budget: DecodeBudget::new(&decoder.settings, request.body.len()),
+            places: Vec::with_capacity(rows),
+            open_rows: Vec::new(),
             without_time: 0,
+            first_time: None,
+            has_identity: false,
         }
     }
 
+    pub(super) fn origin(&self) -> &Rc<Origin> {
+        &self.origin
+    }
+
     pub(crate) fn set_resource(&mut self, resource: Resource) {
-        self.service = resource.service_name();
-        self.builder.set_resource(
-            non_empty(&resource.json),
-            self.service.as_deref().or(self.default_service),
-        );
-        self.resource_ids = resource.ids;
+        let service = resource.service_name();
+        self.set_origin(Rc::new(resource), service, "");
     }
 
     pub(crate) fn set_scope(&mut self, json: &str) {
-        self.builder.set_scope(non_empty(json));
+        self.set_origin(self.origin.resource.clone(), self.origin.service.clone(), json);
+    }
+
+    fn set_origin(&mut self, resource: Rc<Resource>, service: Option<String>, scope: &str) {
+        let key = SOURCE_HASHER.hash_one((&resource.json, scope));
+        self.use_origin(&Rc::new(Origin { resource, service, scope: scope.to_owned(), key }), &[]);
+    }
+
+    /// Gives the following rows an origin, and its resource these names unless it has their keys.
+    pub(super) fn use_origin(&mut self, origin: &Rc<Origin>, names: &[(&str, &str)]) {
+        self.origin.clone_from(origin);
+        let with_names = || {
+            let mut all = match Value::from_json(&origin.resource.json) {
+                Ok(Value::Map(own)) => BTreeMap::from_iter(own),
+                _ => BTreeMap::new(),
+            };
+            for (key, name) in names {
+                all.entry((*key).to_owned()).or_insert_with(|| Value::String((*name).to_owned()));
+            }
+            let mut json = String::new();
+            Value::Map(all.into_iter().collect()).write_json(&mut json);
+            json
+        };
+        let json = match names {
+            [] => &origin.resource.json,
+            _ => {
+                let key = SOURCE_HASHER.hash_one((origin.key, names));
+                self.named_resources.entry(key).or_insert_with(with_names)
+            }
+        };
+        self.builder
+            .set_resource(non_empty(json), origin.service.as_deref().or(self.default_service));
+        self.builder.set_scope(non_empty(&origin.scope));
     }
 
     /// Rejects the record whose attributes are staged.
@@ -195,107 +236,64 @@ impl<'d> LogAppender<'d> {
         self.rejections.add(place, reason);
     }
 
+    /// Takes a time that the request has. A fraction of a second, or a second time, identifies it.
+    pub(super) fn note_time(&mut self, time: Option<UnixNanos>) {
+        if let Some(time) = time.filter(|time| time.0 != 0 && !self.has_identity) {
+            self.has_identity =
+                time.0 % 1_000_000_000 != 0 || *self.first_time.get_or_insert(time) != time;
+        }
+    }
+
     /// Finds the ids of the record at `place`, validates it and appends it. False if it was
     /// rejected.
-    pub(crate) fn append(&mut self, place: usize, raw: &RawLog<'_>) -> bool {
-        let is_unread = !raw.is_read
-            && raw.severity_number == 0
-            && raw.severity_text.is_empty()
-            && raw.event_name.is_empty();
-        let entry = raw.body.filter(|_| is_unread).and_then(|(kind, text)| {
-            let has_file = || self.builder.attributes().staged().any(|(key, ..)| is_file_key(key));
-            let sent = SentRecord::of(raw.time, raw.observed_time, has_file);
-            let format = self.formats.of(self.service.as_deref().or(self.default_service));
-            let times = &self.times;
-            times.within(Some(self.arrival), || {
-                sent.read(kind, text, format, times, &mut self.budget)
-            })
-        });
-        match entry {
-            Some(entry) => self.append_entry(place, raw, &entry),
-            None => self.append_row(place, raw, None),
-        }
-    }
-
-    /// Appends a record with what was read from its body. The body stays as it was sent, and what
-    /// the client has stated wins.
-    fn append_entry(&mut self, place: usize, raw: &RawLog<'_>, entry: &Entry<'_>) -> bool {
-        let attributes = self.builder.attributes();
-        let sent: HashSet<&str, ahash::RandomState> =
-            attributes.staged().map(|(key, ..)| key).collect();
-        let read: Vec<&Field<'_>> =
-            entry.fields.iter().filter(|field| !sent.contains(&*field.key)).collect();
-        read.into_iter().for_each(|field| field.push(attributes));
-        if self.service.is_none() {
-            self.builder.set_service(entry.service.as_deref().or(self.default_service));
-        }
-        let level = entry.level.as_ref();
-        let time = entry.time.map(|time| time.0).filter(|time| *time != raw.observed_time);
-        let read = RawLog {
-            time: time.unwrap_or(raw.time),
-            severity_number: level.map_or(0, |level| level.severity.0.into()),
-            severity_text: level.map_or("", |level| level.text()),
-            ..*raw
-        };
-        // The text patterns do not see the message of a map, nor one that is escaped or coloured.
-        let sent_text = raw.body.filter(|(kind, _)| *kind == ValueKind::String);
-        let is_hidden = sent_text.is_none_or(|(_, text)| text.contains(['\\', '\u{1b}']));
-        let is_appended = self.append_row(place, &read, entry.text().filter(|_| is_hidden));
-        if self.service.is_none() {
-            self.builder.set_service(self.default_service);
-        }
-        is_appended
-    }
-
-    /// The time of a record: its own, else when it was observed, else when it arrived.
-    fn time_of(&self, raw: &RawLog<'_>) -> UnixNanos {
+    pub(super) fn append(&mut self, place: usize, raw: &RawLog<'_>) -> bool {
+        // The time of a record is its own, else when it was observed, else when it arrived.
         let times = [raw.time, raw.observed_time, self.arrival.0];
-        times.into_iter().find(|time| *time != 0).map_or(UnixNanos::MIN, UnixNanos)
-    }
-
-    /// Checks the size and the age of a record of the current service.
-    pub(crate) fn validate(&self, raw: &RawLog<'_>) -> Result<(), String> {
-        let (service, time, arrival) = (self.builder.service(), self.time_of(raw), self.arrival);
-        let candidate =
-            RecordToValidate { signal: Signal::Logs, service, bytes: raw.bytes, time, arrival };
-        validate_record(&self.decoder.settings, &self.retention, &candidate)
-    }
-
-    /// Appends a row. `message` is a further text that may name ids.
-    pub(crate) fn append_row(
-        &mut self,
-        place: usize,
-        raw: &RawLog<'_>,
-        message: Option<&str>,
-    ) -> bool {
-        if let Err(reason) = self.validate(raw) {
+        let time = times.into_iter().find(|time| *time != 0).map_or(UnixNanos::MIN, UnixNanos);
+        let candidate = RecordToValidate {
+            signal: Signal::Logs,
+            service: self.builder.service(),
+            bytes: raw.bytes,
+            time,
+            arrival: self.arrival,
+        };
+        if let Err(reason) = validate_record(&self.decoder.settings, &self.retention, &candidate) {
             self.reject(place, reason);
             return false;
         }
-        let time = self.time_of(raw);
-        let ids = self.find_ids(raw, message);
-        let severity = severity(raw.severity_number, raw.severity_text);
-        if raw.is_read && severity < Severity::ERROR {
-            self.mark_exception(raw.body.map_or("", |(_, text)| text));
+        let ids = self.find_ids(raw);
+        if let Some(read) = raw.read {
+            read.original.inspect(|text| self.builder.attributes().push_str(ORIGINAL_KEY, text));
+            match read.earlier {
+                Some(earlier) => self.mark_continuation(earlier, read.message),
+                None => {
+                    self.mark_exception(read.message);
+                    self.mark_message(raw, read.message);
+                }
+            }
         }
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
+        let is_own_time = raw.read.is_none_or(|read| read.earlier.is_none());
+        self.note_time(is_own_time.then_some(UnixNanos(raw.time)));
+        self.note_time(Some(UnixNanos(raw.observed_time)));
+        self.places.push(place);
         self.builder.append(&LogRow {
             timestamp: time,
             original_time: (raw.time == 0).then_some(0),
             observed_timestamp: Some(raw.observed_time).filter(|time| *time != 0).map(UnixNanos),
             ids: ids.row(),
-            severity,
+            severity: severity(raw.severity_number, raw.severity_text),
             severity_text: raw.severity_text,
             event_name: raw.event_name,
             body: raw.body,
+            app_line: raw.read.and_then(|read| read.app_line),
             flags: raw.flags,
             dropped_attributes_count: raw.dropped_attributes_count,
         });
         true
     }
 
-    /// A program that crashes writes its stack trace without a level. The attribute lets
-    /// `has:exception` find it.
+    /// Names the exception of a stack trace in an attribute, so that `has:exception` finds it.
     fn mark_exception(&mut self, text: &str) {
         let attributes = self.builder.attributes();
         if let Some(name) = exception_type(text)
@@ -305,29 +303,82 @@ impl<'d> LogAppender<'d> {
         }
     }
 
-    fn find_ids(&mut self, raw: &RawLog<'_>, message: Option<&str>) -> RecordIds {
-        let finder = &self.decoder.ids;
-        let mut found = self.resource_ids.clone();
-        finder.attributes(self.builder.attributes().staged(), &mut self.known_keys, &mut found);
-        match raw.body {
-            Some((ValueKind::String, text)) if !raw.has_original => finder.body(text, &mut found),
-            Some((ValueKind::Map, json)) => finder.json_keys(json, &mut found),
-            _ => {}
+    /// Keeps the message of an error whose body is its whole line.
+    fn mark_message(&mut self, raw: &RawLog<'_>, message: &str) {
+        let is_error = severity(raw.severity_number, raw.severity_text) >= Severity::ERROR;
+        let is_other = |(_, body): (ValueKind, &str)| body.trim_end() != message.trim_end();
+        if is_error && !message.is_empty() && raw.body.is_some_and(is_other) {
+            self.builder.attributes().push_str(MESSAGE_KEY, message);
         }
-        finder.text(message.unwrap_or_default(), &mut found);
-        found.resolve(raw.trace_id, raw.span_id)
     }
 
-    pub(crate) fn finish(self, budget: &DecodeBudget) -> DecodeResult {
-        let has_own_timestamps = self.without_time < self.builder.len().max(1);
-        let records = self.builder.finish();
-        let decoded = DecodedRequest { signal: Signal::Logs, records, has_own_timestamps };
+    /// Marks the further lines of a record, and gives them its whole stack trace.
+    fn mark_continuation(&mut self, earlier: &EarlierPart, text: &str) {
+        let whole = format!("{}\n{text}", earlier.text);
+        self.builder.attributes().push_bool(CONTINUES_KEY, true);
+        if earlier.end.tail.is_trace() || whole.lines().any(is_of_stack) {
+            self.mark_exception(&whole);
+            let message = whole.lines().next().unwrap_or_default();
+            self.builder.attributes().push_str(MESSAGE_KEY, message);
+            self.builder.attributes().push_str(STACK_TRACE_KEY, &whole);
+        }
+    }
+
+    fn find_ids(&mut self, raw: &RawLog<'_>) -> RecordIds {
+        let finder = &self.decoder.ids;
+        let mut found = self.origin.resource.ids.clone();
+        finder.attributes(self.builder.attributes().staged(), &mut self.known_keys, &mut found);
+        match (raw.read, raw.body) {
+            (Some(read), _) if read.is_object => {
+                finder.body(read.message, &mut found);
+                finder.named_in(read.searched, &mut found);
+            }
+            (Some(read), _) => {
+                finder.body(read.searched, &mut found);
+                found.take_head(read.head);
+            }
+            (None, Some((ValueKind::String, text))) => finder.body(text, &mut found),
+            _ => {}
+        }
+        if let Some((ValueKind::Map, json)) = raw.body {
+            finder.json_keys(json, &mut found);
+        }
+        let Some(earlier) = raw.read.and_then(|read| read.earlier) else {
+            return found.resolve(raw.trace_id, raw.span_id);
+        };
+        earlier.request_ids.iter().for_each(|id| found.inherit(id));
+        let trace_id = raw.trace_id.or(earlier.trace_id.map(TraceId));
+        found.resolve(trace_id, raw.span_id.or(earlier.span_id.map(SpanId)))
+    }
+
+    /// The records in the order of the request. `lines` has nothing, or a text for each row.
+    pub(super) fn finish(mut self, budget: &DecodeBudget, mut lines: Vec<String>) -> DecodeResult {
+        let mut records = self.builder.finish();
+        if !self.places.is_sorted() {
+            let mut order = Vec::from_iter(0..self.places.len() as u32);
+            order.sort_by_key(|row| self.places[*row as usize]);
+            if !lines.is_empty() {
+                lines = order.iter().map(|row| std::mem::take(&mut lines[*row as usize])).collect();
+            }
+            let mut rows = vec![0; order.len()];
+            order.iter().enumerate().for_each(|(row, before)| rows[*before as usize] = row);
+            self.open_rows.iter_mut().for_each(|open| open.row = rows[open.row]);
+            let sorted = take_record_batch(&records, &UInt32Array::from(order));
+            records = sorted.expect("the order has each row once");
+        }
+        self.rejections.sort();
         DecodeResult {
-            decoded,
+            received: records.num_rows() + self.rejections.count,
+            decoded: DecodedRequest {
+                signal: Signal::Logs,
+                records,
+                has_own_timestamps: self.has_identity,
+            },
             rejections: self.rejections,
-            received: budget.received(),
             warnings: budget.warnings.as_ref().clone(),
-            lines: Vec::new(),
+            lines,
+            open_rows: self.open_rows,
+            continued: Vec::new(),
         }
     }
 }
@@ -429,6 +480,8 @@ impl<'d> SpanAppender<'d> {
             received: budget.received(),
             warnings: budget.warnings.as_ref().clone(),
             lines: Vec::new(),
+            open_rows: Vec::new(),
+            continued: Vec::new(),
         }
     }
 }

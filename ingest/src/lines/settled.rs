@@ -6,6 +6,8 @@
 //! line without a head is a part of a record. Only the lines of one request vote, so that a request
 //! gives the same records wherever and whenever it is read.
 
+use super::key_choice::KeyVotes;
+
 /// The kind of a word in a head.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Token {
@@ -121,6 +123,7 @@ impl HeadForm {
 #[derive(Debug, Default)]
 pub(super) struct SourceForm {
     pub(super) head: HeadForm,
+    pub(super) keys: KeyVotes,
     /// Whether its records begin with a time.
     pub(super) is_timed: bool,
     /// Whether they begin with a time, or with a level and a logger. Then a line without a head is

@@ -1,5 +1,5 @@
-//! Cuts a body into *pieces*: lines without their envelopes, objects, and rows of columns. It puts
-//! together the parts into which a container runtime has cut a long line.
+//! Cuts an input into *pieces*: lines without their envelopes, objects, and rows of columns. It
+//! puts together the parts into which a container runtime has cut a long line.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -8,73 +8,42 @@ use std::collections::HashMap;
 use needle_storage::model::UnixNanos;
 use serde_json::value::RawValue;
 
-use super::carrier::StreamLine;
+use super::carrier::Carrier;
 use super::columns::{self, Columns, Header};
 use super::entry::Entry;
 use super::envelope::{CRI, Envelope, Sign};
-use super::evidence::Evidence;
 use super::fields::{Field, flatten};
+use super::input::{Framing, Input};
 use super::join::{self, Tail};
-use super::json::{Object, object};
+use super::json::{NO_OBJECT, Object, object};
+use super::kind::Kind;
 use super::opening::{self, BARE_SOURCE, EnvelopeVotes, Opened};
-use super::{document, head, journal};
+use super::piece::{Content, Line, Lines, Piece};
+use super::{document, head, journal, parts};
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::CompiledFormat;
 use crate::timestamps::TimestampParser;
 
-/// The parts of a line follow each other within this time.
-const PART_GAP_MAX_NS: u64 = 5_000_000_000;
-
-/// A line by its number, counted from 1, and its place.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Line {
-    pub(super) number: usize,
-    pub(super) start: usize,
-    pub(super) end: usize,
+/// A line of text whose envelopes are off.
+struct OpenLine<'t> {
+    lines: Lines,
+    entry: Entry<'t>,
+    opened: Opened,
+    /// The text within the envelopes, of all its parts.
+    text: Cow<'t, str>,
 }
 
-/// What may become a record.
-#[derive(Debug)]
-pub(super) enum Piece<'t> {
-    Text(TextLine<'t>),
-    /// An object or a row, and what `--dry-run` calls it. The line of a member of a list is empty.
-    Fields(Line, Vec<Field<'t>>, &'static str),
-    /// What cannot be stored, and why.
-    Refused(Line, String),
-    /// A directive about the lines that follow: its name and its value.
-    Remark(String, &'t str),
-}
-
-/// A line of a source.
-#[derive(Debug)]
-pub(super) struct TextLine<'t> {
-    pub(super) line: Line,
-    /// Where its parts stand, if it was cut.
-    pub(super) parts: Vec<(usize, usize)>,
-    /// What the request and the envelopes say.
-    pub(super) entry: Entry<'t>,
-    pub(super) opened: Opened,
-    /// The line; or the text that an object carried, or that its parts make.
-    pub(super) text: Cow<'t, str>,
-    /// Whether `text` is the line itself.
-    pub(super) is_verbatim: bool,
-}
-
-impl TextLine<'_> {
-    /// The text within all envelopes.
-    pub(super) fn inner(&self) -> &str {
-        &self.text[self.opened.inner..]
-    }
-}
-
-/// Cuts one body.
+/// Cuts one input.
 pub(super) struct Splitter<'t> {
+    input: &'t Input<'t>,
     text: &'t str,
     times: &'t TimestampParser<'t>,
-    /// The service that the request states.
-    service: Option<&'t str>,
-    /// The line format of the request's service.
+    /// The line format of the input's service.
     format: Option<&'t CompiledFormat>,
+    /// Whether the input is a backlog.
+    is_late: bool,
+    /// Whether a document with a list of records is as many pieces.
+    pub(super) splits_lists: bool,
     /// Where the next piece begins.
     at: usize,
     /// The number of the line that was read last, and where its break stands.
@@ -88,30 +57,32 @@ pub(super) struct Splitter<'t> {
     in_header: bool,
     envelopes: OnceCell<EnvelopeVotes<'t>>,
     /// Lines whose last part has not come, by source, with the time of their latest part.
-    cut: HashMap<u64, (TextLine<'t>, Option<UnixNanos>), ahash::RandomState>,
+    cut: HashMap<u64, (OpenLine<'t>, Option<UnixNanos>), ahash::RandomState>,
     /// The source of the last line with an envelope, if each record there has one.
     last_source: Option<u64>,
-    /// Whether lines in Docker's file end with a line break of their own.
-    has_breaks: OnceCell<bool>,
     pub(super) pieces: Vec<Piece<'t>>,
 }
 
 impl<'t> Splitter<'t> {
     pub(super) fn new(
-        text: &'t str,
+        input: &'t Input<'t>,
         times: &'t TimestampParser<'t>,
-        service: Option<&'t str>,
         format: Option<&'t CompiledFormat>,
+        is_late: bool,
     ) -> Splitter<'t> {
-        let array = text.trim_start().starts_with('[').then(|| serde_json::from_str(text).ok());
+        let text = &*input.text;
+        let is_array = input.framing == Framing::Body && text.trim_start().starts_with('[');
+        let array = is_array.then(|| serde_json::from_str(text).ok());
         let is_of_objects = |elements: &Vec<&RawValue>| {
             elements.is_empty() || elements.iter().any(|element| element.get().starts_with('{'))
         };
         Splitter {
+            input,
             text,
             times,
-            service,
             format,
+            is_late,
+            splits_lists: true,
             at: 0,
             number: 0,
             feed: 0,
@@ -122,31 +93,53 @@ impl<'t> Splitter<'t> {
             envelopes: OnceCell::new(),
             cut: HashMap::default(),
             last_source: None,
-            has_breaks: OnceCell::new(),
             pieces: Vec::new(),
         }
     }
 
-    /// An entry with what the request states.
-    pub(super) fn entry(&self) -> Entry<'t> {
-        let mut entry = Entry::default();
-        if let Some(service) = self.service {
-            entry.offer_service(Cow::Borrowed(service), Evidence::OF_PARAMETER);
+    fn is_body(&self) -> bool {
+        self.input.framing == Framing::Body
+    }
+
+    /// An entry with what the message of a line says.
+    fn entry(&self, line: Line) -> Entry<'t> {
+        let message = self.input.message(line.number);
+        let mut entry = message.entry.borrowed();
+        if self.is_late && message.may_be_late {
+            entry.grounds.set_stamped_late();
         }
         entry
     }
 
-    /// Reads on, and adds what it finds to `pieces`. False at the end of the body.
+    /// Reads on, and adds what it finds to `pieces`. False at the end of the input.
     pub(super) fn advance(&mut self, budget: &mut DecodeBudget) -> Result<bool, DecodeError> {
         if let Some(elements) = &mut self.elements {
-            let Some(element) = elements.next() else { return Ok(self.finish()) };
+            let Some(element) = elements.next() else { return Ok(false) };
             return self.element(element.get(), budget).map(|()| true);
         }
         let is_rest = self.at > 0 && self.at <= self.feed;
-        let Some(line) = self.next_line() else { return Ok(self.finish()) };
+        let Some(line) = self.next_line() else { return self.finish(budget).map(|()| false) };
+        let text = &self.text[line.start..line.end];
+        let is_read = match self.input.framing {
+            Framing::Body => self.structure(line, is_rest, budget)?,
+            Framing::Messages => self.message(line, budget)?,
+        };
+        if !is_read && (text.is_empty() || !self.row(line, text)) {
+            self.line(line, budget)?;
+        }
+        Ok(true)
+    }
+
+    /// Reads what begins on a line of a body and is no text. False if nothing does.
+    fn structure(
+        &mut self,
+        line: Line,
+        is_rest: bool,
+        budget: &mut DecodeBudget,
+    ) -> Result<bool, DecodeError> {
         let text = &self.text[line.start..line.end];
         let trimmed = text.trim_start();
-        let is_read = match trimmed.as_bytes().first() {
+        Ok(match trimmed.as_bytes().first() {
             None => true,
             Some(b'{') => self.object(line, is_rest, budget)?,
             // An array that is no strict JSON.
@@ -163,19 +156,41 @@ impl<'t> Splitter<'t> {
                 true
             }
             _ => false,
+        })
+    }
+
+    /// Reads the object that is a message, or that begins with it. False if there is none.
+    fn message(&mut self, line: Line, budget: &mut DecodeBudget) -> Result<bool, DecodeError> {
+        let message = self.input.message(line.number);
+        let is_object = message.kind == Kind::Object;
+        let text = self.text[line.start..line.end].trim_start();
+        let start = line.end - text.len();
+        let may_go_on = !is_object && !message.is_event && message.kind != Kind::Syslog;
+        let is_configured = || !is_object && self.format.is_some_and(|format| format.matches(text));
+        let read = match text.starts_with('{') && !is_configured() {
+            true => object(if may_go_on { &self.text[start..] } else { text }, budget)?,
+            false => Object::None,
         };
-        if !is_read && !self.row(line, text) {
-            self.line(line);
+        match read {
+            Object::Read(fields, length)
+                if self.input.ends.binary_search(&(start + length)).is_ok() =>
+            {
+                let end = start + length;
+                while self.feed < end && self.next_line().is_some() {}
+                self.fields(Line { end, ..line }, fields, "JSON");
+            }
+            _ if !is_object => return Ok(false),
+            Object::Refused(reason, _) => self.push(line, Content::Refused(reason)),
+            _ => self.push(line, Content::Refused(NO_OBJECT.to_owned())),
         }
         Ok(true)
     }
 
     /// Passes on the lines whose last part is missing.
-    fn finish(&mut self) -> bool {
-        let mut cut: Vec<TextLine<'t>> = self.cut.drain().map(|(_, (line, _))| line).collect();
-        cut.sort_unstable_by_key(|cut| cut.line.start);
-        cut.into_iter().for_each(|line| self.push_wrapped(line));
-        false
+    fn finish(&mut self, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
+        let mut cut = Vec::from_iter(self.cut.drain().map(|(_, (line, _))| line));
+        cut.sort_unstable_by_key(|cut| cut.lines.first.start);
+        cut.into_iter().try_for_each(|line| self.push_wrapped(line, budget))
     }
 
     /// The next line, or the rest of a line behind an object.
@@ -183,12 +198,18 @@ impl<'t> Splitter<'t> {
         let start = self.at;
         let rest = self.text.as_bytes().get(start..).filter(|rest| !rest.is_empty())?;
         if start == 0 || start > self.feed {
-            self.feed = memchr::memchr(b'\n', rest).map_or(self.text.len(), |at| start + at);
+            self.feed = match self.input.framing {
+                Framing::Body => {
+                    memchr::memchr(b'\n', rest).map_or(self.text.len(), |at| start + at)
+                }
+                Framing::Messages => self.input.ends[self.number],
+            };
             self.number += 1;
         }
         self.at = self.feed + 1;
-        let end = self.feed - usize::from(self.text[start..self.feed].ends_with('\r'));
-        Some(Line { number: self.number, start, end })
+        let end =
+            self.feed - usize::from(self.is_body() && self.text[start..self.feed].ends_with('\r'));
+        Some(Line::at(self.number, start, end))
     }
 
     /// Goes on at `end`, which may be some lines further.
@@ -200,13 +221,13 @@ impl<'t> Splitter<'t> {
     fn element(&mut self, json: &'t str, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
         let start = json.as_ptr().addr() - self.text.as_ptr().addr();
         self.number += 1;
-        let line = Line { number: self.number, start, end: start + json.len() };
+        let line = Line::at(self.number, start, start + json.len());
         match object(json, budget)? {
             Object::Read(fields, _) => self.fields(line, fields, "JSON"),
-            Object::Refused(reason, _) => self.pieces.push(Piece::Refused(line, reason)),
+            Object::Refused(reason, _) => self.push(line, Content::Refused(reason)),
             Object::None => {
                 let reason = "it is not a JSON object: send {\"message\": ...}".to_owned();
-                self.pieces.push(Piece::Refused(line, reason));
+                self.push(line, Content::Refused(reason));
             }
         }
         Ok(())
@@ -246,53 +267,67 @@ impl<'t> Splitter<'t> {
             return Ok(false);
         }
         self.skip_to(self.text.len() - rest.len());
-        let line = Line { start, end, ..line };
+        let line = Line::at(line.number, start, end);
         match read {
             Ok(fields) => self.fields(line, fields, "JSON"),
-            Err(reason) => self.pieces.push(Piece::Refused(line, reason)),
+            Err(reason) => self.push(line, Content::Refused(reason)),
         }
         Ok(true)
     }
 
-    /// A record of fields, the carrier of a line, or a document that holds a list of them.
-    fn fields(&mut self, line: Line, mut fields: Vec<Field<'t>>, form: &'static str) {
-        if let Some(at) = document::list_in(&fields) {
-            for record in document::records_of(fields.remove(at)) {
-                let mut entries = fields.clone();
-                record.into_iter().for_each(|(key, value)| flatten(key, value, &mut entries));
-                self.fields(Line { end: line.start, ..line }, entries, form);
-            }
-            return;
+    /// Adds a piece that has no envelope of text. It may reach over several messages.
+    fn push(&mut self, line: Line, content: Content<'t>) {
+        let mut lines = Lines::of(line);
+        if !self.is_body() && line.start < line.end {
+            let ends = &self.input.ends;
+            lines.first.end = ends[line.number - 1];
+            let further = (line.number..ends.len()).take_while(|at| ends[*at] <= line.end);
+            lines.more.extend(further.map(|at| Line::at(at + 1, ends[at - 1] + 1, ends[at])));
         }
-        let Some(carried) = StreamLine::of(&fields) else {
-            return self.pieces.push(Piece::Fields(line, fields, form));
-        };
-        let mut entry = self.entry();
-        let mut text = carried.open(fields, &mut entry, self.times);
-        // Some tools take the breaks away from all lines.
-        let has_breaks = || memchr::memmem::find(self.text.as_bytes(), b"\\n\"").is_some();
-        let is_part = carried.is_part
-            || carried.is_docker
-                && !text.ends_with('\n')
-                && *self.has_breaks.get_or_init(has_breaks);
-        if !is_part {
-            text = super::entry::trimmed_end(text);
-        }
-        let name = if carried.is_docker { "Docker file" } else { "JSON" };
-        let opened = Opened { name, source: carried.source, is_part, ..Opened::default() };
-        self.part(TextLine { line, parts: Vec::new(), entry, opened, text, is_verbatim: false });
+        let opened = Opened { name: self.carrier_name(line), ..Opened::default() };
+        self.pieces.push(Piece { lines, entry: self.entry(line), opened, content });
     }
 
-    /// A line that is no object.
-    fn line(&mut self, line: Line) {
+    /// What `--dry-run` calls the object around a line.
+    fn carrier_name(&self, line: Line) -> &'static str {
+        match self.input.message(line.number).carrier {
+            None => "",
+            Some(Carrier::Docker) => "Docker file",
+            Some(_) => "JSON",
+        }
+    }
+
+    /// Adds a record of fields, or the records of a document that holds a list of them.
+    fn fields(&mut self, line: Line, mut fields: Vec<Field<'t>>, form: &'static str) {
+        // What a client reads again as it sent it is one record.
+        let is_kept = matches!(self.input.message(line.number).kind, Kind::Entry | Kind::Body);
+        let Some(at) = document::list_in(&fields).filter(|_| self.splits_lists && !is_kept) else {
+            return self.push(line, Content::Fields(fields, form));
+        };
+        for record in document::records_of(fields.remove(at)) {
+            let mut entries = fields.clone();
+            record.into_iter().for_each(|(key, value)| flatten(key, value, &mut entries));
+            self.fields(Line { end: line.start, ..line }, entries, form);
+        }
+    }
+
+    /// Takes the envelopes off a line that is no object.
+    fn line(&mut self, line: Line, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
         let text = &self.text[line.start..line.end];
+        let message = self.input.message(line.number);
         let is_configured = self.format.is_some_and(|format| format.matches(text));
+        let is_of_runtime = message.carrier >= Some(Carrier::Runtime);
         let accepts = |envelope: &Envelope<'t>| {
             (!is_configured || envelope.name == CRI)
-                && (envelope.sign == Sign::Certain || self.envelopes().accepts(envelope))
+                && (envelope.sign == Sign::Certain
+                    || !is_of_runtime && self.envelopes().accepts(envelope))
         };
-        let mut entry = self.entry();
-        let mut opened = opening::open(text, accepts, &mut entry, self.times);
+        let mut entry = self.entry(line);
+        let is_syslog = message.kind == Kind::Syslog;
+        let mut opened = match is_syslog {
+            true => opening::open_syslog(text, &mut entry, self.times),
+            false => opening::open(text, accepts, &mut entry, self.times),
+        };
         if opened.inner > 0 {
             self.last_source = opened.of_records.then_some(opened.source);
         } else if join::continues(Tail::default(), text) {
@@ -301,91 +336,117 @@ impl<'t> Splitter<'t> {
         }
         let is_wrapped =
             opened.name == CRI || opened.is_part || self.cut.contains_key(&opened.source);
-        let text = Cow::Borrowed(text);
-        let line = TextLine { line, parts: Vec::new(), entry, opened, text, is_verbatim: true };
-        if is_wrapped { self.part(line) } else { self.pieces.push(Piece::Text(line)) }
+        if message.carrier.is_some() {
+            opened.name = self.carrier_name(line);
+        }
+        let lines = Lines::of(Line { inner: line.start + opened.inner, ..line });
+        let line = OpenLine { lines, entry, opened, text: Cow::Borrowed(&text[opened.inner..]) };
+        match (is_wrapped, is_syslog) {
+            (true, _) => self.part(line, budget),
+            (_, true) => self.push_wrapped(line, budget),
+            _ => self.push_line(line, budget),
+        }
     }
 
-    /// A line of a container, or a part of one.
-    fn part(&mut self, next: TextLine<'t>) {
-        let (source, time) = (next.opened.source, next.entry.time);
+    /// Takes a line of a container, or a part of one.
+    fn part(&mut self, next: OpenLine<'t>, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
+        let source = next.opened.source;
+        let time = next.entry.time;
         let mut whole = match self.cut.remove(&source) {
-            Some((mut cut, last)) if self.goes_on(last, &next) => {
-                if cut.parts.is_empty() {
-                    cut.parts.push((cut.line.start, cut.line.end));
-                    cut.text = Cow::Owned(cut.inner().to_owned());
-                    (cut.opened.inner, cut.is_verbatim) = (0, false);
-                }
-                cut.text.to_mut().push_str(next.inner());
-                cut.parts.push((next.line.start, next.line.end));
+            Some((mut cut, last)) if parts::goes_on(last, time, &next.text, self.times) => {
+                cut.text.to_mut().push_str(&next.text);
+                cut.lines.first.is_cut = true;
+                cut.lines.more.push(Line { is_cut: true, is_next_part: true, ..next.lines.first });
                 cut.opened.is_part = next.opened.is_part;
                 cut
             }
             Some((cut, _)) => {
-                self.push_wrapped(cut);
+                self.push_wrapped(cut, budget)?;
                 next
             }
             None => next,
         };
-        if std::mem::take(&mut whole.opened.is_part) {
-            self.cut.insert(source, (whole, time));
-        } else {
-            self.push_wrapped(whole);
+        if !std::mem::take(&mut whole.opened.is_part) {
+            return self.push_wrapped(whole, budget);
         }
-    }
-
-    /// Whether a text is the next part of a line. The rest of that line may have been lost; then
-    /// the next text comes later, or begins as a record does.
-    fn goes_on(&self, last: Option<UnixNanos>, next: &TextLine<'_>) -> bool {
-        let is_late = last
-            .zip(next.entry.time)
-            .is_some_and(|(last, time)| last.0.abs_diff(time.0) > PART_GAP_MAX_NS);
-        let text = next.inner();
-        let is_object = || {
-            text.starts_with("{\"") && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
-        };
-        let has_head = || {
-            let head = head::guess(text, self.times);
-            head.is_complete() && head.time.is_some_and(|time| text.len() - time.len() <= 1)
-        };
-        !is_late && !is_object() && !has_head()
+        self.cut.insert(source, (whole, time));
+        Ok(())
     }
 
     /// Passes on a whole line of a container, without the envelopes that are within it.
-    fn push_wrapped(&mut self, mut line: TextLine<'t>) {
-        let TextLine { entry, opened, text, .. } = &mut line;
-        let has_format = self.format.is_some_and(|format| format.matches(&text[opened.inner..]));
+    fn push_wrapped(
+        &mut self,
+        mut line: OpenLine<'t>,
+        budget: &mut DecodeBudget,
+    ) -> Result<(), DecodeError> {
+        let OpenLine { lines, entry, opened, text } = &mut line;
+        let has_format = self.format.is_some_and(|format| format.matches(text));
         let accepts = |envelope: &Envelope<'_>| envelope.sign == Sign::Certain && !has_format;
         let mut within = entry.without_fields();
-        let nested = opening::open(&text[opened.inner..], accepts, &mut within, self.times);
+        let nested = opening::open(text, accepts, &mut within, self.times);
         if nested.inner > 0 {
             entry.replace_by(within);
-            opened.inner += nested.inner;
             opened.of_records = nested.of_records;
+            match text {
+                Cow::Borrowed(text) => {
+                    *text = &text[nested.inner..];
+                    lines.first.inner += nested.inner;
+                }
+                Cow::Owned(text) => text.replace_range(..nested.inner, ""),
+            }
         }
-        self.pieces.push(Piece::Text(line));
+        self.push_line(line, budget)
     }
 
-    /// Reads a row of columns, or their header. False for a line that is neither.
+    /// Adds the piece of a line: the object within its envelopes, or else its text.
+    fn push_line(
+        &mut self,
+        line: OpenLine<'t>,
+        budget: &mut DecodeBudget,
+    ) -> Result<(), DecodeError> {
+        let OpenLine { lines, entry, opened, text } = line;
+        let content = match text {
+            Cow::Borrowed(text)
+                if opened.inner > 0
+                    && text.starts_with('{')
+                    && !self.format.is_some_and(|format| format.matches(text)) =>
+            {
+                match object(text, budget)? {
+                    Object::Read(fields, end) if text[end..].trim().is_empty() => {
+                        Content::Fields(fields, "JSON")
+                    }
+                    _ => Content::Text(Cow::Borrowed(text)),
+                }
+            }
+            text => Content::Text(text),
+        };
+        self.pieces.push(Piece { lines, entry, opened, content });
+        Ok(())
+    }
+
+    /// Reads a row of columns, or their header. False for a line that is neither, and for a header
+    /// that a client has sent as a message: that is a record too.
     fn row(&mut self, line: Line, text: &'t str) -> bool {
-        if self.format.is_some_and(CompiledFormat::describes_lines) {
+        let message = self.input.message(line.number);
+        let is_of_file = !message.is_event && message.kind != Kind::Syslog && !text.contains('\n');
+        if !is_of_file || self.format.is_some_and(CompiledFormat::describes_lines) {
             return false;
         }
         if self.directive(line, text) {
-            return true;
+            return self.is_body();
         }
         if self.columns.is_none() {
             if line.number > columns::HEADER_LINES_MAX {
                 return false;
             }
-            if columns::is_empty_row(text, line.number) {
+            if self.is_body() && columns::is_empty_row(text, line.number) {
                 return true;
             }
             let next = self.text.get(self.at..).and_then(|text| text.lines().next());
             let is_first = || !self.text[..line.start].lines().any(|it| self.is_timed(it));
             self.columns = columns::csv(text, next.unwrap_or_default()).filter(|_| is_first());
             if self.columns.is_some() {
-                return true;
+                return self.is_body();
             }
         }
         let before = (self.at, self.number, self.feed);
@@ -422,7 +483,7 @@ impl<'t> Splitter<'t> {
             Header::Remark(name, value)
                 if self.in_header || line.number == 1 && name == "end-date" =>
             {
-                self.pieces.push(Piece::Remark(name, value));
+                self.push(line, Content::Remark(name, value));
             }
             _ => return false,
         }

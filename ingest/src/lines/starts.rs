@@ -10,7 +10,7 @@ use needle_storage::model::UnixNanos;
 use super::envelope::{self, CRI, Sign};
 use super::head;
 use super::join::{self, Tail};
-use super::reader::PLAIN_LINES_MAX;
+use super::open_end::PLAIN_LINES_MAX;
 use crate::timestamps::TimestampParser;
 
 /// How each line of Docker's `json-file` begins.

@@ -1,4 +1,6 @@
 use std::collections::BTreeMap;
+pub(super) mod ways;
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -385,7 +387,7 @@ fn a_request_of_the_log_has_no_more_records_than_numbers() {
         (0..view.len()).map(|row| view.body(row).unwrap_or_default().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(texts(usize::MAX).len(), 5);
-    assert_eq!(texts(2), ["one\ngateway-1 | two", "three\na=1\na=2"]);
+    assert_eq!(texts(2), ["one\ngateway-1 | two", "three\n{\"a\":1}\n{\"a\":2}"]);
 }
 
 /// A reader that computes positions can pass the end of a line, or land within a character.
@@ -421,7 +423,7 @@ fn the_manual_lists_every_form_and_every_envelope() {
     assert!(missing.is_empty(), "docs/sending-data.md lacks {missing:?}");
 }
 
-fn log_files(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn log_files(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { log_files(&path) } else { vec![path] }).collect()
 }
@@ -492,7 +494,7 @@ const LOG_FILES: [(&str, &str, usize, usize, usize); 59] = [
     ("logfile_leveltest.0", "text with time and level", 8, 8, 7),
     ("logfile_mixed_json2.json", "JSON", 15, 15, 14),
     ("logfile_multiline.0", "text with time and level", 2, 2, 2),
-    ("logfile_muxed_syslog.0", "JSON", 14, 14, 5),
+    ("logfile_muxed_syslog.0", "JSON: text", 14, 14, 5),
     ("logfile_mysql_gen.0", "text with time", 17, 14, 0),
     ("logfile_nested_json.json", "JSON", 13, 13, 12),
     ("logfile_openam.0", "text with time", 2, 2, 0),
@@ -598,7 +600,7 @@ at all",,,,,,"select 1",15,,"psql","client backend",,0"#;
 }
 
 #[test]
-fn a_stack_trace_without_the_level_error_names_its_exception() {
+fn a_stack_trace_names_its_exception() {
     let python = "Traceback (most recent call last):\n  File \"a.py\", line 3, in pay\n    go()\n";
     let group =
         "  + Exception Group Traceback (most recent call last):\n  |   File \"a.py\", line 3\n";
@@ -609,7 +611,7 @@ fn a_stack_trace_without_the_level_error_names_its_exception() {
         (format!("INFO paying\n{group}  | ExceptionGroup: two"), &[Some("ExceptionGroup")]),
         ("TypeError: no\n    at pay (/app/a.js:3:9)".to_owned(), &[Some("TypeError")]),
         (format!("2026-12-18 01:12:03 INFO paying\n{java}"), &[None, Some("a.GoneException")]),
-        (format!("ERROR no card\n{python}KeyError: 'a'"), &[None]),
+        (format!("ERROR no card\n{python}KeyError: 'a'"), &[Some("KeyError")]),
         ("INFO Error rates:\n  at most: 3".to_owned(), &[None]),
     ] {
         let found = Vec::from_iter(logs(&lines).iter().map(|log| attribute(log, "exception.type")));

@@ -2,12 +2,14 @@
 
 use needle_storage::model::Severity;
 
+use super::carrier::has_level;
 use super::entry::{self, Entry, Level, Weight};
 use super::evidence::Evidence;
 use super::fields::Field;
 use super::groups::is_ids;
 use super::head::{self, Head};
 use super::json::{Object, object};
+use super::key_choice::SourceKeys;
 use super::settled::SourceForm;
 use super::{forms, join, pairs};
 use crate::decode::{DecodeBudget, DecodeError};
@@ -62,6 +64,7 @@ pub(super) struct TextReader<'r> {
     pub(super) format: Option<&'r CompiledFormat>,
     /// The access form that fitted last, which is tried first.
     pub(super) last_access: &'r mut usize,
+    pub(super) is_of_earlier_version: bool,
 }
 
 impl TextReader<'_> {
@@ -136,7 +139,7 @@ impl TextReader<'_> {
                 entry.take_message(rest, head, self.form, self.times, self.budget)?;
             }
             Parsed::Configured(inner) => entry.absorb(inner, Evidence::Stated),
-            Parsed::Object(fields) => self.take_fields(fields, entry),
+            Parsed::Object(fields) => self.take_object(fields, entry),
             Parsed::Access(inner, _) => {
                 // Its time may be the start of a request that took long.
                 if let Some(time) = inner.time {
@@ -161,6 +164,19 @@ impl TextReader<'_> {
         Ok(())
     }
 
+    /// Offers what an object or a row says to the entry of its envelopes.
+    pub(super) fn take_object<'t>(&self, fields: Vec<Field<'t>>, entry: &mut Entry<'t>) {
+        self.take_fields(fields, entry);
+        // What an application says of itself is its own text, but for the level before it.
+        let lacks_level = entry.level.is_none() || entry.grounds.level == Evidence::Default;
+        let text = entry
+            .text()
+            .filter(|it| lacks_level && !it.starts_with('{') && !has_level(&entry.fields));
+        if let Some(level) = text.and_then(|text| head::guess(text, self.times).level) {
+            entry.offer_level(Level::of(level.severity), Evidence::Guess);
+        }
+    }
+
     fn take_fields<'t>(&self, fields: Vec<Field<'t>>, entry: &mut Entry<'t>) {
         if let Some(time) = self.format.and_then(|format| format.time_in(&fields, self.times)) {
             entry.offer_time(time, Evidence::Stated);
@@ -168,7 +184,10 @@ impl TextReader<'_> {
         // `service=db action=restart` is a message, and takes no line from its envelope's service.
         let is_message = entry.service.is_some() && !entry::is_record(&fields);
         let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
-        entry.take_fields(fields, Weight { service, ..Weight::WITHIN }, self.times);
+        let named = self.format.map(|format| &format.keys);
+        let is_of_earlier_version = self.is_of_earlier_version;
+        let keys = SourceKeys { votes: Some(&self.form.keys), named, is_of_earlier_version };
+        entry.take_fields(fields, Weight { service, keys, ..Weight::WITHIN }, self.times);
     }
 }
 

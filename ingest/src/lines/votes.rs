@@ -3,6 +3,7 @@
 use needle_storage::model::Severity;
 
 use super::entry::{stated_service, stated_time};
+use super::key_choice::KeyVotes;
 use super::settled::{HeadForm, Shape, SourceForm};
 use super::{head, message};
 use crate::decode::DecodeBudget;
@@ -75,7 +76,7 @@ impl Votes {
     }
 
     /// The form that the votes so far show.
-    pub(super) fn form(&self) -> SourceForm {
+    pub(super) fn form(&self, keys: KeyVotes) -> SourceForm {
         /// Where this many records have a time, even a long text without one is a part of one.
         const TIMED_SURE: usize = 8;
         /// With fewer, a record has at most so many lines. A banner before other lines has more.
@@ -93,6 +94,7 @@ impl Votes {
             && self.plain <= LINES_PER_RECORD_MAX * head.votes;
         SourceForm {
             head,
+            keys,
             is_timed,
             has_heads: is_timed || has_loggers,
             has_sentences: self.messages >= 2 && 2 * self.objects <= self.messages,

@@ -18,6 +18,7 @@ use super::{discard_metrics, response, status};
 use crate::body::{idempotency_key, receive};
 use crate::compression::{Compression, EXPANSION};
 use crate::error::IngestError;
+use crate::notes::note_client;
 use crate::service::{Ingest, Transport, now, tenant_of};
 use crate::settings::MetricsPolicy;
 use crate::tenant_limits::ByteReservation;
@@ -69,13 +70,14 @@ async fn accept(ingest: &Ingest, request: Request, signal: Signal) -> Result<Vec
     let arrival = now();
     let tenant = tenant_of(request.extensions())?;
     let _request_guard = ingest.begin_request()?;
+    let client = request.extensions().get().copied();
     let (headers, body, in_flight) = read(ingest, &tenant, request).await?;
     let key = idempotency_key(&headers)?;
     let format = match signal {
         Signal::Logs => BodyFormat::OtlpLogsProtobuf,
         Signal::Spans => BodyFormat::OtlpTracesProtobuf,
     };
-    let request = RawRequest {
+    let mut request = RawRequest {
         tenant,
         format,
         arrival,
@@ -84,6 +86,7 @@ async fn accept(ingest: &Ingest, request: Request, signal: Signal) -> Result<Vec
         options: Vec::new(),
         body,
     };
+    note_client(&mut request, client);
     let acknowledgement = ingest.accept(Transport::GRPC, request, key).await?.usable("number")?;
     drop(in_flight);
     Ok(response::protobuf(signal, &acknowledgement))

@@ -21,7 +21,8 @@ use super::typed_json::Object;
 use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
 use crate::ids::{IdFinder, IdSource};
-use crate::lines::rows::{LogAppender, RawLog, Resource, SpanAppender};
+use crate::lines::LineReader;
+use crate::lines::rows::{RawLog, Resource, SpanAppender};
 use crate::parse_warnings::ParseWarnings;
 
 const SEVERITY_NAMES: [(&str, i32); 25] = [
@@ -75,30 +76,30 @@ fn logs(
     text: &str,
     is_replaced: bool,
 ) -> Result<DecodeResult, DecodeError> {
-    let mut rows = LogAppender::new(decoder, request, 0);
     let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
+    let mut reader = LineReader::of_otlp(decoder, request, 0, &budget)?;
     let warnings = budget.warnings.clone();
     let mut place = 0;
     walk(text, &warnings, "resourceLogs", |json| {
         let group = Group::read(json, &warnings, "scopeLogs")?;
-        rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
+        reader.rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
         find_replaced(is_replaced, &warnings, [json_of(group.resource), &group.schema_url]);
         warnings.replacements.end_resource();
         group.each_scope(|json| {
             let scope = Scope::read(json, &warnings, "logRecords")?;
-            rows.set_scope(&scope.json(&mut budget)?);
+            reader.rows.set_scope(&scope.json(&mut budget)?);
             find_replaced(is_replaced, &warnings, [json_of(scope.scope), &scope.schema_url]);
             warnings.replacements.end_scope();
             scope.each_record(|json| {
                 budget.rows(1)?;
                 find_replaced(is_replaced, &warnings, [json.get(), ""]);
-                let record = log_record(json, &mut rows, place, &mut budget);
+                let record = log_record(json, &mut reader, place, &mut budget);
                 place += 1;
-                reject_record(record, &warnings, |reason| rows.reject(place - 1, reason))
+                reject_record(record, &warnings, |reason| reader.rows.reject(place - 1, reason))
             })
         })
     })?;
-    Ok(rows.finish(&budget))
+    reader.finish()
 }
 
 pub(crate) fn decode_spans(
@@ -324,7 +325,7 @@ fn push_attributes(
 
 fn log_record(
     json: &RawValue,
-    rows: &mut LogAppender<'_>,
+    reader: &mut LineReader<'_>,
     place: usize,
     budget: &mut DecodeBudget,
 ) -> JsonResult<()> {
@@ -361,12 +362,12 @@ fn log_record(
         None => None,
     };
     let text = body.as_ref().map(|body| (body.kind(), body.text()));
-    push_attributes(listed, rows.builder.attributes(), budget)?;
+    push_attributes(listed, reader.rows.builder.attributes(), budget)?;
     raw.body = text.as_ref().map(|(kind, text)| (*kind, text.as_str()));
     raw.severity_text = &severity_text;
     raw.event_name = &event_name;
-    warnings.replacements.mark_record(rows.builder.attributes());
-    rows.append(place, &raw);
+    warnings.replacements.mark_record(reader.rows.builder.attributes());
+    reader.push_otlp(place, &raw);
     Ok(())
 }
 

@@ -10,7 +10,8 @@ use super::value::{Any, key_value, push_attribute, write_map};
 use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
 use crate::ids::{IdFinder, IdSource};
-use crate::lines::rows::{LogAppender, RawLog, Resource};
+use crate::lines::LineReader;
+use crate::lines::rows::{RawLog, Resource};
 use crate::parse_warnings::{ParseWarnings, count};
 
 pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
@@ -18,7 +19,7 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
     let records = count_records(&request.body)?;
     budget.rows(records)?;
     let mut walk = LogsDecoder {
-        rows: LogAppender::new(decoder, request, records),
+        reader: LineReader::of_otlp(decoder, request, records, &budget)?,
         decoder,
         budget,
         place: 0,
@@ -30,7 +31,7 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
             walk.resource_logs(wire.bytes()?)?;
         }
     }
-    Ok(walk.rows.finish(&walk.budget))
+    walk.reader.finish()
 }
 
 /// Counts the records of logs or traces before any row is built.
@@ -50,7 +51,7 @@ pub(super) fn count_records(request: &[u8]) -> Result<usize, DecodeError> {
 }
 
 struct LogsDecoder<'d> {
-    rows: LogAppender<'d>,
+    reader: LineReader<'d>,
     decoder: &'d Decoder,
     budget: DecodeBudget,
     place: usize,
@@ -66,7 +67,7 @@ struct Scratch {
 
 impl LogsDecoder<'_> {
     fn resource_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        self.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
+        self.reader.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
         self.budget.warnings.replacements.end_resource();
         let mut fields = ProtobufReader::of(message);
         while let Some((field, wire)) = fields.next()? {
@@ -79,7 +80,7 @@ impl LogsDecoder<'_> {
 
     fn scope_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
         scope(message, &mut self.scratch.scope, &mut self.budget)?;
-        self.rows.set_scope(&self.scratch.scope);
+        self.reader.rows.set_scope(&self.scratch.scope);
         self.budget.warnings.replacements.end_scope();
         let mut fields = ProtobufReader::of(message);
         while let Some((field, wire)) = fields.next()? {
@@ -106,7 +107,7 @@ impl LogsDecoder<'_> {
                 5 => body.get_or_insert(Any::Empty).read(wire.bytes()?, &self.budget)?,
                 6 => push_attribute(
                     wire.bytes()?,
-                    self.rows.builder.attributes(),
+                    self.reader.rows.builder.attributes(),
                     &mut self.scratch.value,
                     &mut self.budget,
                 )?,
@@ -125,8 +126,8 @@ impl LogsDecoder<'_> {
             None => None,
         };
         (raw.severity_text, raw.event_name) = (&severity_text, &event_name);
-        replacements.mark_record(self.rows.builder.attributes());
-        self.rows.append(self.place, &raw);
+        replacements.mark_record(self.reader.rows.builder.attributes());
+        self.reader.push_otlp(self.place, &raw);
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use arrow::array::{
 };
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
-use needle_storage::model::{ORIGINAL_KEY, RecordsView, ValueKind, column};
+use needle_storage::model::{ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
 use super::copies::RedactedTexts;
@@ -17,6 +17,7 @@ use super::rules::{Kind, MARKER_START, Redaction, RedactionCounts};
 use super::shapes::KeyLines;
 use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
+use crate::colours::without_colours;
 use crate::ids::IdFinder;
 
 /// Their texts are letters for kinds, or ids.
@@ -159,7 +160,11 @@ impl<'a> BatchPass<'a> {
             if texts.is_null(row) {
                 continue;
             }
-            // The body is the only text of a log.
+            if name == column::APP_LINE {
+                self.redact_line(row, texts.value(row), context);
+                continue;
+            }
+            // The body is the only other text of a log.
             let kind = kind_at(self.body_kinds.and_then(|kinds| coded_text(kinds, row)), 0);
             if let Some((new_kind, text)) = self.cell(name, (kind, texts.value(row)), context) {
                 self.edits.entry(name).or_default().insert(row, Some(text));
@@ -171,12 +176,49 @@ impl<'a> BatchPass<'a> {
         if self.redactor.removed.len() > of_attributes {
             self.redact_copies(row, original, of_attributes);
         }
+        self.replace_table_row(row, original);
         if !self.new_texts.is_empty() {
             self.correct_kinds(row);
         }
         if !self.redactor.removed.is_empty() || !self.resources.is_empty() {
             self.remove_secret_ids(row);
         }
+    }
+
+    /// Redacts the line of the application. Colour codes may stand between a key and its secret.
+    fn redact_line(&mut self, row: usize, line: &str, context: Context<'_>) {
+        // The fields of the line have counted its secrets.
+        let counts = self.redactor.counts;
+        if let Some(redacted) = self.redactor.text(&without_colours(line), context) {
+            self.edits.entry(column::APP_LINE).or_default().insert(row, Some(redacted));
+        }
+        self.redactor.counts = counts;
+    }
+
+    /// Replaces a line that is a row of a table by its fields in JSON, if one of them was redacted.
+    /// A row has no keys and its own escapes, so no rule finds each secret in it.
+    fn replace_table_row(&mut self, row: usize, original: Option<usize>) {
+        let [keys, values] = self.keys_and_values;
+        let edit = |edits: &'_ Edits, at| edits.get(&at).cloned().flatten();
+        let new_body = self.edits.get(column::BODY).and_then(|edits| edit(edits, row));
+        let is_edited =
+            new_body.is_some() || self.value_edits.range(self.entries_of(row)).next().is_some();
+        let Some(line) = self.view.app_line(row).filter(|_| is_edited) else { return };
+        let line = without_colours(line);
+        let first = line.trim_start().lines().next().unwrap_or_default().trim_end();
+        let body = self.view.body(row);
+        let mut texts = body.into_iter().chain(original.map(|at| values.value(at)));
+        if first.starts_with('{') || texts.any(|text| without_colours(text).contains(first)) {
+            return;
+        }
+        let message = new_body.or(body.map(str::to_owned)).map(|it| ("message".to_owned(), it));
+        let fields = self.entries_of(row).filter(|at| Some(*at) != original).map(|at| {
+            let key = edit(&self.key_edits, at).unwrap_or_else(|| keys.value(at).to_owned());
+            (key, edit(&self.value_edits, at).unwrap_or_else(|| values.value(at).to_owned()))
+        });
+        let members = message.into_iter().chain(fields).map(|(key, it)| (key, Value::String(it)));
+        let json = Value::Map(members.collect()).text();
+        self.edits.entry(column::APP_LINE).or_default().insert(row, Some(json));
     }
 
     /// Replaces the removed values within the texts of other attributes, such as an error message.
@@ -199,9 +241,9 @@ impl<'a> BatchPass<'a> {
 
     /// Replaces the attributes that were read out of the parts that the texts of a log have lost.
     fn redact_copies(&mut self, row: usize, original: Option<usize>, first_part: usize) {
-        let body = self.edits.get(column::BODY).and_then(|edits| edits.get(&row));
-        let line = original.and_then(|at| self.value_edits.get(&at));
-        let texts = Vec::from_iter([body, line].into_iter().filter_map(|it| it?.as_deref()));
+        let [body, line] = [column::BODY, column::APP_LINE].map(|it| self.edits.get(it)?.get(&row));
+        let sent = original.and_then(|at| self.value_edits.get(&at));
+        let texts = Vec::from_iter([body, line, sent].into_iter().filter_map(|it| it?.as_deref()));
         let parts = &self.redactor.removed[first_part..];
         let Some(texts) = RedactedTexts::new(parts, texts) else { return };
         let [keys, values] = self.keys_and_values;

@@ -73,9 +73,35 @@ fn attributes_are_replaced_by_key_and_by_shape_and_the_others_keep_their_types()
 
 #[test]
 fn a_column_of_csv_is_also_replaced_in_the_original_line() {
-    let csv = "time,level,message,phone\n2026-01-02T03:04:05Z,info,called,5550100\n";
-    let records = format!("{:?}", stored(BodyFormat::TextLogs, csv));
-    assert!(records.contains("called") && !records.contains("5550100"), "{records}");
+    for (names, cells) in [
+        ("phone", "5550100"),
+        ("password", r#""a""5550100""#),
+        ("password", "5550100.10"),
+        ("password,password", "5550100,other"),
+        ("sent", r#""{""token"":""5550100""}""#),
+    ] {
+        let csv = format!("time,level,message,{names}\n2026-01-02T03:04:05Z,info,called,{cells}\n");
+        let records = format!("{:?}", stored(BodyFormat::TextLogs, &csv));
+        assert!(records.contains("called") && !records.contains("5550100"), "{records}");
+    }
+}
+
+#[test]
+fn the_line_of_the_application_loses_what_its_fields_lose() {
+    for line in [
+        r#"{"msg":"kept","password":"Zq1","password":"Zq2"}"#,
+        r#"{"msg":"kept", "pass\u0077ord" : "Zq\"1\u00e4"}"#,
+        r#"{"msg":"kept","home":{"address":{"street":"Zq1","rooms":["Zq2"]}}}"#,
+        r#"{"msg":"kept","home.address":"Zq1","to":"Zq\u0040example.org"}"#,
+        r#"{"msg":"kept","body":"{\"token\":\"Zq1\"}"}"#,
+        "\u{1b}[31mkept\u{1b}[0m \u{1b}[2mpassword=\u{1b}[0mZq1",
+    ] {
+        let docker = json!({"log": line, "stream": "stdout", "time": "2026-12-01T10:00:00Z"});
+        for body in [line.to_owned(), docker.to_string()] {
+            let records = format!("{:?}", stored(BodyFormat::TextLogs, &body));
+            assert!(records.contains("kept") && !records.contains("Zq"), "{records}");
+        }
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use super::json;
 use super::source::{HttpSource, Source};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Field, Message, MessageReader};
+use crate::lines::{Evidence, Field, Kind, LineReader, Message, has_own_fields};
 use crate::request::{Reading, json_response, media_type, parameters};
 use crate::service::Ingest;
 
@@ -70,7 +70,7 @@ fn tags(list: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     let options = request.options.iter();
     reader.set_resource(
         options.filter_map(|(key, it)| Some((key.strip_prefix("resource.")?, &**it))),
@@ -83,11 +83,11 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
         let mut items = serde_json::Deserializer::from_str(&text).into_iter();
         items.try_for_each(|item| take(item.map_err(json::invalid)?))?;
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn append(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     item: &str,
     service: Option<&str>,
 ) -> Result<(), DecodeError> {
@@ -110,8 +110,10 @@ fn append(
         }
     }
     fields.extend((!repeated.is_empty()).then(|| Field::text("ddtags", repeated.join(","))));
-    let mut message = Message::of(item.len());
+    let mut message = Message::of(Kind::Line, item.len());
+    // Tags are no fields of the application.
+    let whole = Some(item).filter(|_| has_own_fields(&fields));
     fields.extend(message.without_times(own));
     service.inspect(|service| message.offer_service(service, Evidence::Envelope));
-    reader.carrier(message, fields)
+    reader.push_carried(message, fields, whole)
 }

@@ -18,7 +18,7 @@ use super::json::{self, Text};
 use super::source::{HttpSource, Source};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Message, MessageReader};
+use crate::lines::{Kind, LineReader, Message};
 use crate::request::{Reading, Received, json_response, with_counts};
 use crate::service::{ExportResult, Ingest};
 use crate::validate::Rejections;
@@ -171,14 +171,15 @@ async fn bulk(
 /// exceeds its buffer (plugins/out_es/es.c, `elasticsearch_error_check`).
 fn bulk_answer(body: &str, rejections: &Rejections) -> Result<String, DecodeError> {
     let mut out = format!(r#"{{"took":1,"errors":{},"items":["#, rejections.count > 0);
-    let (mut place, mut rejected) = (0, rejections.places.iter().enumerate().peekable());
+    let mut place = 0;
     each_action(body, |action, _| {
         place += 1;
         out.extend([if place > 1 { ",{\"" } else { "{\"" }, action.name, "\":{\"status\":"]);
-        match rejected.next_if(|(_, at)| **at == place) {
-            None => out.push_str("201"),
-            Some((number, _)) => {
-                let reason = rejections.first.get(number).map_or("rejected", |it| &it.reason);
+        match rejections.places.binary_search(&place) {
+            Err(_) => out.push_str("201"),
+            Ok(_) => {
+                let number = rejections.first.binary_search_by_key(&place, |it| it.place);
+                let reason = number.map_or("rejected", |number| &rejections.first[number].reason);
                 let error = json!({"type": "illegal_argument_exception", "reason": reason});
                 let _ = write!(out, "400,\"error\":{error}");
             }
@@ -247,13 +248,13 @@ fn each_action<'t>(
     Ok(())
 }
 
-fn set_index(reader: &mut MessageReader<'_>, name: &str) {
+fn set_index(reader: &mut LineReader<'_>, name: &str) {
     let name = &name[..name.floor_char_boundary(INDEX_BYTES_MAX)];
     reader.set_resource([("elasticsearch.index", name)].into_iter());
 }
 
 fn decode_bulk(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     let mut current = None;
     each_action(&text, |Action { name, target }, document| {
         let named = target.index.map(RawValue::get);
@@ -263,16 +264,20 @@ fn decode_bulk(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, 
             set_index(&mut reader, &index.ok_or(DecodeError::Protocol(INDEX_MISSING.to_owned()))?);
         }
         match name {
-            "index" | "create" => reader.json(Message::of(document.len()), document),
+            "index" | "create" => {
+                reader.rows.has_identity |= target.id.is_some();
+                reader.push(Message::of(Kind::Object, document.len()), document)
+            }
             _ => reader.reject(format!("{name} is not supported: needle only adds records")),
         }
     })?;
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn decode_document(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     set_index(&mut reader, request.option(INDEX).unwrap_or_default());
-    reader.json(Message::of(text.len()), &text)?;
-    Ok(reader.finish())
+    reader.rows.has_identity = request.option("id").is_some();
+    reader.push(Message::of(Kind::Object, text.len()), &text)?;
+    reader.finish()
 }

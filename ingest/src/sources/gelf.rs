@@ -22,7 +22,7 @@ use super::json;
 use super::source::{Datagrams, HttpSource, Source, StreamSource, Unpacked};
 use crate::compression::Compression;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
-use crate::lines::{Evidence, Field, FieldValue, Message, MessageReader};
+use crate::lines::{Evidence, Field, FieldValue, Kind, LineReader, Message, has_own_fields};
 use crate::request::Reading;
 use crate::service::Ingest;
 
@@ -60,25 +60,25 @@ async fn push(State(ingest): State<Ingest>, mut request: Request) -> Response {
 }
 
 fn decode_batch(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let mut reader = MessageReader::new(decoder, request)?;
+    let mut reader = LineReader::new(decoder, request)?;
     for message in messages(&request.body) {
         let text = reader.text(message?);
         append(&mut reader, &text)?;
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
 /// Graylog's bulk receiving takes several messages in one request.
 fn decode_request(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     for message in serde_json::Deserializer::from_str(text.trim_end_matches('\0')).into_iter() {
         let message: &RawValue = message.map_err(json::invalid)?;
         append(&mut reader, message.get())?;
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
-fn append(reader: &mut MessageReader<'_>, text: &str) -> Result<(), DecodeError> {
+fn append(reader: &mut LineReader<'_>, text: &str) -> Result<(), DecodeError> {
     let mut fields = match reader.parse(text)? {
         Ok(fields) => fields,
         Err(reason) => return reader.reject(reason),
@@ -90,7 +90,8 @@ fn append(reader: &mut MessageReader<'_>, text: &str) -> Result<(), DecodeError>
     for Field { key, .. } in fields.iter_mut().filter(|it| it.key.starts_with('_')) {
         *key = Cow::Owned(key[1..].to_owned());
     }
-    let mut message = Message::of(text.len());
+    let whole = Some(text).filter(|_| has_own_fields(&fields));
+    let mut message = Message::of(Kind::Line, text.len());
     match level {
         Some(FieldValue::Int(priority)) => message.offer_priority(priority),
         other => fields.extend(other.map(|value| Field { key: Cow::Borrowed("level"), value })),
@@ -107,7 +108,7 @@ fn append(reader: &mut MessageReader<'_>, text: &str) -> Result<(), DecodeError>
         [short, full] => full.or(short),
     };
     fields.extend(line.map(|line| Field::text("message", line)));
-    reader.carrier(message, fields)
+    reader.push_carried(message, fields, whole)
 }
 
 /// All chunks of a message must arrive within 5 seconds, and there are at most 128.

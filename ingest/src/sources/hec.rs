@@ -16,7 +16,7 @@ use super::json;
 use super::source::{HttpSource, Source};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Field, Message, MessageReader, rename_conflicts};
+use crate::lines::{Evidence, Kind, LineReader, Message};
 use crate::request::{Reading, json_response, parameters};
 use crate::service::{ExportResult, Ingest};
 
@@ -116,7 +116,7 @@ struct Event<'t> {
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
     /// Of a default, which each change of the origin copies.
     const DEFAULT_BYTES_MAX: usize = 1_024;
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     let defaults = ORIGIN.map(|(_, key)| request.option(&format!("resource.{key}")));
     let defaults = defaults.map(|it| it.map(|it| &it[..it.floor_char_boundary(DEFAULT_BYTES_MAX)]));
     let mut last = None;
@@ -138,49 +138,57 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
         let mut events = serde_json::Deserializer::from_str(&text).into_iter();
         events.try_for_each(|event| take(event.map_err(json::invalid)?))?;
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn append(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     Event { event, fields, time, .. }: &Event<'_>,
     source: Option<&str>,
 ) -> Result<(), DecodeError> {
     let Some(event) = event else { return reader.reject("it has no member `event`") };
-    let mut message = Message::of(event.get().len() + fields.map_or(0, |it| it.get().len()));
+    let bytes = event.get().len() + fields.map_or(0, |it| it.get().len());
+    let is_object = event.get().starts_with('{');
+    let mut message = Message::of(if is_object { Kind::Object } else { Kind::Line }, bytes);
     message.set_time(time.and_then(json::time), Evidence::Envelope);
     let mut fields = match fields.map_or(Ok(Ok(Vec::new())), |it| reader.parse(it.get()))? {
         Ok(fields) => message.without_times(fields),
         Err(reason) => return reader.reject(format!("its fields: {reason}")),
     };
     source.inspect(|source| message.offer_service(source, Evidence::Default));
-    if !event.get().starts_with('{') {
-        let text = [Field::text("message", json::string(event).unwrap_or(event.get().into()))];
-        rename_conflicts(&mut fields, &text, "_envelope");
-        fields.extend(text);
-        return reader.carrier(message, fields);
-    }
-    match reader.parse(event.get())? {
-        Ok(own) => {
-            rename_conflicts(&mut fields, &own, "_envelope");
-            fields.extend(own);
-        }
+    let docker = is_object.then(|| DockerEvent::of(event.get())).flatten();
+    let Some(DockerEvent { line, tag, .. }) = docker else {
+        reader.take_fields(&mut message, fields);
+        return reader.push(message, &json::string(event).unwrap_or(event.get().into()));
+    };
+    let own = match reader.parse(event.get())? {
+        Ok(own) => own,
         Err(reason) => return reader.reject(reason),
+    };
+    fields.extend(own.into_iter().filter(|it| it.key.split('.').next() != Some("line")));
+    let tag = tag.and_then(json::string);
+    // By default the tag is the id of the container.
+    let name = tag.as_deref().filter(|tag| !tag.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let mut message = message.with_kind(Kind::Carried);
+    name.inspect(|name| message.offer_service(name, Evidence::Envelope));
+    reader.take_fields(&mut message, fields);
+    reader.push(message, &json::string(line).unwrap_or(line.get().into()))
+}
+
+/// An event of Docker's driver (moby, daemon/logger/splunk). With `splunk-format=json`, its line is
+/// the object of the application.
+#[derive(Deserialize)]
+struct DockerEvent<'t> {
+    #[serde(borrow)]
+    line: &'t RawValue,
+    source: &'t str,
+    tag: Option<&'t RawValue>,
+}
+
+impl<'t> DockerEvent<'t> {
+    fn of(json: &'t str) -> Option<DockerEvent<'t>> {
+        let event: DockerEvent<'t> =
+            json.contains("\"line\"").then(|| serde_json::from_str(json).ok())??;
+        matches!(event.source, "stdout" | "stderr").then_some(event)
     }
-    let mut container = None;
-    // Docker's `splunk-format=json` has the object of the application in `line`.
-    if fields
-        .iter()
-        .any(|it| it.key == "source" && matches!(it.value.as_str(), Some("stdout" | "stderr")))
-    {
-        let tag = fields.iter().find(|it| it.key == "tag").and_then(|it| it.value.as_str());
-        // By default the tag is the id of the container.
-        let name = tag.filter(|tag| !tag.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        container = name.map(str::to_owned);
-        for Field { key, .. } in fields.iter_mut().filter(|it| it.key.starts_with("line.")) {
-            *key = Cow::Owned(key["line.".len()..].to_owned());
-        }
-    }
-    container.as_deref().inspect(|name| message.offer_service(name, Evidence::Envelope));
-    reader.object(message, fields)
 }

@@ -1,7 +1,8 @@
 //! Receives traces as the page and the HTTP API of Jaeger return them (jaegertracing/jaeger,
 //! internal/uimodel/model.go). Jaeger has no route that takes this JSON; ours is for `needle send`.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashMap};
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -122,12 +123,13 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
             spans_of.entry(key).or_insert((process, Vec::new())).1.push(span);
             writer.budget.element()
         })?;
+        let parents = LazyCell::new(|| parents_of(spans));
         for (process, spans) in spans_of.into_values() {
             let process = process.map(|it| json::parse::<Process<'_>>(it.get())).transpose()?;
             let tags = tags_of(process.as_ref().and_then(|it| it.tags), &mut writer.budget)?;
             writer.set_process(process.as_ref().map(|it| &*it.service.0), tags);
             for span in spans {
-                match append(&mut writer, span.get()) {
+                match append(&mut writer, span.get(), &|span, of| is_below(&parents, span, of)) {
                     Err(DecodeError::Json(why)) => {
                         writer.reject(format!("it is no span of Jaeger: {why}"))?;
                     }
@@ -154,7 +156,30 @@ fn tags_of(list: Option<&RawValue>, budget: &mut DecodeBudget) -> Result<Attribu
     Ok(tags)
 }
 
-fn append(writer: &mut SpanWriter<'_>, sent: &str) -> Result<(), DecodeError> {
+/// The parent of each span of a trace, as far as CHILD_OF names it.
+fn parents_of(spans: &RawValue) -> HashMap<&str, &str> {
+    let spans: Vec<&RawValue> = serde_json::from_str(spans.get()).unwrap_or_default();
+    let spans = spans.into_iter().filter_map(|it| serde_json::from_str::<Span<'_>>(it.get()).ok());
+    let with_parents = spans.filter_map(|span| {
+        let references: Vec<Reference<'_>> = serde_json::from_str(span.references?.get()).ok()?;
+        Some((span.span_id, references.iter().find(|it| it.kind == "CHILD_OF")?.span_id))
+    });
+    with_parents.collect()
+}
+
+/// Whether a span is a descendant of another.
+fn is_below(parents: &HashMap<&str, &str>, span: &str, ancestor: &str) -> bool {
+    /// Bounds the work for each span, and ends a circle.
+    const DEPTH_MAX: usize = 256;
+    let ancestors = std::iter::successors(parents.get(span), |span| parents.get(*span));
+    ancestors.take(DEPTH_MAX).any(|span| *span == ancestor)
+}
+
+fn append(
+    writer: &mut SpanWriter<'_>,
+    sent: &str,
+    is_below: &dyn Fn(&str, &str) -> bool,
+) -> Result<(), DecodeError> {
     let (span, budget) = (json::parse::<Span<'_>>(sent)?, &mut writer.budget);
     let (mut references, mut events) = (Vec::new(), Vec::new());
     json::each_of(span.references, |reference: Reference<'_>| {
@@ -165,6 +190,10 @@ fn append(writer: &mut SpanWriter<'_>, sent: &str) -> Result<(), DecodeError> {
     let own =
         (0..references.len()).filter(|at| id::<16>(references[*at].trace_id) == id(span.trace_id));
     let parent = own.min_by_key(|at| references[*at].kind != "CHILD_OF");
+    // A span may follow from its own descendant. That reference is a link.
+    let parent = parent.filter(|at| {
+        references[*at].kind == "CHILD_OF" || !is_below(references[*at].span_id, span.span_id)
+    });
     let parent_id = parent.map(|at| references.remove(at).span_id).or(span.parent_id);
     json::each_of(span.logs, |Log { timestamp, fields }| {
         let mut fields = tags_of(fields, budget)?;

@@ -23,7 +23,7 @@ use crate::body::MayStayOpen;
 use crate::compression::Compression;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Field, Message, MessageReader};
+use crate::lines::{Field, Kind, LineReader, Message};
 use crate::request::RejectedRecords;
 use crate::service::{Ingest, tenant_of};
 
@@ -143,13 +143,14 @@ impl Framing for Entries {
 }
 
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let mut reader = MessageReader::new(decoder, request)?;
+    let mut reader = LineReader::new(decoder, request)?;
     for entry in messages(&request.body) {
         let (mut rest, mut fields) = (entry?, Vec::new());
-        let mut message = Message::of(rest.len());
+        let mut message = Message::of(Kind::Line, rest.len());
         while let Next::Field { name, value, bytes } = next(rest, 0) {
             reader.budget.element()?;
-            fields.push(Field::typed(String::from_utf8_lossy(name), reader.text(value)));
+            let field = if name == b"MESSAGE" { Field::text } else { Field::typed };
+            fields.push(field(String::from_utf8_lossy(name), reader.text(value)));
             rest = &rest[bytes..];
         }
         // Docker's identifier is the id of the container.
@@ -159,7 +160,7 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
             let is_id = |it: &Field<'_>| it.key == "SYSLOG_IDENTIFIER";
             message.add_fields(fields.extract_if(.., |it| is_id(it)).collect());
         }
-        reader.carrier(message, fields)?;
+        reader.push_carried(message, fields, None)?;
     }
-    Ok(reader.finish())
+    reader.finish()
 }

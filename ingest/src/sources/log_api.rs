@@ -6,14 +6,13 @@ use axum::extract::{Query, Request, State};
 use axum::response::Response;
 use axum::routing::post;
 use http::{HeaderMap, StatusCode};
-use needle_storage::{BodyFormat, RawRequest};
+use needle_storage::BodyFormat;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::source::{HttpSource, Source};
-use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{self, options_of};
+use crate::lines::{decode, options_of};
 use crate::otlp::http::{deny, wrong_method};
 use crate::request::{Reading, json_response, media_type};
 use crate::service::{ExportResult, Ingest};
@@ -36,10 +35,6 @@ pub(super) static SOURCE: Source = Source {
 
 /// The number of rejected lines that a response lists. The others are counted in `rejected_more`.
 const REJECTED_LISTED_MAX: usize = 1000;
-
-fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    lines::decode(decoder, request, usize::MAX)
-}
 
 /// Query parameters of `POST /api/v1/logs`.
 #[derive(Debug, Default, Deserialize)]

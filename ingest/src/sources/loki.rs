@@ -18,7 +18,7 @@ use super::json;
 use super::source::{HttpSource, Source};
 use crate::compression::Compression;
 use crate::decode::{DecodeBudget, DecodeError, DecodeResult, Decoder};
-use crate::lines::{Evidence, Field, FieldValue, Message, MessageReader};
+use crate::lines::{Evidence, Field, FieldValue, Kind, LineReader, Message};
 use crate::otlp::ProtobufReader;
 use crate::request::{Reading, media_type};
 use crate::service::{ExportResult, Ingest};
@@ -87,11 +87,16 @@ async fn ready(State(ingest): State<Ingest>) -> Response {
 }
 
 /// Sets the resource of a stream, and returns what its labels say about each entry.
-fn begin_stream<'t>(reader: &mut MessageReader<'_>, labels: &'t [Field<'_>]) -> Message<'t> {
+fn begin_stream<'t>(reader: &mut LineReader<'_>, labels: &'t [Field<'_>]) -> Message<'t> {
     let texts = Vec::from_iter(labels.iter().map(|label| (&*label.key, label.value.to_text())));
     reader.set_resource(texts.iter().map(|(name, value)| (*name, &**value)));
     let value = |name: &str| labels.iter().find(|label| label.key == name)?.value.as_str();
-    let mut message = Message::default();
+    let mut message = Message::of(Kind::Entry, 0);
+    // Promtail and Alloy add this label, and stamp a line when they read it (grafana/alloy,
+    // `loki.source.file`).
+    if value("filename").is_some() {
+        message.set_of_file();
+    }
     for service in SERVICE_LABELS.into_iter().filter_map(value) {
         let is_named = service != "unknown_service";
         message.offer_service(service, if is_named { Evidence::Stated } else { Evidence::Default });
@@ -101,7 +106,7 @@ fn begin_stream<'t>(reader: &mut MessageReader<'_>, labels: &'t [Field<'_>]) -> 
 }
 
 fn entry(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     stream: &Message<'_>,
     (time, line): (Option<UnixNanos>, &str),
     metadata: &[Field<'_>],
@@ -111,8 +116,8 @@ fn entry(
     message.set_time(time, Evidence::Stated);
     let levels = metadata.iter().filter(|field| LEVEL_LABELS.contains(&&*field.key));
     levels.filter_map(|field| field.value.as_str()).any(|level| message.state_level(level));
-    message.state_fields(metadata.to_vec());
-    reader.whole_line(message, line)
+    message.add_fields(metadata.to_vec());
+    reader.push(message, line)
 }
 
 #[derive(Deserialize)]
@@ -137,7 +142,7 @@ struct JsonEntry<'t>(
 );
 
 fn decode_json(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, text) = (MessageReader::new(decoder, request)?, json::text_of(&request.body));
+    let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     json::each(json::parse::<Push<'_>>(&text)?.streams.get(), |Stream { stream, values }| {
         let invalid = |reason| DecodeError::Protocol(format!("the labels of a stream: {reason}"));
         let labels = reader.parse(stream.get())?.map_err(invalid)?;
@@ -156,11 +161,11 @@ fn decode_json(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, 
             }
         })
     })?;
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn decode_protobuf(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let mut reader = MessageReader::new(decoder, request)?;
+    let mut reader = LineReader::new(decoder, request)?;
     let read = each_member(&request.body, 1, |stream| {
         let text = member(stream, 1)?;
         let labels = labels_of(&text, &mut reader.budget)?;
@@ -173,11 +178,11 @@ fn decode_protobuf(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResu
         )),
         other => other,
     })?;
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn protobuf_entry(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     stream: &Message<'_>,
     sent: &[u8],
 ) -> Result<(), DecodeError> {

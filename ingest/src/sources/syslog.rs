@@ -10,7 +10,7 @@ use super::drivers::batch::{MESSAGE, SENDER, parts};
 use super::drivers::delimited::Delimited;
 use super::source::{AS_SENT, Cut, Datagrams, Framing, Source, StreamSource};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
-use crate::lines::MessageReader;
+use crate::lines::{Field, Kind, LineReader, Message};
 
 pub(super) static SOURCE: Source = Source {
     name: "syslog",
@@ -28,15 +28,21 @@ pub(super) static SOURCE: Source = Source {
 };
 
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, mut sender) = (MessageReader::new(decoder, request)?, "");
+    let (mut reader, mut sender) = (LineReader::new(decoder, request)?, "");
     for part in parts(&request.body) {
         match part? {
             (SENDER, address) => sender = std::str::from_utf8(address).unwrap_or_default(),
-            (MESSAGE, message) => reader.syslog(&reader.text(message), sender)?,
+            (MESSAGE, bytes) => {
+                let text = reader.text(bytes);
+                let mut message = Message::of(Kind::Syslog, text.len());
+                let address = (!sender.is_empty()).then(|| Field::text("host.ip", sender));
+                message.add_fields(address.into_iter().collect());
+                reader.push(message, &text)?;
+            }
             _ => {}
         }
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
 /// A datagram is one message (RFC 5426, section 3.1).

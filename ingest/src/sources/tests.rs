@@ -4,8 +4,9 @@
 use std::io::Write as _;
 
 use bytes::Bytes;
-use needle_storage::model::{Log, Record, RecordsView, Signal, Tenant, UnixNanos};
+use needle_storage::model::{Log, Record, RecordsView, Signal, Span, Tenant, UnixNanos};
 use needle_storage::{BodyFormat, RawRequest};
+use serde_json::json;
 
 use super::kafka::KafkaMessage;
 use super::{SOURCES, Source};
@@ -218,4 +219,58 @@ fn a_topic_may_mix_lines_and_otlp() {
     let [otlp, lines] = kafka_bodies(values.map(message).into()).try_into().unwrap();
     assert_eq!(otlp.0, BodyFormat::OtlpTracesJson);
     assert_eq!(texts(decoded(lines)), ("paid|paid".to_owned(), 2));
+}
+
+#[test]
+fn a_value_of_kafka_is_read_like_a_line_of_a_file() {
+    let values: [&[u8]; 3] = [
+        b"8=FIX.4.2\x0135=D\x01",
+        b"\0\0\0\0\x07{\"msg\":\"paid\"}",
+        br#"{"Records":[{"eventName":"a","message":"one"},{"eventName":"b","message":"two"}]}"#,
+    ];
+    for (value, expected) in values.into_iter().zip(["8=FIX.4.2\u{1}35=D\u{1}", "paid", "one|two"])
+    {
+        let message = KafkaMessage { value: value.into(), ..KafkaMessage::default() };
+        assert_eq!(texts(decoded(kafka_bodies(vec![message]).remove(0))), (expected.into(), 0));
+    }
+}
+
+fn spans(format: BodyFormat, body: &serde_json::Value) -> Vec<Span> {
+    let request = RawRequest::of(Tenant::default(), format, ARRIVAL, body.to_string().into());
+    let result = Decoder::new(IngestSettings::default()).decode(&request).unwrap();
+    let view = RecordsView::new(Signal::Spans, &result.decoded.records);
+    let span = |row| if let Record::Span(span) = view.record(row) { Some(*span) } else { None };
+    (0..view.len()).filter_map(span).collect()
+}
+
+#[test]
+fn a_span_of_zipkin_without_a_time_gets_that_of_its_parent() {
+    let trace = "1".repeat(32);
+    let start = ARRIVAL.0 / 1_000 - 60_000_000;
+    let body = json!([
+        {"traceId": trace, "id": "000000000000000c", "parentId": "000000000000000b"},
+        {"traceId": trace, "id": "000000000000000a", "timestamp": start},
+        {"traceId": trace, "id": "000000000000000b", "timestamp": start + 5},
+        {"traceId": trace, "id": "000000000000000d"},
+    ]);
+    let found = spans(BodyFormat::Zipkin, &body);
+    let starts = Vec::from_iter(found.iter().map(|span| span.common.time.0 / 1_000 - start));
+    assert_eq!(starts, [5, 0, 5, 0]);
+}
+
+#[test]
+fn a_span_of_jaeger_that_follows_from_its_child_stays_the_root() {
+    let span = |id: &str, kind: &str, other: &str| {
+        let references = json!([{"refType": kind, "traceID": "1", "spanID": other}]);
+        let start = ARRIVAL.0 / 1_000;
+        json!({"traceID": "1", "spanID": id, "startTime": start, "references": references})
+    };
+    let all = [
+        span("a", "FOLLOWS_FROM", "b"),
+        span("b", "CHILD_OF", "a"),
+        span("c", "FOLLOWS_FROM", "b"),
+    ];
+    let found = spans(BodyFormat::Jaeger, &json!({"data": [{"traceID": "1", "spans": all}]}));
+    let places = found.iter().map(|span| (span.parent_span_id.is_some(), span.links.len()));
+    assert_eq!(Vec::from_iter(places), [(false, 1), (true, 0), (true, 0)]);
 }

@@ -3,6 +3,9 @@
 //! A `shared` server span has the id of its client span. Both are stored as they are, and the
 //! journey puts the one below the other.
 
+use std::cell::OnceCell;
+use std::collections::HashMap;
+
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::routing::post;
@@ -74,16 +77,57 @@ struct Annotation<'t> {
     value: &'t RawValue,
 }
 
+impl Span<'_> {
+    /// Its own start, or else the time of its first annotation.
+    fn start(&self) -> Option<f64> {
+        let of_annotations = || {
+            let all: Vec<Annotation<'_>> = serde_json::from_str(self.annotations?.get()).ok()?;
+            all.iter().map(|it| it.timestamp).reduce(f64::min)
+        };
+        self.timestamp.filter(|micros| *micros > 0.0).or_else(of_annotations)
+    }
+}
+
+/// The earliest start of each span of a request, and of each trace under the empty id. A client may
+/// report a span in pieces, of which only one has the time (zipkin-api, `timestamp`).
+struct Starts<'t>(HashMap<(&'t str, &'t str), f64>);
+
+impl<'t> Starts<'t> {
+    fn of(text: &'t str) -> Starts<'t> {
+        let mut starts = HashMap::new();
+        let all: Vec<&RawValue> = serde_json::from_str(text).unwrap_or_default();
+        for span in all.iter().filter_map(|it| serde_json::from_str::<Span<'_>>(it.get()).ok()) {
+            let Some(start) = span.start() else { continue };
+            for id in [span.id, ""] {
+                let known = starts.entry((span.trace_id, id)).or_insert(start);
+                *known = start.min(*known);
+            }
+        }
+        Starts(starts)
+    }
+
+    /// The start of another piece of a span, else that of its parent, else that of its trace.
+    fn near(&self, span: &Span<'t>) -> Option<f64> {
+        let mut ids = [span.id].into_iter().chain(span.parent_id).chain([""]);
+        ids.find_map(|id| self.0.get(&(span.trace_id, id)).copied())
+    }
+}
+
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
     let (mut writer, mut last) = (SpanWriter::new(decoder, request), None);
-    json::each(&json::text_of(&request.body), |sent: &RawValue| {
-        let span = match serde_json::from_str::<Span<'_>>(sent.get()) {
+    let text = json::text_of(&request.body);
+    let starts = OnceCell::new();
+    json::each(&text, |sent: &RawValue| {
+        let mut span = match serde_json::from_str::<Span<'_>>(sent.get()) {
             Ok(span) if span.binary_annotations.is_some() => {
                 return writer.reject("it is a span of Zipkin v1: send v2");
             }
             Ok(span) => span,
             Err(error) => return writer.reject(format!("it is no span of Zipkin v2: {error}")),
         };
+        if span.start().is_none() {
+            span.timestamp = starts.get_or_init(|| Starts::of(&text)).near(&span);
+        }
         let service = span.local_endpoint.as_ref().and_then(|it| it.service_name.as_ref());
         let service = service.map(|name| name.0.to_string());
         if last.as_ref() != Some(&service) {

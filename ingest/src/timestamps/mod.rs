@@ -168,9 +168,14 @@ impl<'t> TimestampParser<'t> {
                 day: self.local_days(time),
                 time,
             })),
-            "end-date" => self.end.set(time.min(self.arrival)),
+            "end-date" => self.note_end(time),
             _ => {}
         }
+    }
+
+    /// Takes a time that no line is later than.
+    pub(crate) fn note_end(&self, time: UnixNanos) {
+        self.end.set(time.min(self.arrival));
     }
 
     /// Where the time ends that a text begins with.

@@ -127,13 +127,14 @@ mod tests {
     use super::*;
 
     /// Stored columns that SQL shows under another name; without a name, as part of another column.
-    const OTHER_NAMES: [(&str, Option<&str>); 10] = [
+    const OTHER_NAMES: [(&str, Option<&str>); 11] = [
         ("original_time", None),
         ("more_ids", Some("request_ids")),
         ("service_name", Some("service")),
         ("attribute_types", None),
         ("severity_text", Some("severity")),
         ("body_type", None),
+        ("app_line", None),
         ("duration", Some("duration_ns")),
         ("original_end", None),
         ("kind", Some("span_kind")),

@@ -6,6 +6,7 @@
 
 use std::sync::LazyLock;
 
+use needle_storage::model::MESSAGE_KEY;
 use needle_storage::{readable, template_of};
 use regex::Regex;
 
@@ -59,7 +60,7 @@ impl<'a> ErrorText<'a> {
             "exception",
             "@x",
         ],
-        &["body", "status_message"],
+        &[MESSAGE_KEY, "body", "status_message"],
         &["exception.message", "error.message", "err.message", "error", "err"],
         &["span.name"],
         &["status_code"],

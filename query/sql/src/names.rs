@@ -109,9 +109,11 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         }
         Field::Attribute(_) | Field::Resource(_) => !kinds(field, known).is_empty(),
         Field::Within(within, keys) => is_within(*within, keys),
-        Field::Severity | Field::Body | Field::EventName | Field::OfPlainLog(_) => {
-            signal == Signal::Logs
-        }
+        Field::Severity
+        | Field::Body
+        | Field::AppLine
+        | Field::EventName
+        | Field::OfPlainLog(_) => signal == Signal::Logs,
         Field::Name | Field::Status | Field::StatusMessage | Field::SpanKind => {
             signal == Signal::Spans
         }

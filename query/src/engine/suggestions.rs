@@ -1,7 +1,6 @@
 //! Suggests another query when a search without steps finds nothing.
 //!
-//! A suggestion is not worth a long wait. So each probe has a bound, and without a proof that the
-//! suggested query finds something, there is no note.
+//! A suggestion is not worth a long wait. So each probe has a bound.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -13,7 +12,9 @@ use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::selection::Selection;
 use crate::language::{Query, describe, listed};
-use crate::limits::{ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX};
+use crate::limits::{
+    ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, VALUES_PROBE_ROWS_MAX,
+};
 
 /// The fields that name where a record comes from. Words do not search them.
 const SOURCE_FIELDS: [&str; 6] = ["service", "pod", "host", "instance", "container", "namespace"];
@@ -23,7 +24,30 @@ const NAME_WORDS_MAX: usize = 2;
 impl Selection {
     /// The note with the suggestion.
     pub(super) fn suggestion(&self) -> Option<String> {
-        self.note_on_name().or_else(|| self.note_across_records())
+        let note = self.note_on_name().or_else(|| self.note_across_records());
+        note.or_else(|| self.note_on_values())
+    }
+
+    /// Suggests `*:a` for the word `a`. Few records are probed, and for more the note has no proof.
+    fn note_on_values(&self) -> Option<String> {
+        let text = self.query.translated_text();
+        let terms = describe(text, None).clauses.into_iter().next()?.terms;
+        let words = terms.iter().filter(|term| term.field.is_none() && !term.negated);
+        let mut query = text.to_owned();
+        for word in
+            words.rev().filter(|word| text[word.range.clone()].contains(char::is_alphanumeric))
+        {
+            query.insert_str(word.range.start, "*:");
+        }
+        if query == text || terms.len() > ACROSS_TERMS_MAX {
+            return None;
+        }
+        let is_few = self.context.snapshot.has_at_most(VALUES_PROBE_ROWS_MAX);
+        let reason = match is_few {
+            true => self.is_found(&query).then_some("but another field has this text")?,
+            false => "and another field may have this text",
+        };
+        Some(format!("words search messages and lines, {reason}: try `{query}`"))
     }
 
     /// Suggests `pod:a` for the word `a`.

@@ -2,6 +2,7 @@
 
 mod around;
 mod compare_plan;
+mod continued;
 mod errors;
 mod field_values;
 mod ids_in_text;

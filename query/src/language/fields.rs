@@ -8,6 +8,8 @@ use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 /// The name for a log as it was sent: its original, or else its message. A new name of a field
 /// begins with `needle.`, because any other may be the key of an attribute in a saved query.
 pub(super) const LINE: &str = "needle.line";
+/// The name in `*:word`, which stands for every value of a record.
+pub(super) const EVERY_VALUE: &str = "*";
 /// Before a key of [`SAME_ATTRIBUTE`], it leaves the other names out: `attr.exact.http.method`.
 const EXACT: &str = "exact.";
 
@@ -210,6 +212,7 @@ pub(super) fn target(name: &str) -> Target {
         }
         "body" | "message" | "msg" => one(Field::Body),
         LINE => Target::Fields(vec![
+            Field::AppLine,
             Field::Attribute(vec![ORIGINAL_KEY.to_owned()]),
             Field::Body,
             Field::Name,
@@ -281,7 +284,7 @@ pub(super) fn stored(name: &str) -> Result<Vec<StoredField>, String> {
 
 fn stored_in(name: &str, places: Vec<Field>) -> StoredField {
     let numbers = match places.as_slice() {
-        [Field::Id(..), ..] | [_, Field::Body, Field::Name] => Vec::new(),
+        [Field::Id(..), ..] | [Field::AppLine, ..] => Vec::new(),
         [Field::Severity, ..] => vec![Field::Severity],
         // A span has a status and a status code.
         [Field::Status, codes @ ..] => codes.to_vec(),

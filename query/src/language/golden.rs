@@ -27,6 +27,7 @@ pub(super) fn described(predicate: &Predicate) -> String {
         Predicate::Field { field, test } => format!("{} {}", place(field), field_test(test)),
         Predicate::Id(test) => id(test),
         Predicate::HasId(kind) => format!("{kind:?} id present"),
+        Predicate::AnyValue(test) => format!("any value: {}", text(test)),
         Predicate::HasResource => "resource".to_owned(),
         Predicate::Among(records) => format!("among {records:?}"),
         Predicate::IsRequest { failed } => if *failed { "failed" } else { "request" }.to_owned(),

@@ -87,10 +87,16 @@ fn is_typed(fields: &[Field]) -> bool {
 /// A regular expression on the line of a record. The first test uses the index, and also finds a
 /// match that only the message has.
 fn in_line(regex: regex::Regex) -> Predicate {
-    let original =
-        |test| Predicate::Field { field: Field::Attribute(vec![ORIGINAL_KEY.to_owned()]), test };
-    let is_message = Predicate::Not(Box::new(original(FieldTest::Exists)));
-    let in_line = Predicate::Or(vec![original(FieldTest::Regex(regex.clone())), is_message]);
+    let matches = |field: &Field| Predicate::Field {
+        field: field.clone(),
+        test: FieldTest::Regex(regex.clone()),
+    };
+    let lacks =
+        |field| Predicate::Not(Box::new(Predicate::Field { field, test: FieldTest::Exists }));
+    let original = Field::Attribute(vec![ORIGINAL_KEY.to_owned()]);
+    let in_others = Predicate::Or(vec![matches(&original), lacks(original)]);
+    let in_others = Predicate::And(vec![lacks(Field::AppLine), in_others]);
+    let in_line = Predicate::Or(vec![matches(&Field::AppLine), in_others]);
     Predicate::And(vec![Predicate::Text(TextTest::Regex(regex)), in_line])
 }
 

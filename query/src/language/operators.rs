@@ -5,6 +5,13 @@ use super::token::{Operator, Token, is_blank};
 
 /// A name and an operator at the start of a term. The value follows directly.
 pub(super) fn key(rest: &str) -> Option<(Token, usize)> {
+    // `*:*` and `*:` are no tests, and match everything.
+    if let Some(value) = rest.strip_prefix("*:")
+        && value.trim_start_matches('*').starts_with(|c: char| !is_blank(c) && !")|".contains(c))
+    {
+        let name = super::fields::EVERY_VALUE.to_owned();
+        return Some((Token::Key { name, operator: Operator::Equal }, "*:".len()));
+    }
     let starts_well = rest.starts_with(|c: char| c.is_alphabetic() || matches!(c, '_' | '@' | '$'));
     let length = rest
         .find(|c: char| !(c.is_alphanumeric() || matches!(c, '_' | '.' | '-' | '@' | '$' | '/')))?;

@@ -4,12 +4,13 @@ use needle_sql::steps::{Condition, Expression};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
 
 use super::error::{LanguageError, shown};
+use super::fields::EVERY_VALUE;
 use super::lexer::{ConditionEnd, Lexer, LexerState};
 use super::marks::Expected;
 use super::meaning::meaning;
 use super::progress::Progress;
 use super::token::{Operator, SearchText, Token};
-use super::values::{Operand, bare_predicate, compile, quoted_predicate};
+use super::values::{Operand, bare_predicate, compile, in_every_value, quoted_predicate};
 
 pub(super) struct Parser<'a> {
     lexer: Lexer<'a>,
@@ -244,9 +245,31 @@ impl<'a> Parser<'a> {
         text: SearchText,
         position: usize,
     ) -> Result<Option<Condition>, LanguageError> {
+        let words = self.words(text, position)?;
+        match &self.step {
+            Some(step) => words.map(|words| step.search(words, position)).transpose(),
+            None => Ok(words.map(Condition::Stored)),
+        }
+    }
+
+    /// The text of `*:text`, which is searched in every stored value.
+    fn search_values(&self, operand: &Operand) -> Result<Condition, LanguageError> {
+        let position = operand.position;
+        let words = match self.words(operand.text.clone(), position)? {
+            Some(words) => words,
+            None => quoted_predicate(operand.as_written(), position)?,
+        };
+        match &self.step {
+            Some(step) => step.search(in_every_value(words), position),
+            None => Ok(Condition::Stored(in_every_value(words))),
+        }
+    }
+
+    /// The predicate for a text; none if it has no letter or digit.
+    fn words(&self, text: SearchText, position: usize) -> Result<Option<Predicate>, LanguageError> {
         self.progress.count_term(position)?;
         self.count_pattern(&text, position)?;
-        let words = match text {
+        Ok(match text {
             SearchText::Quoted(text) => Some(quoted_predicate(&text, position)?),
             SearchText::Bare { text, .. }
                 if self.step.is_some() && self.lexer.is_operator(&text, position) =>
@@ -261,11 +284,7 @@ impl<'a> Parser<'a> {
             SearchText::Regex { pattern, ignore_case } => {
                 Some(Predicate::Text(TextTest::Regex(compile(&pattern, ignore_case, position)?)))
             }
-        };
-        match &self.step {
-            Some(step) => words.map(|words| step.search(words, position)).transpose(),
-            None => Ok(words.map(Condition::Stored)),
-        }
+        })
     }
 
     /// The content of parentheses. The opening one has already been read.
@@ -356,6 +375,9 @@ impl<'a> Parser<'a> {
         position: usize,
     ) -> Result<Condition, LanguageError> {
         let name = subject.name();
+        if name == EVERY_VALUE {
+            return self.search_values(operand);
+        }
         self.progress.count_term(position)?;
         if matches!(&operand.text, SearchText::Bare { text, .. } if text.is_empty()) {
             return Err(no_value(name, None, position));

@@ -472,6 +472,15 @@ pub(super) fn bare_predicate(
         .map(|regex| Some(Predicate::Text(TextTest::Stars(regex))))
 }
 
+/// Makes a search in the texts of a record one in all its values.
+pub(super) fn in_every_value(words: Predicate) -> Predicate {
+    match words {
+        Predicate::Text(test) => Predicate::AnyValue(test),
+        Predicate::Or(any) => Predicate::Or(any.into_iter().map(in_every_value).collect()),
+        other => other,
+    }
+}
+
 fn phrase(mut words: Vec<String>) -> Option<TextTest> {
     match words.len() {
         0 => None,

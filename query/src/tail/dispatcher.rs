@@ -324,7 +324,10 @@ pub(super) fn behind(record_id: RecordId) -> RecordId {
 fn bytes_of(record: &Record) -> usize {
     let CommonFields { request_ids, attributes, .. } = record.common();
     let own = match record {
-        Record::Log(log) => log.body.as_ref().map_or(0, bytes_of_value),
+        Record::Log(log) => {
+            log.body.as_ref().map_or(0, bytes_of_value)
+                + log.app_line.as_ref().map_or(0, String::len)
+        }
         Record::Span(span) => bytes_of_span(span),
     };
     size_of::<Record>()

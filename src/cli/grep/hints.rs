@@ -20,13 +20,20 @@ const COUNTED_WORDS_MAX: usize = 8;
 const SERVICES_COMPARED_MAX: usize = 1_000;
 
 /// Notes that belong to a search, after its result is printed.
-pub(super) fn print(command: &GrepCommand, client: &Client, search: &Search, is_empty: bool) {
+/// `notes` are those of the answer, which are printed already.
+pub(super) fn print(
+    command: &GrepCommand,
+    client: &Client,
+    search: &Search,
+    is_empty: bool,
+    notes: &[String],
+) {
     if command.output.quiet {
         return;
     }
     // An explanation is a courtesy: if a further request fails, the result still stands.
     let reasons = if is_empty {
-        explain_nothing(command, client, search).unwrap_or_default()
+        explain_nothing(command, client, search, notes).unwrap_or_default()
     } else {
         Vec::new()
     };
@@ -60,6 +67,7 @@ fn explain_nothing(
     command: &GrepCommand,
     client: &Client,
     search: &Search,
+    notes: &[String],
 ) -> anyhow::Result<Vec<String>> {
     let mut reasons = Vec::from_iter(named_file(&command.query));
     let anytime =
@@ -85,12 +93,20 @@ fn explain_nothing(
     if !causes.is_empty() {
         return Ok([reasons, causes].concat());
     }
+    if let Some(offer) = offer_of_values(client, &anytime.query)? {
+        // The answer itself has the note, unless its time range is another.
+        reasons.extend((!notes.contains(&offer)).then_some(offer));
+        return Ok(reasons);
+    }
     let words = words(&search.query);
     let mut missing = Vec::new();
     for word in words.iter().take(COUNTED_WORDS_MAX).filter(|_| words.len() > 1) {
         let query = quoted_text(word);
         if client.count(&Search { query: query.clone(), ..Search::default() })?.count == 0 {
-            missing.push(query);
+            match offer_of_values(client, &query)? {
+                Some(offer) => reasons.push(offer),
+                None => missing.push(query),
+            }
         }
     }
     if !missing.is_empty() {
@@ -101,6 +117,15 @@ fn explain_nothing(
         reasons.push("no record matches, at any time".to_owned());
     }
     Ok(reasons)
+}
+
+/// The server's note that a field has the words of a query, or may have them, at any time.
+fn offer_of_values(client: &Client, query: &str) -> anyhow::Result<Option<String>> {
+    let mut pages =
+        client.search(&Search { query: query.to_owned(), ..Search::default() }, Some(1));
+    pages.next().transpose()?;
+    let offer = pages.notes.iter().find(|note| note.starts_with("words search messages"));
+    Ok(offer.map(|note| shown(note)))
 }
 
 /// Names the services of a query that no record has, each with a similar one.

@@ -246,6 +246,7 @@ fn finish(
             client,
             search,
             printed.matches == 0 && !printed.completeness.is_partial(),
+            &printed.notes,
         );
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
@@ -269,7 +270,13 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
     }
     printer.flush()?;
     count.notes.iter().for_each(|note| command.output.note(&shown(note)));
-    hints::print(command, client, search, count.count == 0 && !count.completeness.is_partial());
+    hints::print(
+        command,
+        client,
+        search,
+        count.count == 0 && !count.completeness.is_partial(),
+        &count.notes,
+    );
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))
 }
 

@@ -172,10 +172,11 @@ impl Printer {
                     .collect::<Vec<_>>()
                     .join("\n")
             }
-            Format::Raw if !self.fields.is_empty() => {
+            Format::Raw | Format::Line if !self.fields.is_empty() => {
                 continued(&fields::raw(raw, &self.fields)?).into_owned()
             }
             Format::Raw => continued(&record.sent()).into_owned(),
+            Format::Line => record.line(),
         };
         // A terminal would interpret control characters.
         let obeyed = self.output.terminal && self.format == Format::Csv;

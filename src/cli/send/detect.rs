@@ -169,6 +169,16 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
     {
         return Ok(DetectedFormat::Traces(Target::Jaeger));
     }
+    let is_of_tempo = has("batches") && (has("scopeSpans") || has("instrumentationLibrarySpans"));
+    if is_object && is_of_tempo && !is_log() {
+        return Err("is a trace of Tempo or Grafana: convert it to OTLP, or send it with \
+                    --format json to store it as text"
+            .to_owned());
+    }
+    let is_of_v1 = has("binaryAnnotations") || has("annotations") && has("endpoint");
+    if is_object && has("traceId") && has("id") && is_of_v1 && !is_log() {
+        return Err("has spans of Zipkin v1: export them from /api/v2/traces".to_owned());
+    }
     Ok(DetectedFormat::Lines)
 }
 
@@ -237,6 +247,8 @@ mod tests {
             (&b"\x7fELF\x02\x01\x01\0\0\0"[..], "a program"),
             (b"\xfd7zXZ\0\0", "xz -dc"),
             (b"\x01\x02\x03\x04", "binary"),
+            (br#"{"batches":[{"resource":{},"scopeSpans":[]}]}"#, "Tempo"),
+            (br#"[{"traceId":"1","id":"2","binaryAnnotations":[]}]"#, "Zipkin v1"),
             (b"\0\0\0\0abcd\0\0pts/0\0\0\0\0web1.example\0\0\0", "binary"),
         ] {
             let error = of_head(head, true).unwrap_err();

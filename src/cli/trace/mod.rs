@@ -139,7 +139,7 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
                 printer.output.line(line)?;
             }
         }
-        Format::Csv | Format::Logfmt | Format::Raw => {
+        Format::Csv | Format::Logfmt | Format::Raw | Format::Line => {
             for entry in entries(&journey)? {
                 printer.record(&entry.raw, LineKind::None)?;
             }

@@ -57,6 +57,8 @@ pub struct LogRow<'a> {
     pub event_name: &'a str,
     /// The body as column text ([`Value::write_text`]) with its kind; `None` when absent.
     pub body: Option<(ValueKind, &'a str)>,
+    /// The value of [`column::APP_LINE`].
+    pub app_line: Option<&'a str>,
     /// OTLP flags.
     pub flags: u32,
     /// Attributes the sender dropped.
@@ -110,6 +112,7 @@ pub struct LogsBuilder {
     event_name: StringDictionaryBuilder<Int32Type>,
     body: StringBuilder,
     body_type: StringDictionaryBuilder<Int32Type>,
+    app_line: StringBuilder,
 }
 
 /// Builds a batch of spans.
@@ -182,6 +185,7 @@ impl LogsBuilder {
             event_name: StringDictionaryBuilder::new(),
             body: StringBuilder::with_capacity(rows, 0),
             body_type: StringDictionaryBuilder::new(),
+            app_line: StringBuilder::with_capacity(rows, 0),
         }
     }
 
@@ -217,6 +221,7 @@ impl LogsBuilder {
                 .filter(|kind| *kind != ValueKind::String)
                 .map(letter_text),
         );
+        self.app_line.append_option(row.app_line);
     }
 
     /// The batch; its record ids are zero until the records are committed.
@@ -228,6 +233,7 @@ impl LogsBuilder {
             Arc::new(self.event_name.finish()),
             Arc::new(self.body.finish()),
             Arc::new(self.body_type.finish()),
+            Arc::new(self.app_line.finish()),
         ];
         let columns = self.common.finish().into_iter().chain(own).collect();
         RecordBatch::try_new(Signal::Logs.schema(), columns)

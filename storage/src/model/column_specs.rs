@@ -56,6 +56,9 @@ pub mod column {
     pub const BODY: &str = "body";
     /// Logs: the letter of the body's type (null: string).
     pub const BODY_TYPE: &str = "body_type";
+    /// Logs: what the application wrote, without any envelope. Null if that is the attribute
+    /// `log.record.original`, or the body that a client of OTLP sent.
+    pub const APP_LINE: &str = "app_line";
     /// Spans: end minus start, nanoseconds.
     pub const DURATION: &str = "duration";
     /// Spans: the end as sent, if start plus duration cannot store it.
@@ -168,6 +171,7 @@ pub(crate) const LOG_COLUMNS: &[ColumnSpec] = &[
     nullable(column::EVENT_NAME, dictionary_type, Some(RecordField::EventName)),
     nullable(column::BODY, || DataType::Utf8, Some(RecordField::Body)),
     nullable(column::BODY_TYPE, dictionary_type, None),
+    nullable(column::APP_LINE, || DataType::Utf8, None),
 ];
 
 /// The other columns of spans.
@@ -227,6 +231,12 @@ fn attributes_type() -> DataType {
 pub(crate) const EXCEPTION_PREFIX: &str = "exception.";
 /// The attribute with the original line of a log record whose body is only a part of it.
 pub const ORIGINAL_KEY: &str = "log.record.original";
+/// The attribute of a log whose lines go on with a log of an earlier request.
+pub const CONTINUES_KEY: &str = "needle.continues";
+/// The attribute with the message of an error whose body is something else.
+pub const MESSAGE_KEY: &str = "needle.message";
+/// The key of a resource that holds the name of the sender, if a line names another service.
+pub const SENDER_KEY: &str = "sender.name";
 
 /// Whether the text of an attribute is searched like a body.
 pub(crate) fn is_text_attribute(key: &str) -> bool {

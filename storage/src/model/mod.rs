@@ -20,17 +20,17 @@ mod view;
 mod within;
 
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
+pub use column_specs::{CONTINUES_KEY, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY, column};
 pub(crate) use column_specs::{
     EXCEPTION_PREFIX, attribute_column, attribute_key, dictionary_type, is_text_attribute,
     time_type,
 };
-pub use column_specs::{ORIGINAL_KEY, RecordField, column};
 pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
 };
-pub(crate) use record_batches::record_batches;
+pub use record_batches::record_batches;
 pub use scalar::{Number, Scalar, ScalarBuilder};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub(crate) use set_field::column_of_set_field;

@@ -1,9 +1,11 @@
 //! Reads one record from the columns.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::column_specs::ORIGINAL_KEY;
 use super::ids::{SpanId, TraceId};
 use super::severity::Severity;
 use super::time::UnixNanos;
@@ -79,6 +81,18 @@ pub struct Log {
     pub event_name: Option<String>,
     /// The message.
     pub body: Option<Value>,
+    /// What the application wrote, unless that is the original or the body.
+    pub app_line: Option<String>,
+}
+
+impl Log {
+    /// The line that the application wrote, without any envelope.
+    pub fn line(&self) -> Option<Cow<'_, str>> {
+        let original = self.common.attributes.iter().find(|(key, _)| key == ORIGINAL_KEY);
+        let other = || original.map(|(_, text)| text).or(self.body.as_ref());
+        let own = self.app_line.as_deref().map(Cow::Borrowed);
+        own.or_else(|| other().map(|text| Cow::Owned(text.text())))
+    }
 }
 
 /// A span.
@@ -197,7 +211,10 @@ impl Record {
         let common = self.common();
         let texts: usize = common.request_ids.iter().map(|id| size_of::<String>() + id.len()).sum();
         let own = match self {
-            Record::Log(log) => size_of::<Log>() + log.body.as_ref().map_or(0, Value::size_bytes),
+            Record::Log(log) => {
+                let line = log.app_line.as_ref().map_or(0, String::len);
+                size_of::<Log>() + log.body.as_ref().map_or(0, Value::size_bytes) + line
+            }
             Record::Span(span) => {
                 let events = span.events.iter().map(|event| {
                     size_of::<SpanEvent>() + event.name.len() + attributes_bytes(&event.attributes)

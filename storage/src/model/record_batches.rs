@@ -11,7 +11,7 @@ use super::value::{Attributes, Value, write_json_map};
 
 /// The logs and the spans among some records, each in their order and with their record ids. A
 /// signal without records has no batch.
-pub(crate) fn record_batches<'r>(
+pub fn record_batches<'r>(
     records: impl IntoIterator<Item = &'r Record>,
 ) -> Vec<(Signal, RecordBatch)> {
     let (mut logs, mut spans) = (Vec::new(), Vec::new());
@@ -46,6 +46,7 @@ fn of_logs(logs: &[&Log]) -> RecordBatch {
             severity_text: log.severity_text.as_deref().unwrap_or(""),
             event_name: log.event_name.as_deref().unwrap_or(""),
             body: log.body.as_ref().map(|value| (value.kind(), body.as_str())),
+            app_line: log.app_line.as_deref(),
             flags: common.flags,
             dropped_attributes_count: common.dropped_attributes_count,
         });

@@ -34,16 +34,23 @@ pub(super) fn bodies_with(view: &RecordsView<'_>, word: &str, is_whole: bool) ->
 
 /// Whether a row may have a searched text beside its body.
 pub(super) fn has_other_texts(view: &RecordsView<'_>) -> bool {
-    let is_filled = |name| view.array(name).is_some_and(|texts| texts.null_count() < texts.len());
+    let others = [column::NAME, column::EVENT_NAME, column::STATUS_MESSAGE, column::EVENTS];
+    others.into_iter().any(|name| is_filled(view, name))
+        || may_have_lines(view)
+        || may_have_attribute(view, EXCEPTION_PREFIX)
+}
 
-    [column::NAME, column::EVENT_NAME, column::STATUS_MESSAGE, column::EVENTS]
-        .into_iter()
-        .any(is_filled)
-        || [EXCEPTION_PREFIX, ORIGINAL_KEY].into_iter().any(|key| may_have_attribute(view, key))
+/// Whether a row may have a line beside its body.
+pub(super) fn may_have_lines(view: &RecordsView<'_>) -> bool {
+    is_filled(view, column::APP_LINE) || may_have_attribute(view, ORIGINAL_KEY)
+}
+
+fn is_filled(view: &RecordsView<'_>, name: &str) -> bool {
+    view.array(name).is_some_and(|texts| texts.null_count() < texts.len())
 }
 
 /// Whether a row may have an attribute whose key begins with this text.
-pub(super) fn may_have_attribute(view: &RecordsView<'_>, prefix: &str) -> bool {
+fn may_have_attribute(view: &RecordsView<'_>, prefix: &str) -> bool {
     let own = view.attribute_columns().iter().map(|column| column.key);
     let general = view.array(column::ATTRIBUTES).map(|map| map.as_map().keys().as_string::<i32>());
     own.chain(view.request_keys()).any(|key| key.starts_with(prefix))

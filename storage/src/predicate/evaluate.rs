@@ -2,13 +2,15 @@
 
 use super::attributes::attribute;
 use super::durations::duration_of;
+use super::every_value::ValueSearch;
 use super::id_values::id_of;
+use super::texts::some_text;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::model::{
-    CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, Severity, Signal, SpanKind, StatusCode,
-    TraceId, UnixNanos, Value, ValueKind, is_text_attribute, words_lowercase,
+    CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, SENDER_KEY, Severity, Signal, SpanKind,
+    StatusCode, TraceId, UnixNanos, Value, ValueKind, words_lowercase,
 };
 
 /// Whether the record of a row matches.
@@ -21,15 +23,17 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
         Predicate::Signal(signal) => view.signal == *signal,
         Predicate::Text(TextTest::Regex(regex)) => {
             view.body(row).or_else(|| view.name(row)).is_some_and(|text| regex.is_match(text))
+                || view.app_line(row).is_some_and(|line| regex.is_match(line))
                 || view
                     .attributes(row)
                     .any(|(key, value)| key == ORIGINAL_KEY && regex.is_match(&value.text()))
         }
         Predicate::Text(test) => text_holds(test, view, row),
+        Predicate::AnyValue(test) => ValueSearch::new(test, view).holds(row),
         Predicate::Field { field, test } => field_holds(field, test, view, row),
         Predicate::Id(test) => CachedIdTest { test, last: None }.id_holds(view, row),
         Predicate::HasId(kind) => has_id(*kind, view, row),
-        Predicate::HasResource => view.resource().is_some_and(|all| all.code(row).is_some()),
+        Predicate::HasResource => has_resource(view, row),
         Predicate::IsRoot => view.signal == Signal::Spans && view.parent_span_id(row).is_none(),
         Predicate::HasException => has_exception(view, row),
         Predicate::IsRequest { .. } => false,
@@ -41,43 +45,8 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
 /// conventions, "exceptions in logs").
 const EXCEPTION_KEYS: [&str; 3] = ["exception.type", "exception.message", "exception.stacktrace"];
 
-/// Calls `visit` with every text of a record that word searches cover. The index is built from the
-/// same texts, so that it never misses a match.
-pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl FnMut(&str)) {
-    [view.body(row), view.name(row), view.event_name(row), view.status_message(row)]
-        .into_iter()
-        .flatten()
-        .for_each(&mut visit);
-    let own = view.text_columns().iter();
-    own.filter_map(|column| column.get(row)).for_each(|value| visit(&value.text()));
-    if view.may_have_other_attributes() {
-        let others = view.other_attributes(row).filter(|(key, _)| is_text_attribute(key));
-        others.for_each(|(_, value)| visit(&value.text()));
-    }
-    if let Some(json) = view.events_json(row)
-        && let Ok(Value::Array(events)) = Value::from_json(json)
-    {
-        for event in &events {
-            event.get("name").and_then(Value::as_str).into_iter().for_each(&mut visit);
-            if let Some(Value::Map(attributes)) = event.get("attributes") {
-                attributes.iter().for_each(|(_, value)| visit(&value.text()));
-            }
-        }
-    }
-}
-
 fn text_holds(test: &TextTest, view: &RecordsView<'_>, row: usize) -> bool {
     some_text(view, row, |text| text_matches(test, text))
-}
-
-pub(super) fn some_text(
-    view: &RecordsView<'_>,
-    row: usize,
-    is_wanted: impl Fn(&str) -> bool,
-) -> bool {
-    let mut found = false;
-    for_each_text(view, row, |text| found = found || is_wanted(text));
-    found
 }
 
 /// A test for an id that caches the result for the last request id. Rows of one journey are
@@ -162,6 +131,7 @@ pub(super) fn field_holds(
         Field::Duration => duration_of(view, row).is_some_and(|ns| duration_holds(test, ns)),
         Field::Service => text_field_holds(test, Some(view.service(row))),
         Field::Body => view.body(row).is_some_and(|body| body_holds(test, body)),
+        Field::AppLine => text_field_holds(test, view.app_line(row)),
         Field::Name => text_field_holds(test, view.name(row)),
         Field::Status => text_field_holds(test, view.status(row).map(StatusCode::name)),
         Field::StatusMessage => text_field_holds(test, view.status_message(row)),
@@ -188,7 +158,15 @@ pub(super) fn field_holds(
 
 /// Whether a row is a log without a resource.
 pub(super) fn is_plain_log(view: &RecordsView<'_>, row: usize) -> bool {
-    view.signal == Signal::Logs && view.resource().is_none_or(|all| all.code(row).is_none())
+    view.signal == Signal::Logs && !has_resource(view, row)
+}
+
+/// Whether a row has a resource with other keys than those that ingest takes from an envelope.
+fn has_resource(view: &RecordsView<'_>, row: usize) -> bool {
+    let is_of_envelope =
+        |member: &str| member.starts_with("k8s.") || member.starts_with(SENDER_KEY);
+    let json = view.resource().and_then(|all| all.get(row));
+    json.is_some_and(|json| !json.trim_start_matches("{\"").split(",\"").all(is_of_envelope))
 }
 
 fn resource_holds(keys: &[String], test: &FieldTest, view: &RecordsView<'_>, row: usize) -> bool {

@@ -6,6 +6,7 @@ mod attributes;
 mod body_search;
 mod durations;
 mod evaluate;
+mod every_value;
 mod facet;
 mod id_values;
 mod literal;
@@ -17,6 +18,7 @@ mod required_columns;
 mod required_terms;
 mod scalar_test;
 mod select;
+mod texts;
 mod value_set;
 mod value_test;
 mod wildcard;
@@ -38,7 +40,7 @@ use crate::model::{
 };
 
 pub use durations::{DurationReader, duration_keys};
-pub(crate) use evaluate::{for_each_text, resource_test_holds};
+pub(crate) use evaluate::resource_test_holds;
 use evaluate::{severity_number_holds, word_holds};
 pub(crate) use facet::FacetValues;
 pub use facet::{Facet, deciding};
@@ -50,6 +52,7 @@ pub use record_filter::RecordFilter;
 pub use record_set::RecordSet;
 pub(crate) use required_columns::{RequiredColumns, TIME_COLUMNS};
 pub(crate) use select::{matching_among, matching_rows, matching_rows_of_each, without};
+pub(crate) use texts::for_each_text;
 use value_test::value_holds;
 pub use wildcard::Wildcard;
 pub(crate) use within::json_holds;
@@ -74,6 +77,8 @@ pub enum Predicate {
     /// A test on the record's texts: body or span name, status message, event names, exception and
     /// event texts.
     Text(TextTest),
+    /// A test on every value of the record. No index narrows it.
+    AnyValue(TextTest),
     /// A test on one field.
     Field {
         /// Which field.
@@ -85,7 +90,7 @@ pub enum Predicate {
     Id(IdTest),
     /// The record has an id of that kind.
     HasId(IdKind),
-    /// The record has a resource: JSON and text logs have none.
+    /// The record has a resource with more than the names that ingest gives JSON and text logs.
     HasResource,
     /// A span without a parent.
     IsRoot,
@@ -338,6 +343,8 @@ pub enum Field {
     Severity,
     /// The message of a log.
     Body,
+    /// The column [`column::APP_LINE`].
+    AppLine,
     /// Name of a span.
     Name,
     /// In nanoseconds: the duration of a span, or the one that a log states in an attribute such as
@@ -367,7 +374,8 @@ pub enum Field {
     /// An id of this kind as text, or the id in the attribute with this key. [`Predicate::Id`]
     /// finds all spellings of an id.
     Id(IdKind, Option<String>),
-    /// A field of the logs that have no resource: those that were sent as JSON or as text.
+    /// A field of the logs without [`Predicate::HasResource`]: those that were sent as JSON or as
+    /// text.
     OfPlainLog(Box<Field>),
 }
 

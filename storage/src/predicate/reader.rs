@@ -75,6 +75,7 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             Field::Signal => text(Some(view.signal.of_record())),
             Field::OfPlainLog(field) => self.value(field, row).filter(|_| is_plain_log(view, row)),
             Field::Body => text(view.body(row)),
+            Field::AppLine => text(view.app_line(row)),
             Field::Name => text(view.name(row)),
             Field::Duration => self.durations.as_ref()?.get(row).map(ColumnValue::Int),
             Field::Status => text(view.status(row).map(StatusCode::name)),

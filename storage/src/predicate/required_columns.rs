@@ -219,12 +219,13 @@ impl RequiredColumns {
             }
             Predicate::Not(inner) => self.add_predicate(inner),
             Predicate::Text(TextTest::Regex(_)) => {
-                self.add(&[column::BODY, column::NAME]);
+                self.add(&[column::BODY, column::APP_LINE, column::NAME]);
                 self.add_attributes(&[ORIGINAL_KEY.to_owned()]);
             }
             Predicate::Text(_) => {
                 self.add(&[
                     column::BODY,
+                    column::APP_LINE,
                     column::NAME,
                     column::EVENT_NAME,
                     column::STATUS_MESSAGE,
@@ -232,6 +233,11 @@ impl RequiredColumns {
                 ]);
                 self.add_attributes(&[]);
                 self.texts = true;
+            }
+            Predicate::AnyValue(_) => {
+                self.add_predicate(&Predicate::Text(TextTest::Word(String::new())));
+                self.add(&super::every_value::COLUMNS);
+                self.every_attribute = true;
             }
             Predicate::Field { field, .. } => self.add_field(field),
             Predicate::Id(IdTest { kind, .. }) | Predicate::HasId(kind) => self.add(match kind {
@@ -259,6 +265,7 @@ impl RequiredColumns {
             Field::Service => self.add(&[column::SERVICE_NAME]),
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
             Field::Body => self.add(&[column::BODY]),
+            Field::AppLine => self.add(&[column::APP_LINE]),
             Field::Name => self.add(&[column::NAME]),
             Field::Duration => {
                 self.add(&[column::DURATION]);

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use super::evaluate::for_each_text;
+use super::texts::for_each_text;
 use super::{Comparison, Field, FieldTest, Predicate, TextTest};
 use crate::model::id_terms::for_each_id_hash;
 use crate::model::{IdHash, RecordsView, for_each_term, terms_of_word, words_lowercase};

@@ -1,17 +1,17 @@
 //! Selects the matching rows of a batch.
 
 use super::attributes::AttributeReader;
-use super::body_search::{bodies_with, has_other_texts, may_have_attribute};
-use super::evaluate::{
-    CachedIdTest, duration_holds, field_holds, holds, resource_test_holds, some_text,
-};
+use super::body_search::{bodies_with, has_other_texts, may_have_lines};
+use super::evaluate::{CachedIdTest, duration_holds, field_holds, holds, resource_test_holds};
+use super::every_value::ValueSearch;
 use super::required_terms::RequiredTerms;
+use super::texts::some_text;
 use super::value_set::ValueSet;
 use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
 use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
-use crate::model::{ColumnValue, DictionaryView, ORIGINAL_KEY, RecordsView, ValueKind};
+use crate::model::{ColumnValue, DictionaryView, RecordsView, ValueKind};
 
 /// The number of rows between two checks whether the query was cancelled.
 const ROWS_BETWEEN_CHECKS: usize = 256;
@@ -103,13 +103,17 @@ impl Selection<'_, '_> {
                 })
             }
             Predicate::Text(TextTest::Regex(regex))
-                if rows.len() > view.len() / 4 && !may_have_attribute(view, ORIGINAL_KEY) =>
+                if rows.len() > view.len() / 4 && !may_have_lines(view) =>
             {
                 self.retain(rows, |row| {
                     view.body(row)
                         .or_else(|| view.name(row))
                         .is_some_and(|text| regex.is_match(text))
                 })
+            }
+            Predicate::AnyValue(test) => {
+                let mut search = ValueSearch::new(test, view);
+                self.retain(rows, |row| search.holds(row))
             }
             Predicate::Id(test) => {
                 let mut requests = CachedIdTest { test, last: None };

@@ -59,7 +59,9 @@ pub(crate) use verify::{VerifiedShard, read_verified, verify_checksums, verify_s
 pub(crate) use write::{build, build_with};
 
 /// The version of the shard format.
-pub(crate) const FORMAT: u32 = 5;
+pub(crate) const FORMAT: u32 = 6;
+/// The first version whose shards gain nothing from a rewrite.
+pub(crate) const FIRST_KEPT_FORMAT: u32 = 5;
 /// The first version in which a key has the same column type in all shards.
 pub(crate) const FIRST_TYPED_FORMAT: u32 = 4;
 /// The first version whose index can be read; the columns of every version can.

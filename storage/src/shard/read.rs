@@ -18,7 +18,7 @@ use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
 use super::index::{Candidates, ShardIndex, Words};
-use super::line_templates::{LineDescription, TEMPLATE_COLUMN};
+use super::line_templates::{APP_TEMPLATE_COLUMN, LineDescription, TEMPLATE_COLUMN};
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
 use super::page_reader::{self, GroupRows, SelectedPages};
@@ -82,6 +82,7 @@ pub(crate) struct ShardReader {
     /// Attributes that are stored in the general column, if they are known.
     general_keys: Option<BTreeSet<String>>,
     lines: LineDescription,
+    app_lines: LineDescription,
     /// The field counts in the footer, loaded at the first use.
     noted_fields: OnceLock<Option<FieldCounts>>,
     /// The same with the fields of scopes, events and links, which older footers do not count.
@@ -156,8 +157,14 @@ impl ShardReader {
         let step = time_columns::step_nanos(meta.signal, parquet.schema());
         let pages = pages(meta.signal, step, parquet.metadata());
         let cuts = page_reader::cuts(parquet.metadata());
-        let ShardDescription { empty_columns: empty, request_keys, general_keys, lines, .. } =
-            description;
+        let ShardDescription {
+            empty_columns: empty,
+            request_keys,
+            general_keys,
+            lines,
+            app_lines,
+            ..
+        } = description;
         let picked = picked_columns(&parquet);
         Ok(ShardReader {
             meta,
@@ -171,6 +178,7 @@ impl ShardReader {
             request_keys,
             general_keys,
             lines: lines.unwrap_or_default(),
+            app_lines: app_lines.unwrap_or_default(),
             noted_fields: OnceLock::new(),
             fields: OnceLock::new(),
             is_plain: OnceLock::new(),
@@ -358,7 +366,7 @@ impl ShardReader {
     pub(crate) fn memory_bytes(&self) -> u64 {
         let groups = self.parquet.metadata().row_groups().iter();
         let encoded = groups.map(|group| u64::try_from(group.total_byte_size()).unwrap_or(0));
-        encoded.fold(self.lines.bytes, u64::saturating_add)
+        encoded.chain([self.lines.bytes]).fold(self.app_lines.bytes, u64::saturating_add)
     }
 
     /// All rows with all columns, in row order.
@@ -497,18 +505,20 @@ impl ShardReader {
 
     /// The requested fields of the schema that are not empty.
     fn wanted_fields(&self, wanted: Projection<'_>) -> Vec<usize> {
-        let has_lines = matches!(wanted, Projection::Columns(columns) | Projection::Lookup(columns)
-            if !self.lines.columns.is_empty() && self.is_wanted(columns, TEMPLATE_COLUMN));
-        let is_in_lines = |name: &str| match name {
-            column::TIME_NANOS => self.lines.columns.contains(self.meta.signal.time_column()),
-            _ => self.lines.columns.contains(name),
-        };
-        let is_wanted = |name: &str| match wanted {
+        let is_asked = |name: &str| match wanted {
             Projection::Records => true,
             Projection::Columns(columns) | Projection::Lookup(columns) => {
-                self.is_wanted(columns, name) || has_lines && is_in_lines(name)
+                self.is_wanted(columns, name)
             }
         };
+        let signal = self.meta.signal;
+        let has_app_lines = is_asked(APP_TEMPLATE_COLUMN);
+        let is_needed =
+            |name: &str| is_asked(name) || has_app_lines && self.app_lines.needs(signal, name);
+        // The template of an application's line may refer to the original line.
+        let has_originals = is_needed(TEMPLATE_COLUMN);
+        let is_wanted =
+            |name: &str| is_needed(name) || has_originals && self.lines.needs(signal, name);
         let fields = self.parquet.schema().fields().iter().enumerate();
         fields
             .filter(|(_, field)| is_wanted(field.name()) && !self.empty.contains(field.name()))
@@ -651,6 +661,7 @@ impl ShardReader {
             column::RESOURCE => columns.contain_resource_of(|| self.noted_fields()),
             column::TIME_NANOS => columns.contain(self.meta.signal.time_column()),
             TEMPLATE_COLUMN => columns.contain(&attribute_column(ORIGINAL_KEY)),
+            APP_TEMPLATE_COLUMN => columns.contain(column::APP_LINE),
             column::REQUEST_ID | column::REQUEST_ID_KEY => {
                 columns.contain(name) || columns.contain_attribute_of(&self.request_keys)
             }

@@ -20,7 +20,7 @@ use super::fingerprint_index::FingerprintIndexLayout;
 use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
-use super::line_templates::{LineColumns, LineDescription, TemplateWriter};
+use super::line_templates::{LineColumns, LineDescription, Lines, TemplateWriter};
 use super::meta::ShardMeta;
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
@@ -87,9 +87,12 @@ pub(super) struct ShardDescription {
     /// or if an older version did not list them.
     #[serde(default)]
     pub(super) general_keys: Option<BTreeSet<String>>,
-    /// None if the shard has no line templates.
+    /// None if the shard has no templates of original lines.
     #[serde(default)]
     pub(super) lines: Option<LineDescription>,
+    /// None if the shard has no templates of application lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) app_lines: Option<LineDescription>,
     /// Whether the footer region has its own checksum.
     #[serde(default)]
     pub(super) tail_sum: bool,
@@ -186,7 +189,8 @@ pub(crate) fn build_with(
         empty_columns,
         request_keys,
         general_keys,
-        lines: lines.finish(),
+        lines: lines.description(Lines::Original),
+        app_lines: lines.description(Lines::Application),
         ..describe(id, tenant, signal, flush_ids, &views)
     };
     let (index, keys) = write_index(&mut writer, index.finish()?, outliers, &description)?;

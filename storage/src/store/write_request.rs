@@ -99,8 +99,8 @@ pub enum AppendError {
 }
 
 /// The digest of a request: of its tenant, its signal, and its idempotency key or decoded body.
-/// None for a request without a key in which no record has a timestamp of its own: such
-/// records may occur twice.
+/// None for a request without a key whose timestamps do not identify it: its records may occur
+/// twice.
 pub(crate) fn digest_of(incoming: &WriteRequest) -> Option<RequestDigest> {
     let mut hasher = blake3::Hasher::new();
     let mut part = |bytes: &[u8]| {
@@ -123,7 +123,9 @@ pub(crate) fn digest_of(incoming: &WriteRequest) -> Option<RequestDigest> {
             part(&incoming.request.body);
             // Last, and only if there is one: earlier versions wrote digests without a time zone.
             incoming.request.timezone.iter().for_each(|zone| part(zone.as_bytes()));
-            for (name, value) in &incoming.request.options {
+            for (name, value) in
+                incoming.request.options.iter().filter(|it| !it.0.starts_with("note."))
+            {
                 part(name.as_bytes());
                 part(value.as_bytes());
             }

@@ -1,9 +1,10 @@
 //! Encodes records as the body of a frame, for a request whose own body must not be stored.
 //!
-//! The body is an Arrow IPC stream with one batch in the schema of its signal. A change of that
-//! schema has to convert the batches of earlier versions here.
+//! The body is an Arrow IPC stream with one batch in the schema of its signal. The batch of an
+//! earlier version may lack the last columns. Any other change of that schema needs a conversion
+//! here.
 
-use arrow::array::{ArrayData, RecordBatch, make_array};
+use arrow::array::{ArrayData, RecordBatch, make_array, new_null_array};
 use arrow::buffer::Buffer;
 use arrow::error::ArrowError;
 use arrow::ipc::MetadataVersion;
@@ -43,11 +44,14 @@ impl RawRequest {
     pub(crate) fn decoded_body(&self) -> Result<DecodedRequest, String> {
         let (signal, mut body) = (self.format.signal(), Buffer::from(self.body.clone()));
         let read = StreamDecoder::new().decode(&mut body).map_err(|error| error.to_string())?;
-        let read = read.filter(|batch| batch.schema() == signal.schema());
+        let schema = signal.schema();
+        let read = read.filter(|batch| schema.fields().starts_with(batch.schema_ref().fields()));
         let read = read.ok_or("its records have unknown columns: upgrade needle")?;
         // Each column would keep the whole body, and count it as its memory.
         let columns = read.columns().iter().map(|it| make_array(copy(it.to_data())));
-        let records = RecordBatch::try_new(signal.schema(), columns.collect());
+        let newer = schema.fields().iter().skip(read.num_columns());
+        let newer = newer.map(|field| new_null_array(field.data_type(), read.num_rows()));
+        let records = RecordBatch::try_new(signal.schema(), columns.chain(newer).collect());
         let records = records.map_err(|error| error.to_string())?;
         Ok(DecodedRequest { signal, records, has_own_timestamps: true })
     }

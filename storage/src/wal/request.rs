@@ -105,7 +105,8 @@ pub struct RawRequest {
     /// interprets it.
     pub timezone: Option<String>,
     /// Further names and values that tell the decoder how to read the body, such as `format` and
-    /// `raw`. Storage keeps them and does not interpret them.
+    /// `raw`. Storage keeps them and does not interpret them. Names that begin with `note.` are the
+    /// server's own, and do not tell one request from another.
     pub options: Vec<(String, String)>,
     /// The body.
     pub body: Bytes,
@@ -131,8 +132,8 @@ pub struct DecodedRequest {
     pub signal: Signal,
     /// The records, by the columns of `signal`.
     pub records: RecordBatch,
-    /// Whether any record has its own timestamp. Other requests are never treated as duplicates,
-    /// because an application may log the same line twice.
+    /// Whether its timestamps identify it: one has a fraction of a second, or two differ. Other
+    /// requests are never treated as duplicates, because an application may log a line twice.
     pub has_own_timestamps: bool,
 }
 

@@ -87,49 +87,7 @@ fn a_letter_that_a_runtime_cut_is_whole_again() {
     assert!(text(&line("stdout P", b"cut \xe4")).ends_with("cut \u{fffd}\n"));
 }
 
-#[test]
-fn texts_of_applications_keep_all_but_colours() {
-    assert_eq!(without_text_colours("\u{1b}[1;31mno\u{1b}[0m \u{1b}[2J"), "no \u{1b}[2J");
-}
-
-#[test]
-fn colours_are_cut_out_and_nothing_else() {
-    let cases = [
-        ("\u{1b}[31mERROR\u{1b}[0m gone", "ERROR gone"),
-        ("\u{1b}[2Kweb-1 | \u{1b}[1;38;5;12mx", "web-1 | x"),
-        ("\u{1b}[?25lwait\u{1b}[1Aup\u{1b}(B\u{1b}[m", "waitup"),
-        ("\u{1b}]8;;http://a\u{7}link\u{1b}]8;;\u{7}", "link"),
-        ("\u{1b}]0;title\u{1b}\\text", "text"),
-        ("#033[32minfo#033[0m", "info"),
-        ("plain [31m #033", "plain [31m #033"),
-        ("cut \u{1b}[3", "cut "),
-        ("cut \u{1b}[3\nnext", "cut \nnext"),
-        ("cut \u{1b}[3error", "cut error"),
-        ("cut \u{1b}", "cut "),
-        ("\u{1b}]0;npm inst\nnext\u{7}", "npm inst\nnext\u{7}"),
-        ("\u{1b}]0;cut \u{1b}[31mred", "cut red"),
-        ("\u{1b}(支付 \u{1b}[失败", "(支付 失败"),
-    ];
-    for (coloured, plain) in cases {
-        assert_eq!(without_colours(coloured), plain);
-    }
-}
-
 proptest! {
-    #[test]
-    fn no_word_is_lost_behind_a_cut_code(
-        parts in prop::collection::vec(
-            ("(\u{1b}|#033)(\\[[0-9;?]{0,4}|\\][0-9;]{0,3}|\\(|\\))?[ \n]", "[a-zA-Z0-9é支]{1,8}"),
-            1..8,
-        ),
-    ) {
-        let text: String = parts.iter().map(|(code, word)| format!("{code}{word} ")).collect();
-        let plain = without_colours(&text);
-        for (_, word) in &parts {
-            prop_assert!(plain.split_whitespace().any(|kept| kept == word), "{plain:?}");
-        }
-    }
-
     #[test]
     fn any_bytes_keep_their_lines(lines in prop::collection::vec(any::<Vec<u8>>(), 1..6)) {
         let heads = ["2026-12-01T10:00:00Z stdout P ", "2026-12-01T10:00:00Z stderr P ", "x "];

@@ -114,7 +114,11 @@ pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Env
             .find(|field| field.key.ends_with("level") || field.key.ends_with("severity"))?;
         Some(Level::of(severity_of_word(written.value.as_str()?)?))
     });
-    let inner = line.len() - data[data_end..].trim_start_matches([' ', '\u{feff}']).len();
+    let message = data[data_end..].strip_prefix(' ').unwrap_or(&data[data_end..]);
+    // rsyslog's `%msg%` keeps the blank that follows the tag of RFC 3164. More are an indentation.
+    let message = message.trim_start_matches('\u{feff}');
+    let inner = line.len()
+        - message.strip_prefix(' ').filter(|it| !it.starts_with(' ')).unwrap_or(message).len();
     let service = Some(name).filter(|name| *name != "-").map(Cow::Borrowed);
     Some(Envelope {
         source: &line[header + length..header + length + host.len() + name.len() + 1],

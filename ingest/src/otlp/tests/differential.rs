@@ -335,6 +335,7 @@ fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
                     },
                     severity_text: text_of(&log.severity_text),
                     event_name: text_of(&log.event_name),
+                    app_line: None,
                     body: log.body.as_ref().map(|body| value_of(Some(body))),
                 }));
             }

@@ -13,6 +13,7 @@ use needle_storage::{AppendError, RawRequest};
 
 use crate::decode::DecodeError;
 use crate::error::IngestError;
+use crate::notes::{ClientAddress, note_client};
 use crate::service::{ExportResult, Ingest, Transport, now};
 use crate::sources::source::{Source, StreamSource};
 use crate::tenant_limits::ByteReservation;
@@ -134,7 +135,13 @@ impl Batcher<'_> {
         // second try, which follows a failure with an unknown outcome.
         let is_unique = acknowledgement.is_none() && !self.stream().is_equal_a_retry;
         let key = is_unique.then(|| uuid::Uuid::new_v4().to_string());
-        let request = RawRequest::of(self.tenant.clone(), self.stream().format, now(), body.bytes);
+        let mut request =
+            RawRequest::of(self.tenant.clone(), self.stream().format, now(), body.bytes);
+        // A batch of datagrams may have several senders, and each message names its host.
+        note_client(
+            &mut request,
+            sender.filter(|_| !self.source.has_datagrams()).map(ClientAddress),
+        );
         let transport = self.source.transport();
         match self.ingest.accept_patiently(transport, request, key, self.is_patient).await {
             Ok(ExportResult { rejections, .. }) => {

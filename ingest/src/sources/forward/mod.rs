@@ -15,7 +15,7 @@ use super::source::{Cut, Framing, Source, StreamSource, Unpacked};
 use crate::compression::Compression;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Message, MessageReader};
+use crate::lines::{Evidence, Kind, LineReader, Message};
 use crate::tenant_limits::ByteReservation;
 use msgpack::{Item, Reader};
 
@@ -130,7 +130,7 @@ fn unpack(
 }
 
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let (mut reader, mut last_tag) = (MessageReader::new(decoder, request)?, None);
+    let (mut reader, mut last_tag) = (LineReader::new(decoder, request)?, None);
     for message in messages(&request.body) {
         let Some(mut sent) = Sent::of(message?) else {
             reader.reject(NOT_FORWARD)?;
@@ -153,14 +153,10 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
             _ => entries(&mut reader, &name, sent.second)?,
         }
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
-fn entries(
-    reader: &mut MessageReader<'_>,
-    tag: &str,
-    mut all: Reader<'_>,
-) -> Result<(), DecodeError> {
+fn entries(reader: &mut LineReader<'_>, tag: &str, mut all: Reader<'_>) -> Result<(), DecodeError> {
     while !all.0.is_empty() {
         let Some(mut entry) = all.value() else { return reader.reject("the entries are cut") };
         match (entry.item(), entry.value(), entry.value()) {
@@ -172,18 +168,18 @@ fn entries(
 }
 
 fn append(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     tag: &str,
     time: Reader<'_>,
     mut record: Reader<'_>,
 ) -> Result<(), DecodeError> {
-    let (mut message, mut json) = (Message::of(record.0.len()), String::new());
+    let (mut message, mut json) = (Message::of(Kind::Object, record.0.len()), String::new());
     message.set_time(time_of(time), Evidence::Envelope);
     message.offer_service(tag, Evidence::Default);
     if record.write_json(&mut json, 0).is_none() {
         return reader.reject("it is nested too deeply");
     }
-    reader.json(message, &json)
+    reader.push(message, &json)
 }
 
 /// Seconds, or the extension 0 with seconds and nanoseconds. Fluent Bit sends `[time, metadata]`.

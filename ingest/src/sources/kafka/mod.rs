@@ -15,7 +15,7 @@ use super::source::Source;
 use crate::compression::EXPANSION;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Field, Message, MessageReader};
+use crate::lines::{Evidence, Field, Kind, LineReader, Message};
 use crate::otlp::{ProtobufReader, WireValue};
 use crate::service::{Ingest, now};
 pub use batches::KafkaFetch;
@@ -140,8 +140,12 @@ pub(crate) fn requests(messages: Vec<KafkaMessage>) -> Vec<(i64, BodyFormat, Bod
     requests
 }
 
+/// Whether bytes are Avro, protobuf or the like. Text may have control characters too, such as the
+/// separators of FIX, but it does not begin with one.
 fn is_binary(bytes: &[u8]) -> bool {
-    bytes.iter().take(1_024).any(|byte| matches!(byte, 0..=6 | 0x10..=0x1a))
+    let is_control = |byte: &u8| matches!(byte, 0..=6 | 0x10..=0x1a);
+    bytes.iter().take(4).any(is_control)
+        || bytes.iter().any(is_control) && str::from_utf8(bytes).is_err()
 }
 
 fn otlp_format(value: &[u8]) -> Option<BodyFormat> {
@@ -174,7 +178,7 @@ fn members(message: &[u8], wanted: u32) -> impl Iterator<Item = &[u8]> {
 }
 
 fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-    let mut reader = MessageReader::new(decoder, request)?;
+    let mut reader = LineReader::new(decoder, request)?;
     reader.set_resource(
         [TOPIC, PARTITION].into_iter().filter_map(|it| Some((it, request.option(it)?))),
     );
@@ -189,7 +193,7 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
                 fields.extend(pair.map(|(name, it)| Field::text(name.to_owned(), it.to_owned())));
             }
             (MESSAGE, value) => {
-                let mut message = Message::of(value.len());
+                let mut message = Message::of(Kind::Line, value.len());
                 message.set_time(time.take(), Evidence::Envelope);
                 message.offer_service(request.option(TOPIC).unwrap_or_default(), Evidence::Default);
                 message.add_fields(std::mem::take(&mut fields));
@@ -198,23 +202,25 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
             _ => {}
         }
     }
-    Ok(reader.finish())
+    reader.finish()
 }
 
 fn append(
-    reader: &mut MessageReader<'_>,
+    reader: &mut LineReader<'_>,
     message: Message<'_>,
     value: &[u8],
 ) -> Result<(), DecodeError> {
-    if value.trim_ascii().is_empty() {
+    // The serializers of a schema registry write 0 and the id of the schema before their data
+    // (Confluent, "Formats, Serializers, and Deserializers", wire format).
+    let value = match value {
+        [0, _, _, _, _, json @ ..] if json.starts_with(b"{") => json,
+        _ => value,
+    };
+    if value.is_empty() {
         return reader.reject("the message is empty");
     }
     if is_binary(value) || value.starts_with(b"{\"resourceMetrics\"") {
         return reader.reject("the message is neither text nor logs or traces in OTLP");
     }
-    let text = reader.text(value);
-    match reader.parse(&text)? {
-        Ok(fields) => reader.object(message, fields),
-        Err(_) => reader.line(message, &text),
-    }
+    reader.push(message, &reader.text(value))
 }

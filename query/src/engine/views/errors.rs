@@ -14,6 +14,7 @@ use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, Variab
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
+use super::continued::repeats;
 use super::field_values::first_text;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
@@ -141,8 +142,9 @@ fn shapes(
     let query = errors.table("set __group = error_group(), __service = service")?.query;
     let (mut shapes, charge) = (Shapes::new(), MemoryCharge::new(&context.executor));
     let text = |row: &RecordRow, name| first_text(&row.fields, &[name]).unwrap_or_default().1;
+    let repeats = repeats(context, errors)?;
     context.select(&query, errors.start, errors.end)?.run(RecordPage::All, &mut |rows| {
-        for row in rows {
+        for row in rows.into_iter().filter(|row| !repeats.contains(&row.record_id)) {
             let group = text(&row, "__group");
             let bytes = SHAPE_BYTES + 2 * group.len();
             let tally =

@@ -202,13 +202,13 @@ impl LabelPlan {
         let common = &log.common;
         let field =
             |name: &str| common.attributes.iter().find(|(key, _)| key == name).map(|it| &it.1);
-        let line = field(ORIGINAL_KEY).filter(|_| !self.is_formatted).or(log.body.as_ref());
-        let stream = stream_labels(&common.service, &common.resource);
-        let mut entry = LokiEntry {
-            line: line.map(Value::text).unwrap_or_default(),
-            stream,
-            ..LokiEntry::default()
+        let line = match self.is_formatted {
+            true => log.body.as_ref().map(Value::text),
+            false => log.line().map(String::from),
         };
+        let stream = stream_labels(&common.service, &common.resource);
+        let mut entry =
+            LokiEntry { line: line.unwrap_or_default(), stream, ..LokiEntry::default() };
         entry.metadata = self.metadata(log);
         entry.metadata.retain(|name, _| !entry.stream.contains_key(name));
         for layer in &self.layers {

@@ -13,7 +13,6 @@ mod tree;
 mod vector;
 
 use needle_sql::steps::Labels;
-use needle_storage::model::ORIGINAL_KEY;
 
 pub(super) use self::embedded::{Embedded, embedded};
 pub use self::labels::{LabelPlan, LokiEntry};
@@ -23,7 +22,7 @@ use self::pipeline::{Context, Pipeline};
 use self::tree::{Grouping, Logs, Metric, Stage, Tree};
 use super::error::LanguageError;
 use super::fields::LINE;
-use super::foreign::{KnownKeys, Place, SampleTimes, Translated, duration_text, query_of};
+use super::foreign::{KnownKeys, SampleTimes, Translated, duration_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
 use crate::table::{Cell, Table};
@@ -100,7 +99,7 @@ impl LogQl {
     /// line that ends with its message and one that goes on.
     pub fn lines_by_ending(&self, keys: &KnownKeys) -> Result<(Vec<Query>, LabelPlan), QueryError> {
         let (all, plan) = self.lines(keys)?;
-        if plan.is_formatted || keys.kinds(ORIGINAL_KEY, Place::Record) == Some(Vec::new()) {
+        if plan.is_formatted {
             return Ok((vec![all], plan));
         }
         let texts = ["", "-"].map(|not| format!("{} | where {not}fits({LINE}, body)", all.text()));

@@ -1,6 +1,7 @@
 //! The answers of translations are tested with the cases in `tests/support/grafana`.
 
 use super::*;
+use crate::language::foreign::Place;
 
 const TIMES: SampleTimes =
     SampleTimes { first_ns: PLAIN_STEP_NS, step_ns: PLAIN_STEP_NS, count: 2 };

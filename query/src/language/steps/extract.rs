@@ -36,7 +36,7 @@ impl StepParser<'_> {
                 let written = Expression::Stored(StoredField::severity_text());
                 let level = vec![self.scope.value("attr.level", position)?, written, empty];
                 let level = Expression::Call(Function::Coalesce, level);
-                let level = Expression::If(Box::new((came_as_object(), level, null)));
+                let level = Expression::If(Box::new((is_object_without_line(), level, null)));
                 (self.scope.value(LINE, position)?, level)
             }
         };
@@ -88,8 +88,9 @@ impl StepParser<'_> {
     }
 }
 
-/// Whether a log may have come as a JSON object. Ingest keeps the fields of one, and not its text.
-fn came_as_object() -> Condition {
+/// Whether version 0.1.0 may have stored a log from a JSON object. It kept the fields of one, and
+/// not its line. Every log that a later version reads from a line or an object has its line.
+fn is_object_without_line() -> Condition {
     let has = |field| Predicate::Field { field, test: FieldTest::Exists };
     let not = |predicate| Predicate::Not(Box::new(predicate));
     let carrier = has(Field::Resource(CARRIER_KEYS.map(str::to_owned).to_vec()));
@@ -99,6 +100,7 @@ fn came_as_object() -> Condition {
     let carrier = Predicate::Or(vec![carrier, Predicate::And(vec![host, not(service)])]);
     Condition::Stored(Predicate::And(vec![
         Predicate::Signal(Signal::Logs),
+        not(has(Field::AppLine)),
         not(has(Field::Attribute(vec![ORIGINAL_KEY.to_owned()]))),
         Predicate::Or(vec![not(Predicate::HasResource), carrier]),
     ]))

@@ -53,6 +53,7 @@ pub struct RecordsView<'a> {
     event_name: Option<DictionaryView<'a>>,
     body: Option<&'a StringArray>,
     body_type: Option<DictionaryView<'a>>,
+    app_line: Option<&'a StringArray>,
     duration: Option<&'a Int64Array>,
     parent_span_id: Option<&'a FixedSizeBinaryArray>,
     name: Option<DictionaryView<'a>>,
@@ -113,6 +114,7 @@ impl<'a> RecordsView<'a> {
             event_name: dictionary(column::EVENT_NAME),
             body: text(column::BODY),
             body_type: dictionary(column::BODY_TYPE),
+            app_line: text(column::APP_LINE),
             duration: column(column::DURATION).map(|array| array.as_primitive::<Int64Type>()),
             parent_span_id: id(column::PARENT_SPAN_ID),
             name: dictionary(column::NAME),
@@ -364,6 +366,12 @@ impl<'a> RecordsView<'a> {
     #[inline]
     pub fn body(&self, row: usize) -> Option<&'a str> {
         string(self.body, row)
+    }
+
+    /// The value of [`column::APP_LINE`].
+    #[inline]
+    pub fn app_line(&self, row: usize) -> Option<&'a str> {
+        string(self.app_line, row)
     }
 
     /// The span's name.

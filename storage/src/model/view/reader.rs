@@ -93,6 +93,7 @@ impl<'a> RecordsView<'a> {
             body: self.body(row).map(|text| {
                 Value::from_text(kind.map_or(ValueKind::String, ValueKind::from_letter), text)
             }),
+            app_line: self.app_line(row).map(str::to_owned),
         }
     }
 

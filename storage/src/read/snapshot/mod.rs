@@ -380,6 +380,14 @@ impl Snapshot {
         self.sweep(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
 
+    /// Whether at most so many records are stored. It reads no more shards than that.
+    pub fn has_at_most(&self, records_max: u64) -> bool {
+        let unflushed = self.batches.iter().map(Batch::record_ids);
+        let unflushed = unflushed.map(|(first, last)| 1 + last.0.saturating_sub(first.0));
+        let mut counts = self.shards.iter().map(|shard| shard.rows).chain(unflushed);
+        counts.try_fold(records_max, u64::checked_sub).is_some()
+    }
+
     /// The number of matching records. If a whole page or shard matches, only its metadata is read.
     pub fn count(
         &self,

@@ -193,7 +193,11 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Attribute(_) | Field::Any(_) | Field::Anywhere(_) | Field::Resource(_) => 4,
                 Field::Within(..) => 7,
                 Field::Time | Field::Duration => 5,
-                Field::Body | Field::StatusMessage | Field::Id(..) | Field::OfPlainLog(_) => 8,
+                Field::Body
+                | Field::AppLine
+                | Field::StatusMessage
+                | Field::Id(..)
+                | Field::OfPlainLog(_) => 8,
             }
         }
         Predicate::HasResource | Predicate::IsRequest { .. } => 2,
@@ -201,6 +205,7 @@ fn weight(condition: &Predicate) -> u8 {
         Predicate::HasException => 7,
         Predicate::Text(TextTest::Regex(_) | TextTest::Stars(_)) => 9,
         Predicate::Text(_) => 8,
+        Predicate::AnyValue(_) => 10,
         Predicate::And(all) | Predicate::Or(all) => all.iter().map(weight).max().unwrap_or(0),
         Predicate::Not(inner) => weight(inner),
     }

@@ -234,6 +234,7 @@ fn any_single_predicate() -> impl Strategy<Value = Predicate> {
         any_time_comparison(),
         Just(Predicate::IsRoot),
         Just(Predicate::HasException),
+        Just(Predicate::AnyValue(TextTest::Prefix("a".to_owned()))),
         Just(Predicate::HasResource),
         prop::sample::select(&[IdKind::Any, IdKind::Request, IdKind::Trace][..])
             .prop_map(Predicate::HasId),

@@ -261,6 +261,7 @@ impl ShardIndex {
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::All
             | Predicate::Not(_)
+            | Predicate::AnyValue(_)
             | Predicate::Signal(_)
             | Predicate::HasId(_)
             | Predicate::HasResource
@@ -324,7 +325,9 @@ impl ShardIndex {
                 return self.words_of_value(literal, words);
             }
             FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text, words),
-            FieldTest::Regex(regex) if matches!(field, Field::Body | Field::Name) => {
+            FieldTest::Regex(regex)
+                if matches!(field, Field::Body | Field::AppLine | Field::Name) =>
+            {
                 return self.narrow_text(&TextTest::Regex(regex.clone()), words);
             }
             _ => return Ok(Candidates::All),
@@ -360,6 +363,7 @@ impl ShardIndex {
             | Field::Signal
             | Field::Id(..)
             | Field::OfPlainLog(_)
+            | Field::AppLine
             | Field::StatusMessage => Ok(Candidates::All),
         }
     }

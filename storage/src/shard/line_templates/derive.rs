@@ -8,29 +8,27 @@ use std::ops::Range;
 
 use memchr::memmem;
 
-use super::fields::{DAY_MINUTES, DIGITS_MAX, Fields, Reference};
+use super::fields::{DAY_MINUTES, DIGITS_MAX, Fields, Reference, Spelling};
 use super::template::Template;
+use super::{Lines, json_values};
 
 /// Longer values are searched before the time, because they may contain it. Shorter ones may equal
 /// a part of it.
 const SHORT_BYTES_MAX: usize = 12;
 /// A value is replaced so often at most, so that the work does not grow with its repetitions.
 const REPLACED_MAX: usize = 2;
+/// So many attributes in the map of a row are searched, so that the work grows only with the line.
+const ENTRIES_MAX: u16 = 256;
 /// The offsets of time zones are multiples of this.
 const ZONE_STEP_MINUTES: u16 = 15;
 
 pub(super) fn template(line: &str, fields: &mut Fields<'_>, row: usize) -> Template {
-    let column = |number| Reference::Column { number, places: 0 };
-    let lengths = (0..fields.len()).map(|number| (fields.text(column(number), row).len(), number));
-    let mut lengths: Vec<(usize, usize)> = lengths.filter(|(bytes, _)| *bytes > 0).collect();
-    lengths.sort_unstable_by_key(|(bytes, number)| (Reverse(*bytes), *number));
-    let short = lengths.partition_point(|(bytes, _)| *bytes > SHORT_BYTES_MAX);
     let mut search = LineSearch { line: line.as_bytes(), fields, row, found: Vec::new() };
-    lengths[..short].iter().for_each(|(_, number)| search.find_column(*number));
-    search.find_time();
-    lengths[short..].iter().for_each(|(_, number)| search.find_column(*number));
-
-    let (mut template, mut done) = (Template::default(), 0);
+    if !search.find_original() {
+        search.find_fields();
+    }
+    let mut template = Template::default();
+    let mut done = 0;
     for (bytes, reference) in search.found {
         template.push_literal(&line[done..bytes.start]);
         template.push_reference(reference, fields);
@@ -38,6 +36,15 @@ pub(super) fn template(line: &str, fields: &mut Fields<'_>, row: usize) -> Templ
     }
     template.push_literal(&line[done..]);
     template
+}
+
+/// A field that the row has.
+struct Candidate<'a> {
+    /// Its key, or the name of its column.
+    name: &'a str,
+    reference: Reference,
+    bytes: usize,
+    is_found: bool,
 }
 
 struct LineSearch<'s, 'a> {
@@ -48,11 +55,90 @@ struct LineSearch<'s, 'a> {
     found: Vec<(Range<usize>, Reference)>,
 }
 
-impl LineSearch<'_, '_> {
-    fn find_column(&mut self, number: usize) {
+impl<'a> LineSearch<'_, 'a> {
+    /// Whether the line is the end of the original, which has an envelope before it.
+    fn find_original(&mut self) -> bool {
+        let original = self.fields.text(Reference::Original(0), self.row);
+        let envelope = original.strip_suffix(self.line).filter(|_| !self.line.is_empty());
+        let start = envelope.and_then(|envelope| u16::try_from(envelope.len()).ok());
+        self.found.extend(start.map(|start| (0..self.line.len(), Reference::Original(start))));
+        start.is_some()
+    }
+
+    fn find_fields(&mut self) {
+        let mut candidates = self.candidates();
+        if self.fields.lines == Lines::Application && self.line.starts_with(b"{") {
+            for (key, value) in json_values::members(self.line) {
+                self.find_member(key, value, &mut candidates);
+            }
+            candidates.retain(|candidate| !candidate.is_found);
+        }
+        candidates.sort_by_key(|candidate| Reverse(candidate.bytes));
+        let short = candidates.partition_point(|candidate| candidate.bytes > SHORT_BYTES_MAX);
+        candidates[..short].iter().for_each(|candidate| self.find_field(candidate.reference));
+        self.find_time();
+        candidates[short..].iter().for_each(|candidate| self.find_field(candidate.reference));
+    }
+
+    fn candidates(&mut self) -> Vec<Candidate<'a>> {
+        let column = |number| Reference::Column { number, spelling: Spelling::Places(0) };
+        let columns = (0..self.fields.len()).map(|it| (self.fields.name(it), column(it)));
+        let entries = self.fields.entry_keys(self.row).zip(0..ENTRIES_MAX);
+        let entries =
+            entries.map(|(key, place)| (key, Reference::Entry { place, is_escaped: false }));
+        let named = Vec::from_iter(columns.chain(entries));
+        let candidates = named.into_iter().map(|(name, reference)| {
+            let bytes = self.fields.text(reference, self.row).len();
+            Candidate { name, reference, bytes, is_found: false }
+        });
+        candidates.filter(|candidate| candidate.bytes > 0).collect()
+    }
+
+    /// Replaces a value of JSON by the field with its key, or else by another with its text.
+    fn find_member(&mut self, key: &[u8], value: Range<usize>, candidates: &mut [Candidate<'_>]) {
+        let text = &self.line[value.clone()];
+        let is_named = |candidate: &Candidate<'_>| candidate.name.as_bytes().ends_with(key);
+        for wants_name in [true, false] {
+            for candidate in candidates.iter_mut().filter(|it| is_named(it) == wants_name) {
+                let is_possible =
+                    wants_name || !candidate.is_found && candidate.bytes <= text.len();
+                let spelled = is_possible.then(|| self.spelled_as(candidate.reference, text));
+                if let Some(reference) = spelled.flatten() {
+                    candidate.is_found = true;
+                    self.found.push((value, reference));
+                    return;
+                }
+            }
+        }
+    }
+
+    /// The reference to a field whose text is this value of JSON.
+    fn spelled_as(&mut self, field: Reference, value: &[u8]) -> Option<Reference> {
+        let is_escaped = value.contains(&b'\\');
+        let column = |number, spelling| Reference::Column { number, spelling };
+        let spellings = match field {
+            Reference::Column { number, .. } if self.fields.has_doubles(number) => {
+                let places = value.iter().rev().position(|byte| *byte == b'.').unwrap_or(0);
+                let places = Spelling::Places(places.min(DIGITS_MAX.into()) as u16);
+                [column(number, Spelling::Json), column(number, places)]
+            }
+            Reference::Column { number, .. } if is_escaped => {
+                [column(number, Spelling::Json), field]
+            }
+            Reference::Entry { place, .. } => [Reference::Entry { place, is_escaped }, field],
+            _ => [field; 2],
+        };
+        spellings.into_iter().find(|it| self.fields.text(*it, self.row) == value)
+    }
+
+    fn find_field(&mut self, field: Reference) {
+        let Reference::Column { number, .. } = field else {
+            self.find(field, stands_alone);
+            return;
+        };
         let places_max = if self.fields.has_doubles(number) { DIGITS_MAX } else { 0 };
-        for places in (0..=places_max).rev() {
-            if self.find(Reference::Column { number, places }, stands_alone).is_some() {
+        for spelling in (0..=places_max).rev().map(Spelling::Places) {
+            if self.find(Reference::Column { number, spelling }, stands_alone).is_some() {
                 break;
             }
         }

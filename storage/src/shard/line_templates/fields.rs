@@ -1,11 +1,15 @@
 //! Writes the fields of a row as a line may have them.
 
+use std::io::Write as _;
+use std::ops::Range;
+
 use arrow::array::{
     Array as _, ArrayRef, AsArray as _, BooleanArray, FixedSizeBinaryArray, Float64Array,
-    Int64Array, RecordBatch, StringArray,
+    Int64Array, MapArray, RecordBatch, StringArray,
 };
 use arrow::datatypes::{DataType, TimestampNanosecondType};
 
+use super::Lines;
 use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_key, column};
 
 /// The columns besides those of attributes whose values lines have.
@@ -25,14 +29,27 @@ pub(super) const DIGITS_MAX: u16 = 9;
 /// A text that is computed from the fields of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reference {
-    /// The value in a column of [`Fields`]; a double with so many decimal places.
-    Column { number: usize, places: u16 },
+    /// The value in a column of [`Fields`].
+    Column { number: usize, spelling: Spelling },
+    /// The value at this place in the row's map of attributes.
+    Entry { place: u16, is_escaped: bool },
+    /// The original line from this byte on.
+    Original(u16),
     /// The time as `HH:MM:SS`, so many minutes ahead of UTC.
     Clock(u16),
     /// The whole seconds of the time since 1970.
     Seconds,
     /// So many digits of the time after its whole seconds.
     Fraction(u16),
+}
+
+/// How a value is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Spelling {
+    /// As it is; a double with so many decimal places.
+    Places(u16),
+    /// As JSON has it: a text with escapes, a double with the fewest digits that identify it.
+    Json,
 }
 
 #[derive(Clone, Copy)]
@@ -61,7 +78,12 @@ impl<'a> Values<'a> {
 
 /// The columns of a batch that a template can refer to.
 pub(super) struct Fields<'a> {
+    pub(super) lines: Lines,
     columns: Vec<(&'a str, Values<'a>)>,
+    /// The attributes without a column of their own, if templates can refer to them.
+    entries: Option<&'a MapArray>,
+    /// The name of the column of original lines and its texts, if templates can refer to them.
+    originals: Option<(&'a str, &'a StringArray)>,
     pub(super) time_column: &'static str,
     /// Empty if they were not read.
     times: &'a [i64],
@@ -70,18 +92,24 @@ pub(super) struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    pub(super) fn of(signal: Signal, batch: &'a RecordBatch) -> Fields<'a> {
+    pub(super) fn of(lines: Lines, signal: Signal, batch: &'a RecordBatch) -> Fields<'a> {
         let can_be_named = |name: &str| match attribute_key(name) {
             Some(key) => key != ORIGINAL_KEY && !key.contains('}'),
             None => COLUMNS.contains(&name),
         };
         let named = batch.schema_ref().fields().iter().map(|it| it.name()).zip(batch.columns());
-        let columns = named.filter(|(name, _)| can_be_named(name));
+        let further = || named.clone().filter(|_| lines == Lines::Application);
+        let entries = further().find(|(name, _)| *name == column::ATTRIBUTES);
+        let originals = further().find(|(name, _)| attribute_key(name) == Some(ORIGINAL_KEY));
+        let columns = named.clone().filter(|(name, _)| can_be_named(name));
         let columns = columns.filter_map(|(name, array)| Some((name.as_str(), Values::of(array)?)));
         let times = batch.column_by_name(signal.time_column());
         let times = times.and_then(|times| times.as_primitive_opt::<TimestampNanosecondType>());
         Fields {
+            lines,
             columns: columns.collect(),
+            entries: entries.and_then(|(_, array)| array.as_map_opt()),
+            originals: originals.and_then(|(name, it)| Some((name.as_str(), it.as_string_opt()?))),
             time_column: signal.time_column(),
             times: times.map_or(&[], |times| times.values()),
             written: Vec::new(),
@@ -108,13 +136,41 @@ impl<'a> Fields<'a> {
         !self.times.is_empty()
     }
 
+    /// The name of the column of original lines, if it was read.
+    pub(super) fn original_column(&self) -> Option<&'a str> {
+        self.originals.map(|(name, _)| name)
+    }
+
+    pub(super) fn has_entries(&self) -> bool {
+        self.entries.is_some()
+    }
+
+    /// The keys in the map of a row, in the order of their places.
+    pub(super) fn entry_keys(&self, row: usize) -> impl Iterator<Item = &'a str> + use<'a> {
+        let keys = move |map: &'a MapArray| {
+            entries_of(map, row).map(|at| map.keys().as_string::<i32>().value(at))
+        };
+        self.entries.into_iter().flat_map(keys)
+    }
+
     /// The text of a reference; empty if the row has no such value.
     pub(super) fn text(&mut self, reference: Reference, row: usize) -> &[u8] {
         let (written, times) = (&mut self.written, self.times);
         written.clear();
         match reference {
-            Reference::Column { number, places } => {
-                return text_of(self.columns[number].1, row, places, written);
+            Reference::Column { number, spelling } => {
+                return text_of(self.columns[number].1, row, spelling, written);
+            }
+            Reference::Entry { place, is_escaped } => {
+                let Some(map) = self.entries else { return written };
+                let Some(at) = entries_of(map, row).nth(usize::from(place)) else { return written };
+                let spelling = if is_escaped { Spelling::Json } else { Spelling::Places(0) };
+                return text_of(Values::Text(map.values().as_string()), at, spelling, written);
+            }
+            Reference::Original(start) => {
+                let line = self.originals.filter(|(_, lines)| lines.is_valid(row));
+                let line = line.map_or("", |(_, lines)| lines.value(row));
+                return line.as_bytes().get(usize::from(start)..).unwrap_or_default();
             }
             Reference::Clock(ahead) => {
                 let seconds = times[row].div_euclid(SECOND_NS) + i64::from(ahead) * 60;
@@ -134,25 +190,58 @@ impl<'a> Fields<'a> {
     }
 }
 
-fn text_of<'t>(values: Values<'t>, row: usize, places: u16, written: &'t mut Vec<u8>) -> &'t [u8] {
+fn entries_of(map: &MapArray, row: usize) -> Range<usize> {
+    let offsets = map.value_offsets();
+    offsets[row] as usize..offsets[row + 1] as usize
+}
+
+fn text_of<'t>(
+    values: Values<'t>,
+    row: usize,
+    spelling: Spelling,
+    written: &'t mut Vec<u8>,
+) -> &'t [u8] {
     match values {
-        Values::Text(texts) if texts.is_valid(row) => return texts.value(row).as_bytes(),
-        Values::Dictionary(texts) => return texts.get(row).unwrap_or_default().as_bytes(),
+        Values::Text(texts) if texts.is_valid(row) => {
+            return spelled(texts.value(row), spelling, written);
+        }
+        Values::Dictionary(texts) => {
+            return spelled(texts.get(row).unwrap_or_default(), spelling, written);
+        }
         Values::Bool(truths) if truths.is_valid(row) => {
             return if truths.value(row) { b"true" } else { b"false" };
         }
         Values::Int(numbers) if numbers.is_valid(row) => {
             written.extend_from_slice(itoa::Buffer::new().format(numbers.value(row)).as_bytes());
         }
-        Values::Double(numbers) if numbers.is_valid(row) => {
-            write_decimal(written, numbers.value(row), places);
-        }
+        Values::Double(numbers) if numbers.is_valid(row) => match spelling {
+            Spelling::Places(places) => write_decimal(written, numbers.value(row), places),
+            Spelling::Json => {
+                write!(written, "{}", numbers.value(row)).expect("memory can be written to");
+            }
+        },
         Values::Hex(ids) if ids.is_valid(row) => {
             let digit = |nibble: u8| b"0123456789abcdef"[usize::from(nibble)];
             let bytes = ids.value(row).iter();
             written.extend(bytes.flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
         }
         _ => {}
+    }
+    written
+}
+
+/// Escapes only what RFC 8259, section 7, requires, in the short form where there is one.
+fn spelled<'t>(text: &'t str, spelling: Spelling, written: &'t mut Vec<u8>) -> &'t [u8] {
+    if spelling != Spelling::Json {
+        return text.as_bytes();
+    }
+    for byte in text.bytes() {
+        match byte {
+            b'"' | b'\\' => written.extend([b'\\', byte]),
+            8..=10 | 12 | 13 => written.extend([b'\\', b"btn fr"[usize::from(byte - 8)]]),
+            0..=0x1f => write!(written, "\\u{byte:04x}").expect("memory can be written to"),
+            _ => written.push(byte),
+        }
     }
     written
 }

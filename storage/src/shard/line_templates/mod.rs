@@ -1,5 +1,5 @@
-//! Stores the original line of a log without the text that its fields already have, and puts the
-//! line together again when it is read.
+//! Stores the lines of a log without the text that its fields already have, and puts them together
+//! again when they are read.
 //!
 //! A *line template* is the line with a *reference* in the place of each such text:
 //!
@@ -10,10 +10,11 @@
 //!
 //! Most lines of a source have the same template, so the column is a few codes of a dictionary.
 //! Text that no field has stays in the template. Only the file has templates: readers get the
-//! attribute.
+//! lines. A log may have two of them ([`Lines`]).
 
 mod derive;
 mod fields;
+mod json_values;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -27,17 +28,45 @@ use arrow::datatypes::{Field, Int32Type, Schema};
 use arrow::error::ArrowError;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_column};
+use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_column, column};
 use fields::Fields;
 use template::Template;
 
-/// The column of templates, which stands in the place of the column of the lines.
+/// The column of templates that stands in the place of the original lines.
 pub(super) const TEMPLATE_COLUMN: &str = "line_template";
+/// The column of templates that stands in the place of the application's lines.
+pub(super) const APP_TEMPLATE_COLUMN: &str = "app_line_template";
 
 /// A line is compared with so many recent templates before a new one is derived for it.
-const RECENT_MAX: usize = 16;
+const RECENT_MAX: usize = 32;
 
-/// What a reader must know of the templates of a shard.
+/// The columns of lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Lines {
+    /// The attribute `log.record.original`. Other programs read its templates, so they keep to the
+    /// references of shard format 5.
+    Original,
+    /// What the application wrote.
+    Application,
+}
+
+impl Lines {
+    fn column(self) -> String {
+        match self {
+            Lines::Original => attribute_column(ORIGINAL_KEY),
+            Lines::Application => column::APP_LINE.to_owned(),
+        }
+    }
+
+    fn template_column(self) -> &'static str {
+        match self {
+            Lines::Original => TEMPLATE_COLUMN,
+            Lines::Application => APP_TEMPLATE_COLUMN,
+        }
+    }
+}
+
+/// What a reader must know of one column of templates.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct LineDescription {
     /// The columns that they refer to.
@@ -46,7 +75,19 @@ pub(super) struct LineDescription {
     pub(super) bytes: u64,
 }
 
-/// The columns in which a shard stores original lines.
+impl LineDescription {
+    /// Whether a column of the file has to be read to fill the templates in.
+    pub(super) fn needs(&self, signal: Signal, stored: &str) -> bool {
+        match stored {
+            column::TIME_NANOS => self.columns.contains(signal.time_column()),
+            column::ATTRIBUTE_TYPES => self.columns.contains(column::ATTRIBUTES),
+            TEMPLATE_COLUMN => self.columns.contains(&Lines::Original.column()),
+            _ => self.columns.contains(stored),
+        }
+    }
+}
+
+/// The columns in which a shard stores lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum LineColumns {
     #[default]
@@ -65,6 +106,13 @@ impl LineColumns {
 #[derive(Default)]
 pub(super) struct TemplateWriter {
     columns: LineColumns,
+    /// By [`Lines`].
+    templates: [Templates; 2],
+}
+
+/// The templates of one column.
+#[derive(Default)]
+struct Templates {
     /// The more often used ones first.
     recent: Vec<Template>,
     description: LineDescription,
@@ -81,24 +129,43 @@ impl TemplateWriter {
         signal: Signal,
         batch: &RecordBatch,
     ) -> Result<RecordBatch, ArrowError> {
-        let at = batch.schema_ref().index_of(&attribute_column(ORIGINAL_KEY)).ok();
+        let batch = self.split_column(Lines::Application, signal, batch)?;
+        self.split_column(Lines::Original, signal, &batch)
+    }
+
+    fn split_column(
+        &mut self,
+        kind: Lines,
+        signal: Signal,
+        batch: &RecordBatch,
+    ) -> Result<RecordBatch, ArrowError> {
+        let at = batch.schema_ref().index_of(&kind.column()).ok();
         let lines = at.and_then(|at| Some((at, batch.column(at).as_string_opt::<i32>()?)));
         let Some((at, lines)) = lines else { return Ok(batch.clone()) };
-        let mut fields = Fields::of(signal, batch);
+        let known = &mut self.templates[kind as usize];
+        let mut fields = Fields::of(kind, signal, batch);
         let mut templates = StringDictionaryBuilder::<Int32Type>::new();
         for (row, line) in lines.iter().enumerate() {
-            self.description.bytes += line.map_or(0, str::len) as u64;
-            templates.append_option(line.map(|line| self.template_of(line, &mut fields, row)));
+            templates.append_option(line.map(|line| known.template_of(line, &mut fields, row)));
         }
         let templates = Arc::new(templates.finish());
         if self.columns == LineColumns::Template {
-            return replace(batch, at, TEMPLATE_COLUMN, templates);
+            return replace(batch, at, kind.template_column(), templates);
         }
         let twice: Vec<usize> = (0..=at).chain(at..batch.num_columns()).collect();
-        replace(&batch.project(&twice)?, at, TEMPLATE_COLUMN, templates)
+        replace(&batch.project(&twice)?, at, kind.template_column(), templates)
     }
 
+    /// What a reader must know of a column; none if the shard has no such lines.
+    pub(super) fn description(&self, kind: Lines) -> Option<LineDescription> {
+        let Templates { recent, description } = &self.templates[kind as usize];
+        (!recent.is_empty()).then(|| description.clone())
+    }
+}
+
+impl Templates {
     fn template_of(&mut self, line: &str, fields: &mut Fields<'_>, row: usize) -> &str {
+        self.description.bytes += line.len() as u64;
         let at = match self.recent.iter().position(|known| known.gives(line, fields, row)) {
             Some(at) => {
                 self.recent.swap(at, at / 2);
@@ -120,24 +187,29 @@ impl TemplateWriter {
         };
         self.recent[at].text()
     }
-
-    /// None if the shard has no lines.
-    pub(super) fn finish(self) -> Option<LineDescription> {
-        Some(self.description).filter(|_| !self.recent.is_empty())
-    }
 }
 
 /// The batch with the lines in the place of their templates. It has the columns that these refer
 /// to, and its times are joined.
-pub(super) fn join(signal: Signal, mut batch: RecordBatch) -> Result<RecordBatch, ArrowError> {
-    let Some((at, _)) = batch.schema_ref().column_with_name(TEMPLATE_COLUMN) else {
+pub(super) fn join(signal: Signal, batch: RecordBatch) -> Result<RecordBatch, ArrowError> {
+    let batch = join_column(Lines::Original, signal, batch)?;
+    join_column(Lines::Application, signal, batch)
+}
+
+fn join_column(
+    kind: Lines,
+    signal: Signal,
+    mut batch: RecordBatch,
+) -> Result<RecordBatch, ArrowError> {
+    let Some((at, _)) = batch.schema_ref().column_with_name(kind.template_column()) else {
         return Ok(batch);
     };
-    if batch.column_by_name(&attribute_column(ORIGINAL_KEY)).is_some() {
+    if batch.column_by_name(&kind.column()).is_some() {
         batch.remove_column(at);
         return Ok(batch);
     }
-    let (stored, mut fields) = (DictionaryView::new(batch.column(at)), Fields::of(signal, &batch));
+    let stored = DictionaryView::new(batch.column(at));
+    let mut fields = Fields::of(kind, signal, &batch);
     // The dictionary may be that of many more rows.
     let mut templates: Vec<Option<Template>> = vec![None; stored.texts()];
     let (mut bytes, mut ends) = (Vec::new(), Vec::with_capacity(batch.num_rows() + 1));
@@ -155,7 +227,7 @@ pub(super) fn join(signal: Signal, mut batch: RecordBatch) -> Result<RecordBatch
     }
     let nulls = batch.column(at).nulls().cloned();
     let lines = StringArray::try_new(OffsetBuffer::new(ends.into()), bytes.into(), nulls)?;
-    replace(&batch, at, &attribute_column(ORIGINAL_KEY), Arc::new(lines))
+    replace(&batch, at, &kind.column(), Arc::new(lines))
 }
 
 fn replace(

@@ -1,17 +1,21 @@
 //! Reads and writes the text of a template, and fills it in.
 //!
-//! A reference is `{name}` or `{number:name}`, and `{{` is a `{`.
+//! A reference is `{name}` or `{number:name}`, with `json:` before it for that spelling. `{{` is a
+//! `{`.
 
 use std::fmt::Write as _;
 use std::ops::Range;
 
 use arrow::error::ArrowError;
 
-use super::fields::{DAY_MINUTES, DIGITS_MAX, Fields, Reference};
+use super::fields::{DAY_MINUTES, DIGITS_MAX, Fields, Reference, Spelling};
+use crate::model::column;
 
 const CLOCK: &str = "clock";
 const SECONDS: &str = "seconds";
 const FRACTION: &str = "fraction";
+const ORIGINAL: &str = "original";
+const JSON: &str = "json:";
 
 /// A template, for the columns of one [`Fields`].
 #[derive(Clone, Debug, Default)]
@@ -64,14 +68,22 @@ impl Template {
     pub(super) fn push_reference(&mut self, reference: Reference, fields: &Fields<'_>) {
         self.parts.push(Part::Reference(reference));
         let (number, name) = match reference {
-            Reference::Column { number, places } => {
+            Reference::Column { number, spelling: Spelling::Places(places) } => {
                 (fields.has_doubles(number).then_some(places), fields.name(number))
             }
+            Reference::Column { number, spelling: Spelling::Json } => (None, fields.name(number)),
+            Reference::Entry { place, .. } => (Some(place), column::ATTRIBUTES),
+            Reference::Original(start) => (Some(start), ORIGINAL),
             Reference::Clock(ahead) => (Some(ahead), CLOCK),
             Reference::Seconds => (None, SECONDS),
             Reference::Fraction(digits) => (Some(digits), FRACTION),
         };
         self.text.push('{');
+        if let Reference::Column { spelling: Spelling::Json, .. }
+        | Reference::Entry { is_escaped: true, .. } = reference
+        {
+            self.text.push_str(JSON);
+        }
         if let Some(number) = number {
             write!(self.text, "{number}:").expect("a string takes any text");
         }
@@ -83,6 +95,8 @@ impl Template {
         self.parts.iter().filter_map(|part| match part {
             Part::Literal(_) => None,
             Part::Reference(Reference::Column { number, .. }) => Some(fields.name(*number)),
+            Part::Reference(Reference::Entry { .. }) => Some(column::ATTRIBUTES),
+            Part::Reference(Reference::Original(_)) => fields.original_column(),
             Part::Reference(_) => Some(fields.time_column),
         })
     }
@@ -111,16 +125,25 @@ impl Template {
 
 /// The reference that stands between two braces.
 fn reference_of(text: &str, fields: &Fields<'_>) -> Option<Reference> {
+    let (text, is_json) = text.strip_prefix(JSON).map_or((text, false), |rest| (rest, true));
     // The name of a column begins with a letter, and may have a colon.
     let numbered =
         text.split_once(':').and_then(|(number, name)| Some((number.parse().ok()?, name)));
     let (number, name): (u16, &str) = numbered.unwrap_or((0, text));
     let of_time = match name {
         CLOCK if number < DAY_MINUTES => Reference::Clock(number),
+        ORIGINAL => return fields.original_column().map(|_| Reference::Original(number)),
+        column::ATTRIBUTES => {
+            let entry = Reference::Entry { place: number, is_escaped: is_json };
+            return fields.has_entries().then_some(entry);
+        }
         _ if number > DIGITS_MAX => return None,
         SECONDS => Reference::Seconds,
         FRACTION => Reference::Fraction(number),
-        _ => return Some(Reference::Column { number: fields.number_of(name)?, places: number }),
+        _ => {
+            let spelling = if is_json { Spelling::Json } else { Spelling::Places(number) };
+            return Some(Reference::Column { number: fields.number_of(name)?, spelling });
+        }
     };
     fields.has_times().then_some(of_time)
 }

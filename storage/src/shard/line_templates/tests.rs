@@ -1,5 +1,6 @@
 use arrow::array::{
-    BooleanArray, FixedSizeBinaryArray, Float64Array, Int64Array, TimestampNanosecondArray,
+    BooleanArray, FixedSizeBinaryArray, Float64Array, Int64Array, MapBuilder, StringBuilder,
+    TimestampNanosecondArray,
 };
 use proptest::prelude::*;
 
@@ -45,7 +46,7 @@ fn batch_of(rows: &[Row]) -> RecordBatch {
 fn templates_of(rows: &[Row]) -> Vec<String> {
     let (batch, mut writer) = (batch_of(rows), TemplateWriter::default());
     let stored = writer.split(Signal::Logs, &batch).unwrap();
-    let named = writer.finish().unwrap_or_default().columns;
+    let named = writer.description(Lines::Original).unwrap_or_default().columns;
     let fields = stored.schema_ref().fields().iter().enumerate();
     let read = fields.filter(|(_, it)| named.contains(it.name()) || it.name() == TEMPLATE_COLUMN);
     let read = stored.project(&read.map(|(at, _)| at).collect::<Vec<_>>()).unwrap();
@@ -110,10 +111,54 @@ fn a_batch_with_both_columns_is_read_as_it_was_written() {
     assert_eq!(join(Signal::Logs, stored).unwrap(), batch);
 }
 
+/// The template of an application's line, after it has checked that the line comes back from the
+/// columns that the descriptions name.
+fn app_template(row: &Row, line: &str) -> String {
+    let mut entries = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
+    entries.keys().append_value("tags");
+    entries.values().append_value(r#"["a","b"]"#);
+    entries.append(true).unwrap();
+    let own = batch_of(std::slice::from_ref(row));
+    let names = own.schema_ref().fields().iter().map(|field| field.name().as_str());
+    let more: [(&str, ArrayRef); 2] = [
+        (column::ATTRIBUTES, Arc::new(entries.finish())),
+        (column::APP_LINE, Arc::new(StringArray::from(vec![line]))),
+    ];
+    let columns = names.zip(own.columns().iter().cloned()).chain(more);
+    let batch =
+        RecordBatch::try_from_iter_with_nullable(columns.map(|(name, it)| (name, it, true)));
+    let mut writer = TemplateWriter::default();
+    let stored = writer.split(Signal::Logs, &batch.unwrap()).unwrap();
+    let [lines, originals] = [Lines::Application, Lines::Original].map(|it| writer.description(it));
+    let needs =
+        |it: &Option<LineDescription>, name: &str| it.iter().any(|it| it.needs(Signal::Logs, name));
+    let is_read = |name: &str| {
+        name == APP_TEMPLATE_COLUMN
+            || needs(&lines, name)
+            || needs(&lines, TEMPLATE_COLUMN) && needs(&originals, name)
+    };
+    let read =
+        (0..stored.num_columns()).filter(|at| is_read(stored.schema_ref().field(*at).name()));
+    let joined = join(Signal::Logs, stored.project(&Vec::from_iter(read)).unwrap()).unwrap();
+    assert_eq!(joined[column::APP_LINE].as_string::<i32>().value(0), line);
+    DictionaryView::new(&stored[APP_TEMPLATE_COLUMN]).get(0).unwrap().to_owned()
+}
+
+#[test]
+fn the_line_of_an_application_refers_to_values_of_json_and_to_the_original() {
+    let quoted =
+        Row { body: Some("a \"b\"\n\u{1}".to_owned()), double: Some(0.1 + 0.2), ..row("") };
+    let line =
+        r#"{"n":7,"m":7, "msg": "a \"b\"\n\u0001","x":0.30000000000000004,"tags":["a","b"]}"#;
+    let template = r#"{{"n":{attributes.n},"m":7, "msg": "{json:body}","x":{json:attributes.x},"tags":{0:attributes}}"#;
+    assert_eq!(app_template(&quoted, line), template);
+    assert_eq!(app_template(&row("10:00:07 stdout F a cart"), "a cart"), "{18:original}");
+}
+
 #[test]
 fn a_damaged_template_is_an_error() {
     let batch = batch_of(&[row("")]);
-    let fields = Fields::of(Signal::Logs, &batch);
+    let fields = Fields::of(Lines::Original, Signal::Logs, &batch);
     for text in
         ["{", "{body", "{}", "{level}", "{1440:clock}", "{10:fraction}", "{40:attributes.x}"]
     {
@@ -148,5 +193,15 @@ proptest! {
     fn every_line_comes_back_byte_for_byte(rows in prop::collection::vec(any_row(), 1..40)) {
         let lines = rows.iter().filter(|row| row.line.is_some()).count();
         prop_assert_eq!(templates_of(&rows).len(), lines);
+    }
+
+    #[test]
+    fn every_line_of_an_application_comes_back(
+        row in any_row(),
+        pieces in prop::collection::vec(r#"\{|"[nxa]":|"|\\|\[|\]|,|\}|é| |[0-9.]{1,3}"#, 0..12),
+    ) {
+        let values = pieces.iter().map(|piece| piece.replace(' ', row.line.as_deref().unwrap_or(" ")));
+        let line = format!("{{{}", String::from_iter(values));
+        prop_assert!(!app_template(&row, &line).is_empty());
     }
 }

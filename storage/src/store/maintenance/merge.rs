@@ -74,7 +74,7 @@ impl StoreInner {
             !maintenance.is_unavailable(&shard.path) && !self.state.read().is_unpublished(shard)
         };
         let shards = self.state.read().shards.clone();
-        let older = shards.select(|it| it.format_min < crate::shard::FORMAT);
+        let older = shards.select(|it| it.format_min < crate::shard::FIRST_KEPT_FORMAT);
         match older.map(|(_, shard)| shard.clone()).rfind(is_older) {
             None => self.lacking_terms(maintenance),
             older => Ok(older),
@@ -159,7 +159,7 @@ impl StoreInner {
         let (segment_rows_max, _) = self.settings.segment_limits();
         let is_candidate = |shard: &ShardMeta| {
             (self.is_large(maintenance, shard) || is_mature(shard.rows, segment_rows_max))
-                && shard.format == crate::shard::FORMAT
+                && (crate::shard::FIRST_KEPT_FORMAT..=crate::shard::FORMAT).contains(&shard.format)
                 && !shard.flush_ids.is_empty()
         };
         groups(maintenance, &shards, is_candidate).find_map(|mut group| {

@@ -42,6 +42,11 @@ pub(crate) struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) body: Option<AnyValue>,
+    /// The line that the application wrote, without any envelope. Absent if that is the attribute
+    /// `log.record.original`, or else the body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) app_line: Option<String>,
     /// Spans only: the name of the operation.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -184,13 +189,25 @@ impl From<model::Record> for Record {
 
 impl Record {
     fn of_log(log: model::Log) -> Record {
-        let model::Log { severity, severity_text, body, event_name, observed_time, common } = log;
+        let model::Log {
+            severity,
+            severity_text,
+            body,
+            event_name,
+            observed_time,
+            app_line,
+            common,
+        } = log;
+        let has_original = || common.attributes.iter().any(|(key, _)| key == model::ORIGINAL_KEY);
+        let message = body.as_ref().and_then(model::Value::as_str);
+        let app_line = app_line.filter(|line| message != Some(line) || has_original());
         let number = severity.0;
         let short_name = Some(severity.name()).filter(|name| !name.is_empty()).map(str::to_owned);
         Record {
             severity: severity_text.or(short_name),
             severity_number: (number > 0).then_some(number),
             body: body.map(AnyValue),
+            app_line,
             event_name,
             observed_timestamp: observed_time.map(Rfc3339Time),
             ..Record::of_common(RecordKind::Log, common)
@@ -256,6 +273,7 @@ impl Record {
             severity: None,
             severity_number: None,
             body: None,
+            app_line: None,
             name: None,
             span_kind: None,
             status: None,

@@ -1,0 +1,126 @@
+//! Passes the line within a [`Carrier`] to a further input, with the object as its envelope.
+
+use std::borrow::Cow;
+
+use super::carrier::{self, Carrier};
+use super::fields::Field;
+use super::input::{Framing, Inputs};
+use super::input_reader::InputReader;
+use super::kind::Kind;
+use super::messages::Message;
+use super::records::Record;
+use crate::decode::DecodeError;
+use crate::line_formats::CompiledFormat;
+
+impl<'t> InputReader<'_, '_, 't> {
+    /// The key of the input that gets the text of an object; none if that is its own message.
+    pub(super) fn key_of_carried(
+        &self,
+        carrier: Carrier,
+        fields: &[Field<'_>],
+        source: u64,
+        format: Option<&CompiledFormat>,
+    ) -> Option<u64> {
+        if format.is_some_and(|format| format.keys.message.is_some()) && carrier == Carrier::Unknown
+        {
+            return None;
+        }
+        let (_, line) = carrier::line_of(fields)?;
+        let key = || Inputs::key(self.input.key ^ source, carrier::source_names(fields));
+        let is_carried = carrier > Carrier::Unknown
+            || format.is_some_and(|format| format.matches(&line))
+            || self.times.begins_log_line(&line)
+            // The further lines of a record come in objects like that of its first.
+            || !self.carried.all.is_empty() && self.carried.has(key());
+        is_carried.then(key)
+    }
+
+    /// Passes the line that an object carries to the input with this key. `object` has the lines of
+    /// the object, and what its own envelopes say.
+    pub(super) fn carry(
+        &mut self,
+        object: Record<'t>,
+        carrier: Carrier,
+        key: u64,
+        mut fields: Vec<Field<'t>>,
+    ) -> Result<(), DecodeError> {
+        self.count_row()?;
+        // Nothing rewrites `log` in the record of a container's stream, and it is the whole line.
+        let is_of_container = carrier::line_of(&fields).is_some_and(|(key, _)| key == "log")
+            && fields.iter().any(|field| field.key == "stream");
+        let line = carrier::take_line(&mut fields).unwrap_or_default();
+        let first = object.lines.first;
+        // What a runtime or a collector has wrapped is the application's, unless it is Docker's.
+        let is_wrapped =
+            first.inner > first.start || self.input.message(first.number).carrier.is_some();
+        let is_shipped = self.input.framing == Framing::Messages;
+        let is_log_line = || line.starts_with('{') || self.times.begins_log_line(&line);
+        let is_doubtful = !(is_of_container && carrier::has_stream(&fields))
+            && (is_wrapped || carrier.is_doubtful(&fields, is_log_line, is_shipped));
+        let mut message = self.message_within(object, carrier, is_doubtful);
+        message.is_part =
+            carrier::is_part(&fields) || carrier == Carrier::Docker && self.is_cut(&line);
+        if is_of_container || message.bytes == 0 {
+            message.bytes = line.len();
+        }
+        let outer = std::mem::take(&mut message.entry.fields);
+        let entry = &mut message.entry;
+        self.times
+            .within(entry.stamp(), || entry.take_envelope(fields, carrier.weight(), self.times));
+        entry.put_within(outer, message.kind);
+        let stands_alone = self.request.is_of_earlier_version && (is_shipped || !is_of_container);
+        self.carried.push((!stands_alone).then_some(key), message, &line, self.times);
+        Ok(())
+    }
+
+    /// The message of the line within an object, before the fields of that object are read.
+    fn message_within(
+        &self,
+        object: Record<'t>,
+        carrier: Carrier,
+        is_doubtful: bool,
+    ) -> Message<'t> {
+        let input = self.input;
+        let Record { mut entry, envelope, lines, member, bytes, .. } = object;
+        let first = lines.first;
+        let end = lines.last().end;
+        let outer = input.message(first.number);
+        // An application writes a row of columns, and journald the fields of its export.
+        let is_row =
+            member.is_none() && !input.text[first.inner..].trim_start().starts_with(['{', '_']);
+        let whole = || member.map_or_else(|| input.written(first.inner..end), Cow::Owned);
+        let is_unstamped = entry.time.is_none() || outer.may_be_late;
+        entry.fields = outer.entry.fields.iter().map(Field::borrowed).chain(envelope).collect();
+        Message {
+            kind: if matches!(outer.kind, Kind::Entry | Kind::Body) {
+                outer.kind
+            } else {
+                Kind::Carried
+            },
+            place: self.place_of(first),
+            bytes,
+            entry,
+            origin: outer.origin.clone(),
+            otlp: outer.otlp.clone(),
+            carrier: Some(carrier),
+            sent: Some(
+                outer.sent.as_deref().map_or_else(|| input.written(first.start..end), Cow::from),
+            ),
+            whole: outer
+                .whole
+                .as_deref()
+                .map(Cow::from)
+                .or_else(|| (is_doubtful || is_row).then(whole)),
+            is_part: false,
+            may_be_late: carrier == Carrier::Collector && is_unstamped,
+            is_event: false,
+        }
+    }
+
+    /// Whether a line of Docker's file goes on in the next. Some tools take the breaks away from
+    /// all lines.
+    fn is_cut(&self, line: &str) -> bool {
+        let has_breaks = || memchr::memmem::find(self.input.text.as_bytes(), b"\\n\"").is_some();
+        !line.ends_with('\n') && *self.has_breaks.get_or_init(has_breaks)
+    }
+}

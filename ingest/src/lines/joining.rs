@@ -1,0 +1,359 @@
+//! Decides whether a line begins a record, by the evidence of [`join`] and the form of its source.
+
+use std::borrow::Cow;
+
+use needle_storage::model::UnixNanos;
+
+use super::carrier::Carrier;
+use super::entry::{self, Level};
+use super::evidence::Evidence;
+use super::fields::Field;
+use super::head::{self, Head};
+use super::input::{Framing, Inputs};
+use super::input_reader::{Around, Decision, InputReader, Source};
+use super::join;
+use super::kind::Kind;
+use super::open_end::OpenEnd;
+use super::opening::BARE_SOURCE;
+use super::records::Record;
+use super::text::Parsed;
+use crate::decode::DecodeError;
+use crate::ids::{FoundIds, KeyKind};
+use crate::line_formats::CompiledFormat;
+use crate::open_records::EarlierPart;
+use crate::timestamps::lacks_year;
+
+/// A program writes a stack trace within this time.
+const TRACE_GAP_MAX_NS: u64 = 5_000_000_000;
+/// A logger writes a message of several lines at once, so its lines reach a runtime within this.
+const MESSAGE_GAP_MAX_NS: u64 = 250_000_000;
+
+impl<'t> InputReader<'_, '_, 't> {
+    /// The open record of a line's source, if its envelope covers that of the line.
+    fn record_before(&mut self, around: &Around<'_>) -> Option<&mut Record<'t>> {
+        let input = self.input;
+        let next = input.message(around.lines.first.number);
+        let covers = |record: &&mut Record<'_>| {
+            let own = input.message(record.lines.first.number);
+            record.open.is_some_and(|open| has_no_other_level(around, open.severity))
+                && (input.framing == Framing::Body || own.covers(next))
+        };
+        self.open(around.source).filter(covers)
+    }
+
+    /// The key of a source among those of all requests. Nothing tells who wrote the bare lines of a
+    /// body.
+    pub(super) fn key_among_requests(&self, source: usize) -> Option<u64> {
+        let own = self.sources[source].key;
+        let is_named = self.input.framing == Framing::Messages || own != BARE_SOURCE;
+        let client = self.request.client.filter(|_| is_named)?;
+        Some(Inputs::key(client, [self.input.key, own].into_iter()))
+    }
+
+    /// The record of an earlier request that the first line of a source goes on with.
+    pub(super) fn earlier_part(&mut self, around: &Around<'_>, text: &str) -> Option<EarlierPart> {
+        let place = self.place_of(around.lines.first);
+        if self.sources[around.source].record.is_some() {
+            return None;
+        }
+        let Some(source) = self.key_among_requests(around.source) else {
+            return self.request.noted.remove(&place);
+        };
+        let is_event = self.input.message(around.lines.first.number).is_event;
+        let goes_on = |earlier: &EarlierPart| {
+            let gap =
+                earlier.end.stamp.zip(around.entry.time).map(|(last, it)| it.0.checked_sub(last));
+            let is_of_trace = || earlier.end.tail.takes(text) || join::is_of_stack(text);
+            let is_thrown = || earlier.end.takes_plain && join::names_error(text);
+            gap.is_none_or(|gap| gap.is_some_and(|gap| gap <= TRACE_GAP_MAX_NS))
+                && has_no_other_level(around, earlier.end.envelope_severity)
+                && (join::continues(earlier.end.tail, text) || is_thrown())
+                && !join::is_padded(text)
+                && (!is_event || earlier.end.tail.is_trace() || is_of_trace())
+        };
+        let earlier =
+            self.request.decoder.open_records.of(source, self.times.arrival(), goes_on)?;
+        if head::guess(text, self.times).is_complete() {
+            return None;
+        }
+        self.request.continued.push((place, earlier.clone()));
+        Some(earlier)
+    }
+
+    /// Whether a blank line is no record. An empty message of a protocol is one, unless it stands
+    /// between the lines of a file or of a stack trace.
+    pub(super) fn is_gap(&mut self, around: &Around<'_>) -> bool {
+        let input = self.input;
+        let number = around.lines.first.number;
+        let message = input.message(number);
+        let of_records = around.opened.of_records;
+        if input.framing == Framing::Body || message.carrier == Some(Carrier::Docker) {
+            return !of_records;
+        }
+        let is_of_file =
+            (message.may_be_late || message.carrier.is_some() || around.opened.inner > 0)
+                && message.whole.is_none()
+                && !of_records;
+        let Source { form, record, .. } = &self.sources[around.source];
+        if record.is_none() {
+            return is_of_file
+                && input.messages.get(number).is_some_and(|next| next.covers(message));
+        }
+        let has_heads = form.has_heads;
+        let open = self.record_before(around).and_then(|record| record.open);
+        open.is_some_and(|open| is_of_file || has_heads || open.tail.is_trace())
+    }
+
+    /// Whether an object is printed within the message of the open record.
+    pub(super) fn is_dumped(
+        &mut self,
+        around: &Around<'_>,
+        fields: &[Field<'_>],
+        format: Option<&CompiledFormat>,
+    ) -> bool {
+        let input = self.input;
+        let first = around.lines.first;
+        let has_heads = self.sources[around.source].form.has_heads;
+        let Some(record) = self.record_before(around).filter(|it| !it.is_object) else {
+            return false;
+        };
+        let text = &input.text[first.inner..first.end];
+        if text.is_empty() || first.is_cut || input.message(first.number).kind == Kind::Object {
+            return false;
+        }
+        if let Some(first_line) = format.and_then(|format| format.first_line.as_ref()) {
+            return !first_line.is_match(text);
+        }
+        let before = input.text[..first.start].trim_end_matches([' ', '\t']);
+        let is_indented =
+            join::is_indented(text) || before.len() < first.start && before.ends_with('\n');
+        let has_lines =
+            !around.lines.more.is_empty() || input.framing == Framing::Body && text.contains('\n');
+        let is_announced = || {
+            let last = record.lines.last();
+            input.text[..last.end].ends_with(':') && !entry::is_record(fields)
+        };
+        has_heads
+            && record.open.is_some_and(|open| {
+                open.plain_lines_left > 0
+                    && is_within(open.time, around.entry.time, TRACE_GAP_MAX_NS)
+            })
+            && (is_indented || has_lines || is_announced())
+    }
+
+    /// Decides whether a line of text begins a record.
+    pub(super) fn decide<'x>(
+        &mut self,
+        around: &Around<'t>,
+        text: &'x str,
+        format: Option<&'t CompiledFormat>,
+    ) -> Result<Decision<'x>, DecodeError> {
+        let input = self.input;
+        let source = around.source;
+        let Some((record, mut open)) =
+            self.record_before(around).and_then(|it| Some((&*it, it.open?)))
+        else {
+            return self.texts(source, format).parse(text).map(Decision::Begin);
+        };
+        let first = &input.text[record.lines.first.inner..record.lines.first.end];
+        let record_time = record.entry.time;
+        let first_line = format.and_then(|format| format.first_line.as_ref());
+        if first_line.is_some_and(|first_line| !first_line.is_match(text)) {
+            return Ok(Decision::Join(text));
+        }
+        if first_line.is_some() || !is_within(open.time, around.entry.time, TRACE_GAP_MAX_NS) {
+            return self.texts(source, format).parse(text).map(Decision::Begin);
+        }
+        if let Some(part) = join::detail_of(first, text) {
+            return Ok(Decision::Join(part));
+        }
+        let head = open.names_end.and_then(|bytes| first.get(..bytes));
+        let message = head.and_then(|head| text.strip_prefix(head));
+        if let Some(part) = message.and_then(|message| open.repeated.next(open.tail, message)) {
+            self.open(source).into_iter().for_each(|record| record.open = Some(open));
+            return Ok(Decision::Join(part));
+        }
+        if join::is_indented(text) && join::is_of_stack(text) {
+            return Ok(Decision::Join(text));
+        }
+        let parsed = self.texts(source, format).parse(text)?;
+        if !parsed.is_record()
+            && let Some(head) = self
+                .head_of_other_logger(text, record_time)
+                .or_else(|| self.head_in_column(text, first))
+        {
+            return Ok(Decision::Begin(Parsed::Message(head)));
+        }
+        let is_part = self.is_part(around, text, &parsed, format);
+        Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
+    }
+
+    /// Whether a line that is no frame of a stack trace belongs to the open record.
+    fn is_part(
+        &mut self,
+        around: &Around<'t>,
+        text: &str,
+        parsed: &Parsed<'_>,
+        format: Option<&CompiledFormat>,
+    ) -> bool {
+        let Around { source, opened, entry, .. } = around;
+        let form = &self.sources[*source].form;
+        let is_timed = form.is_timed || format.is_some_and(CompiledFormat::describes_lines);
+        let has_heads = is_timed || form.has_heads;
+        let is_of_logger = form.head.is_complete();
+        let Some((record_time, Some(open))) = self.open(*source).map(|it| (it.entry.time, it.open))
+        else {
+            return false;
+        };
+        let head = if let Parsed::Message(head) = parsed { Some(head) } else { None };
+        let has_level = head.is_some_and(|head| head.level.is_some());
+        // Below a record without an envelope, the time of one is the line's own.
+        let has_own_time = entry.time.is_some() && open.time.is_none();
+        let is_event = self.input.message(around.lines.first.number).is_event;
+        if has_own_time || self.is_id_header(text) {
+            return false;
+        }
+        // The events of an SDK are complete, unless they show that they are the lines of a file.
+        if is_event && !has_heads && !open.tail.is_trace() && !open.tail.takes(text) {
+            return false;
+        }
+        if join::is_indented(text) {
+            // sudo pads the name of its user, and each of its lines is of another process.
+            return (!opened.lacks_process
+                || has_heads
+                || open.tail.is_trace()
+                || !text.starts_with(' '))
+                && !is_padded_record(text, parsed, &open, is_timed)
+                && (open.names_end.is_some() && !open.tail.is_indented()
+                    || join::continues(open.tail, text));
+        }
+        if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, record_time)) {
+            return false;
+        }
+        if has_level && (open.tail.takes(text) || self.takes_level(*source, text))
+            || !has_level && join::continues(open.tail, text)
+        {
+            return true;
+        }
+        // A collector reads the lines of a file when it has time.
+        let is_stamped = entry.grounds.time > Evidence::Default;
+        has_heads
+            && (!opened.of_records || is_of_logger)
+            && (!is_stamped || is_within(open.time, entry.time, MESSAGE_GAP_MAX_NS))
+            && self.takes_plain(*source, text, head)
+    }
+
+    /// Whether the time at the start of a line is what the open record speaks about, as in the rows
+    /// of a table: the line lacks the level that the record has, and its time is of another day.
+    fn is_quoted(&self, head: &Head<'_>, open: &OpenEnd, record_time: Option<UnixNanos>) -> bool {
+        const DAY_NS: u64 = 86_400_000_000_000;
+        let dated = head.time.filter(|text| has_year(text));
+        let time = || dated.and_then(|text| self.times.leading(text)).map(|it| it.time);
+        open.names_end.is_some() && head.level.is_none() && !is_within(record_time, time(), DAY_NS)
+    }
+
+    /// The head of `worker: 2026/12/20 10:05:02 job failed`. A time behind one word is in doubt,
+    /// unless it goes on from the time of the record before it.
+    fn head_of_other_logger<'x>(&self, text: &'x str, last: Option<UnixNanos>) -> Option<Head<'x>> {
+        const HOUR_NS: u64 = 3_600_000_000_000;
+        let (last, (_, rest)) = (last?, text.split_once(' ')?);
+        self.times.end_of_time(rest).filter(|_| !join::is_indented(text))?;
+        let head = head::guess(text, self.times);
+        let time = self.times.leading(head.time.filter(|text| has_year(text))?)?.time;
+        let is_next = time.0.checked_sub(last.0).is_some_and(|later| later <= HOUR_NS);
+        (is_next && text[head.end..].starts_with(char::is_alphabetic)).then_some(head)
+    }
+
+    /// The head of `DISK 1796129202 ...` below `- 1796119200 ...`: both have a label before the
+    /// same kind of time.
+    fn head_in_column<'x>(&self, text: &'x str, first: &str) -> Option<Head<'x>> {
+        let time_bytes = |line: &str| {
+            let (label, rest) = line.split_once(' ')?;
+            let is_label = !label.is_empty() && !label.contains(|c: char| c.is_ascii_digit());
+            self.times.end_of_time(rest).filter(|_| is_label && Level::of_word(label).is_none())
+        };
+        let is_aligned =
+            time_bytes(text)? == time_bytes(first)? && !self.request.is_of_earlier_version;
+        is_aligned.then(|| head::guess(text, self.times)).filter(|head| head.time.is_some())
+    }
+
+    /// `java.util.logging` writes the level and the message on the second line.
+    fn takes_level(&mut self, source: usize, text: &str) -> bool {
+        let Some(Record { entry, .. }) = self.open(source) else { return false };
+        let is_announced = entry.grounds.level <= Evidence::Guess
+            && entry.time.is_some()
+            && entry.text().is_some_and(|message| join::announces_level(message, text));
+        let word = text.split(':').next().filter(|_| is_announced);
+        let Some(Level { severity, text }) = word.and_then(Level::of_word) else { return false };
+        entry.offer_level(Level { severity, text: Cow::Owned(text.into_owned()) }, Evidence::Form)
+    }
+
+    /// Whether the open record takes a line that has no time, and counts the line if it does.
+    fn takes_plain(&mut self, source: usize, text: &str, head: Option<&Head<'_>>) -> bool {
+        /// The ids of a record stand within so many bytes of its start.
+        const START_BYTES: usize = 1_024;
+        let input = self.input;
+        let finder = &self.request.decoder.ids;
+        let Some(record) = self.open(source) else { return false };
+        let last = record.lines.last();
+        let end = if last.start == last.inner { last.end } else { record.lines.first.end };
+        let sent = &input.text[record.lines.first.inner..end];
+        let start = &sent[..sent.floor_char_boundary(START_BYTES)];
+        if record.open.is_none_or(|open| open.plain_lines_left == 0)
+            || join::is_own(text, head, start)
+        {
+            return false;
+        }
+        let mut found = FoundIds::default();
+        finder.text(text, &mut found);
+        if found.named().any(|id| !start.contains(&*id)) {
+            return false;
+        }
+        record.open.iter_mut().for_each(|open| open.plain_lines_left -= 1);
+        true
+    }
+
+    /// `X-Request-Id: 7f3a`, alone on its line.
+    pub(super) fn is_id_header(&self, text: &str) -> bool {
+        let Some((name, value)) = text.split_once(':').filter(|_| !join::is_indented(text)) else {
+            return false;
+        };
+        let value = value.trim();
+        matches!(self.request.decoder.ids.kind_of(name), Some(KeyKind::Request(_)))
+            && !value.is_empty()
+            && !value.contains(char::is_whitespace)
+    }
+}
+
+/// Whether the envelope of a line has this level, or none.
+fn has_no_other_level(around: &Around<'_>, severity: u8) -> bool {
+    around.entry.level.as_ref().is_none_or(|level| level.severity.0 == severity)
+}
+
+/// Reading a time without a year moves the place of those that follow, so no trial reads one.
+fn has_year(time: &str) -> bool {
+    lacks_year(time) == Some(false)
+}
+
+/// Whether two lines reached their envelopes within this time, as far as that is known.
+fn is_within(last: Option<UnixNanos>, next: Option<UnixNanos>, gap_max_ns: u64) -> bool {
+    last.zip(next).is_none_or(|(last, next)| last.0.abs_diff(next.0) <= gap_max_ns)
+}
+
+/// Whether the blanks before a line are the padding of a logger's first column.
+fn is_padded_record(text: &str, parsed: &Parsed<'_>, open: &OpenEnd, is_timed: bool) -> bool {
+    // ` 9:05:01`: a day or an hour that is filled with a blank.
+    let is_filled = matches!(text.as_bytes(), [b' ', b'0'..=b'9', ..]);
+    match parsed {
+        Parsed::Configured(_) => true,
+        Parsed::Message(head) if head.time.is_some() => {
+            is_filled || join::is_padded(text) || head.is_aligned_with(open.level_at)
+        }
+        // Where records have a time, a line without one is none.
+        Parsed::Message(head) => {
+            let is_first = head.level_at.0 == text.len() - text.trim_start().len();
+            !is_timed && (join::is_padded(text) || !is_first && head.is_aligned_with(open.level_at))
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,284 @@
+//! Holds two laws for all sample logs and for generated lines: each line can be had back, and a
+//! file gives the same records by every way in.
+
+use std::collections::HashMap;
+use std::path::Path;
+
+use needle_storage::model::{CONTINUES_KEY, Log, ORIGINAL_KEY, Signal, UnixNanos};
+use needle_storage::{BodyFormat, RawRequest, RequestDecoder as _};
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use super::charset::text_of;
+use super::property_tests::{LAYOUTS, fill};
+use super::tests::ways::{Sent, WAYS, Way};
+use super::tests::{ARRIVAL, DECODER, attribute, log_files, logs_of, request};
+use crate::colours::without_colours;
+use crate::decode::Decoder;
+use crate::notes::note_result;
+use crate::parse_warnings::ParseWarnings;
+use crate::settings::IngestSettings;
+use crate::sources::SOURCES;
+
+/// What all ways must agree on.
+#[derive(Debug, PartialEq)]
+struct Reading {
+    line: String,
+    time: Option<UnixNanos>,
+    level: &'static str,
+    ids: String,
+    /// Those that the record of the file has.
+    fields: Vec<(String, Option<String>)>,
+}
+
+impl Reading {
+    fn of(log: &Log, of_file: &Log, way: &Way, is_only: bool) -> Reading {
+        let common = &log.common;
+        let keys =
+            of_file.common.attributes.iter().map(|(key, _)| key).filter(|it| *it != ORIGINAL_KEY);
+        // The client of Loki gets the line that it pushed, also if that has an envelope.
+        let has_envelope = way.name.starts_with("Alloy") && of_file.app_line.is_some();
+        let line = if has_envelope { of_file.line() } else { log.line() }.unwrap_or_default();
+        let field = |key: &String| attribute(log, key).map(|it| it.trim_end().to_owned());
+        // One line cannot show a backlog, so the time of a protocol counts.
+        let has_time = of_file.common.original_time.is_none() && (way.is_live || !is_only);
+        Reading {
+            line: Vec::from_iter(line.lines().filter(|it| !it.trim().is_empty())).join("\n"),
+            time: has_time.then_some(common.time),
+            // syslog gives each line a level.
+            level: if way.name == "syslog" && of_file.severity.0 == 0 {
+                ""
+            } else {
+                log.severity.level()
+            },
+            ids: format!("{:?} {:?} {:?}", common.request_ids, common.trace_id, common.span_id),
+            fields: keys.map(|key| (key.clone(), field(key))).collect(),
+        }
+    }
+}
+
+/// A file, and the records that it gives when it is posted whole.
+struct File {
+    text: String,
+    logs: Vec<Log>,
+    /// When each line was written.
+    times: HashMap<String, UnixNanos>,
+    /// Whether it is what an application wrote, and not what a runtime or a shipper made of that.
+    is_of_application: bool,
+    /// Whether it is a table.
+    has_header: bool,
+    /// Whether an object of it has several lines.
+    is_indented: bool,
+}
+
+impl File {
+    fn read(bytes: &[u8]) -> File {
+        let decoder = Decoder { keeps_lines: true, ..Decoder::new(IngestSettings::default()) };
+        let posted = request(bytes);
+        let outcome = decoder.decode(&posted).unwrap();
+        let logs = logs_of(&outcome);
+        let mut times = HashMap::new();
+        for (log, lines) in logs.iter().zip(&outcome.lines) {
+            times.extend(lines.lines().next().map(|first| (first.to_owned(), log.common.time)));
+        }
+        let forms = outcome.warnings.line_forms.take();
+        let text = text_of(&posted, &ParseWarnings::default()).unwrap().into_owned();
+        let is_one_on_a_line = outcome.lines.iter().all(|lines| {
+            let first = lines.lines().next();
+            first.is_some_and(|first| without_colours(&text).lines().any(|it| it == first))
+        });
+        let is_of_application =
+            forms.iter().all(|((envelope, _), _)| envelope.is_empty()) && is_one_on_a_line;
+        let has_header = forms.iter().any(|((_, form), _)| form.starts_with("columns"));
+        let is_indented = outcome.lines.iter().any(|lines| lines.starts_with("{\n"));
+        File { text, logs, times, is_of_application, has_header, is_indented }
+    }
+
+    fn sent<'s>(&'s self, source: &'s str, way: &Way) -> Vec<Sent<'s>> {
+        let mut written = self.logs[0].common.time;
+        let sent = |(number, text): (usize, &'s str)| {
+            written = self.times.get(&*without_colours(text)).copied().unwrap_or(written);
+            let read = UnixNanos(ARRIVAL.0 - 500_000_000 + 1_000 * number as u64);
+            Sent { source, number, text, stamp: if way.is_live { written } else { read } }
+        };
+        self.text.lines().enumerate().map(sent).collect()
+    }
+
+    /// The first difference between its records and those by a way.
+    fn difference(&self, way: &Way) -> Option<String> {
+        // Behind an envelope of text, each line is read alone. No line of an indented object shows
+        // that Loki's times are those of a backlog.
+        let has_envelopes = ["pod file", "syslog"].contains(&way.name);
+        if has_envelopes && self.has_header
+            || self.is_indented && (has_envelopes || way.name.starts_with("Alloy"))
+        {
+            return None;
+        }
+        let mut found = logs_of(&DECODER.decode(&way.request(&self.sent("a", way))).unwrap());
+        // Each message is kept, also the header of a table.
+        let is_of_file = |line: &str| self.logs.iter().any(|log| log.line().unwrap() == line);
+        found.retain(|log| !self.has_header || is_of_file(&log.line().unwrap()));
+        let mut pairs = found.iter().zip(&self.logs);
+        let difference = pairs.find_map(|(log, of_file)| {
+            let found = Reading::of(log, of_file, way, self.logs.len() == 1);
+            let expected = Reading::of(of_file, of_file, way, self.logs.len() == 1);
+            (found != expected).then(|| format!("{found:?}\n    in place of {expected:?}"))
+        });
+        let count = || format!("{} records in place of {}", found.len(), self.logs.len());
+        difference.or_else(|| (found.len() != self.logs.len()).then(count))
+    }
+
+    /// The first line that no record has. The header of a table is no record.
+    fn lost_line(&self) -> Option<&str> {
+        let kept = String::from_iter(self.logs.iter().map(|log| log.line().unwrap() + "\n"));
+        let is_lost = |line: &&str| !line.trim().is_empty() && !kept.contains(*line);
+        let is_header =
+            |(at, line): &(usize, &str)| self.has_header && (*at == 0 || line.starts_with('#'));
+        self.text.lines().enumerate().filter(|it| !is_header(it)).map(|it| it.1).find(is_lost)
+    }
+}
+
+type WayFilter = fn(&Way) -> bool;
+
+/// The public files that some ways read otherwise, with the reason.
+const EXCEPTIONS: [(&str, WayFilter); 2] = [
+    // A clock behind a number is too weak to overrule the time of a protocol.
+    ("logfile_strace_log.2", |way| !way.is_live),
+    // A message of syslog is complete, unless the heads of its source have a level.
+    ("logfile_block.1", |way| way.name == "syslog"),
+];
+
+/// Returns how many of the files in a folder applications wrote.
+fn assert_laws(folder: &Path) -> usize {
+    let mut wrong = Vec::new();
+    let mut count = 0;
+    for path in log_files(folder).iter().filter(|path| !path.ends_with("expected.json")) {
+        let file = File::read(&std::fs::read(path).unwrap());
+        if file.logs.is_empty() || !file.is_of_application {
+            continue;
+        }
+        count += 1;
+        let name = path.file_name().unwrap().display();
+        wrong.extend(file.lost_line().map(|line| format!("{name} loses {line:?}")));
+        let is_exception =
+            |way| EXCEPTIONS.iter().any(|(own, is_it)| path.ends_with(own) && is_it(way));
+        for way in WAYS.iter().filter(|way| !is_exception(way)) {
+            wrong.extend(
+                file.difference(way).map(|it| format!("{name} by {}:\n    {it}", way.name)),
+            );
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    count
+}
+
+#[test]
+fn each_sample_comes_back_and_gives_the_same_records_by_every_way_in() {
+    assert!(assert_laws(Path::new("../tests/samples/log_forms")) > 60);
+}
+
+#[test]
+#[ignore = "needs public data"]
+fn each_public_log_comes_back_and_gives_the_same_records_by_every_way_in() {
+    let data = needle_test_support::public_data("");
+    for folder in ["log_forms", "lnav_logs"] {
+        assert!(assert_laws(&data.join(folder)) > 20, "{folder}");
+    }
+}
+
+#[test]
+fn each_format_of_logs_has_a_way() {
+    let line = [Sent { source: "a", number: 0, text: "paid", stamp: ARRIVAL }];
+    let mut tried = Vec::from_iter(WAYS.iter().map(|way| way.request(&line).format));
+    // It has one document of a bulk request.
+    tried.push(BodyFormat::ElasticsearchDocument);
+    for (format, _) in SOURCES.iter().flat_map(|source| source.formats) {
+        assert!(format.signal() == Signal::Spans || tried.contains(format), "{format:?}");
+    }
+}
+
+const TRACES: [&str; 5] = [
+    "",
+    "\njava.lang.Error: no\n\tat a.b(C.java:1)\nCaused by: x.GoneException: y\n\t... 3 more",
+    "\nTraceback (most recent call last):\n  File \"a.py\", line 1\n    go()\nKeyError: 1",
+    "\n    at pay (/app/a.js:3:9)\n    at run (/app/b.js:4:2)",
+    "\nTypeError: x is not a function\n    at pay (/app/a.js:3:9)",
+];
+
+/// A file of one logger whose errors have stack traces. Each record has an id with this word.
+fn any_file(word: &'static str) -> impl Strategy<Value = String> {
+    let traces = prop::collection::vec(select(&TRACES[..]), 2..5);
+    (select(&LAYOUTS[..]), traces).prop_map(move |(layout, traces)| {
+        let record = |(number, trace): (usize, &str)| {
+            // A line without any mark belongs only to a record with a head.
+            let trace = if layout.contains("{J}") && trace == TRACES[4] { "" } else { trace };
+            let message = format!("not paid request_id={word}-7f3a9c{number}");
+            fill(layout, "ERROR", &message, &message) + trace + "\n"
+        };
+        traces.into_iter().enumerate().map(record).collect()
+    })
+}
+
+/// Decodes a request as a server does on arrival. Returns its logs, which replay must find too.
+fn accept(decoder: &Decoder, mut request: RawRequest) -> Vec<Log> {
+    decoder.note_arrival(&mut request);
+    let outcome = decoder.decode(&request).unwrap();
+    note_result(&mut request, &outcome.continued);
+    decoder.open_records.remember(&outcome.open_rows, Some(&outcome.decoded.records), ARRIVAL);
+    let records = &outcome.decoded.records;
+    let replayed = DECODER.decode_numbered(&request, records.num_rows()).unwrap();
+    assert_eq!(replayed.records, *records);
+    logs_of(&outcome)
+}
+
+proptest! {
+    #[test]
+    fn a_generated_file_gives_the_same_records_by_every_way_in(
+        text in any_file("a"),
+        way in 0..WAYS.len(),
+    ) {
+        let file = File::read(text.as_bytes());
+        prop_assert_eq!(file.lost_line(), None);
+        prop_assert_eq!(file.difference(&WAYS[way]), None, "{}", WAYS[way].name);
+    }
+
+    #[test]
+    fn each_line_has_the_id_of_its_error_however_requests_cut_two_sources(
+        texts in (any_file("a"), any_file("b")),
+        way in 0..WAYS.len(),
+        turns in prop::collection::vec(any::<bool>(), 50),
+        lines_max in 1..7_usize,
+    ) {
+        let way = &WAYS[way];
+        let files = [File::read(texts.0.as_bytes()), File::read(texts.1.as_bytes())];
+        let mut sources = [files[0].sent("a", way), files[1].sent("b", way)].map(Vec::into_iter);
+        let mut all = Vec::from_iter(turns.iter().filter_map(|it| sources[usize::from(*it)].next()));
+        all.extend(sources.into_iter().flatten());
+        let decoder = Decoder::new(IngestSettings::default());
+        let found = all.chunks(lines_max).flat_map(|lines| accept(&decoder, way.request(lines)));
+        let mut lines: HashMap<String, Vec<String>> = HashMap::new();
+        for log in found {
+            let known = lines.entry(log.common.request_ids.concat()).or_default();
+            prop_assert_eq!(attribute(&log, CONTINUES_KEY).is_some(), !known.is_empty(), "{}", way.name);
+            prop_assert_eq!(log.severity.level(), "error");
+            known.push(log.line().unwrap().into_owned());
+        }
+        for log in files.iter().flat_map(|file| &file.logs) {
+            let found = lines[&log.common.request_ids.concat()].join("\n");
+            prop_assert_eq!(found, log.line().unwrap(), "{}", way.name);
+        }
+    }
+}
+
+#[test]
+fn replay_makes_one_record_of_each_message_that_an_earlier_version_accepted() {
+    let file = File::read(format!("2026-12-01 10:00:00,000 ERROR no{}", TRACES[2]).as_bytes());
+    // That version joined the lines of a container's stream.
+    let is_of_container = |way: &&Way| {
+        ["pod file", "Docker's file"].contains(&way.name) || way.name.ends_with("Kubernetes")
+    };
+    for way in WAYS.iter().filter(|way| !is_of_container(way)) {
+        let replayed = DECODER.decode_numbered(&way.request(&file.sent("a", way)), 5).unwrap();
+        assert_eq!(replayed.records.num_rows(), 5, "{}", way.name);
+    }
+}

@@ -1,0 +1,181 @@
+//! Remembers the last record of each source, because its stack trace may go on in the next request.
+//!
+//! That record is stored already. The further lines become a *continuation*: a record with the
+//! time, level, service and ids of the *earlier part*. The log stores each earlier part that a
+//! request has used in a note, so replay needs no memory.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use arrow::array::RecordBatch;
+use needle_storage::model::{CONTINUES_KEY, MESSAGE_KEY, RecordsView, Signal, UnixNanos};
+use serde::{Deserialize, Serialize};
+
+/// The attribute of a continuation that has the whole stack trace, named as in ECS.
+pub(crate) const STACK_TRACE_KEY: &str = "error.stack_trace";
+
+/// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
+/// (`queue.mem.flush.timeout`).
+const AGE_MAX_NS: u64 = 30_000_000_000;
+/// So much of the text of a record is remembered.
+const TEXT_BYTES_MAX: usize = 64 << 10;
+/// Of all records that are remembered.
+const BYTES_MAX: usize = 32 << 20;
+
+/// What a record shows of the lines that may follow it.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Tail {
+    /// Its first line was indented itself, and was no frame of a stack trace.
+    pub(crate) is_indented: bool,
+    /// A stack trace has begun.
+    pub(crate) is_trace: bool,
+    /// The next line says what this one announced.
+    pub(crate) takes_next: bool,
+}
+
+/// What decides whether a line of the next request belongs to a record.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct StoredEnd {
+    pub(crate) tail: Tail,
+    /// The time of the envelope of its last line.
+    pub(crate) stamp: Option<u64>,
+    pub(crate) envelope_severity: u8,
+    /// Whether it takes lines without any mark.
+    pub(crate) takes_plain: bool,
+}
+
+/// A row to which the next request may add lines.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OpenRow {
+    /// The key of its source.
+    pub(crate) source: u64,
+    pub(crate) row: usize,
+    pub(crate) end: StoredEnd,
+}
+
+/// What a continuation takes from the record before it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct EarlierPart {
+    pub(crate) time: u64,
+    pub(crate) severity: u8,
+    pub(crate) severity_text: String,
+    pub(crate) service: String,
+    pub(crate) trace_id: Option<[u8; 16]>,
+    pub(crate) span_id: Option<[u8; 8]>,
+    pub(crate) request_ids: Vec<String>,
+    /// The message of the record, with that of earlier continuations.
+    pub(crate) text: String,
+    pub(crate) end: StoredEnd,
+    arrival: u64,
+}
+
+impl EarlierPart {
+    fn of(view: &RecordsView<'_>, open: OpenRow, arrival: UnixNanos) -> EarlierPart {
+        let OpenRow { row, end, .. } = open;
+        let attribute = |wanted| view.attributes(row).find(|(key, _)| *key == wanted);
+        let whole = attribute(CONTINUES_KEY).and_then(|_| attribute(STACK_TRACE_KEY));
+        let whole = whole.or_else(|| attribute(MESSAGE_KEY));
+        let whole = whole.map(|(_, value)| value.text().into_owned());
+        let text = whole.as_deref().or(view.body(row)).unwrap_or_default();
+        EarlierPart {
+            time: view.time(row).0,
+            severity: view.severity(row).0,
+            severity_text: view.severity_text(row).unwrap_or_default().to_owned(),
+            service: view.service(row).to_owned(),
+            trace_id: view.trace_id(row).map(|id| id.0),
+            span_id: view.span_id(row).map(|id| id.0),
+            request_ids: view.request_ids(row).map(str::to_owned).collect(),
+            text: text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
+            end,
+            arrival: arrival.0,
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let ids = self.request_ids.iter().map(String::len).sum::<usize>();
+        size_of::<EarlierPart>() + self.text.len() + self.service.len() + ids
+    }
+
+    fn is_recent(&self, now: UnixNanos) -> bool {
+        now.0.saturating_sub(self.arrival) <= AGE_MAX_NS
+    }
+}
+
+/// The last records of the sources that have sent to this node.
+#[derive(Debug, Default)]
+pub(crate) struct OpenRecords(Mutex<BySource>);
+
+#[derive(Debug, Default)]
+struct BySource {
+    parts: HashMap<u64, EarlierPart, ahash::RandomState>,
+    bytes: usize,
+}
+
+/// What the sources of a request had before it.
+#[derive(Debug, Default)]
+pub(crate) struct Replaced(Vec<(u64, Option<EarlierPart>)>);
+
+impl OpenRecords {
+    fn lock(&self) -> MutexGuard<'_, BySource> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The last record of a source, if `is_wanted` accepts it.
+    pub(crate) fn of(
+        &self,
+        source: u64,
+        now: UnixNanos,
+        is_wanted: impl Fn(&EarlierPart) -> bool,
+    ) -> Option<EarlierPart> {
+        self.lock().parts.get(&source).filter(|it| it.is_recent(now) && is_wanted(it)).cloned()
+    }
+
+    /// Takes the open rows of a request. Without `records`, their sources are forgotten.
+    pub(crate) fn remember(
+        &self,
+        rows: &[OpenRow],
+        records: Option<&RecordBatch>,
+        arrival: UnixNanos,
+    ) -> Replaced {
+        if rows.is_empty() {
+            return Replaced::default();
+        }
+        let view = records.map(|records| RecordsView::new(Signal::Logs, records));
+        let part = |open: &OpenRow| view.as_ref().map(|view| EarlierPart::of(view, *open, arrival));
+        let parts = Vec::from_iter(rows.iter().map(|open| (open.source, part(open))));
+        let mut known = self.lock();
+        known.make_room(arrival);
+        Replaced(parts.into_iter().map(|(key, part)| (key, known.replace(key, part))).collect())
+    }
+
+    /// Takes back a request that was not stored, so that its retry finds what it found.
+    pub(crate) fn restore(&self, replaced: Replaced) {
+        let mut known = self.lock();
+        for (source, part) in replaced.0.into_iter().rev() {
+            known.replace(source, part);
+        }
+    }
+}
+
+impl BySource {
+    fn replace(&mut self, source: u64, part: Option<EarlierPart>) -> Option<EarlierPart> {
+        self.bytes += part.as_ref().map_or(0, EarlierPart::bytes);
+        let before = match part {
+            Some(part) => self.parts.insert(source, part),
+            None => self.parts.remove(&source),
+        };
+        self.bytes -= before.as_ref().map_or(0, EarlierPart::bytes);
+        before
+    }
+
+    /// Forgets the records that are too old, and all if that frees too little.
+    fn make_room(&mut self, now: UnixNanos) {
+        if self.bytes > BYTES_MAX {
+            self.parts.retain(|_, part| part.is_recent(now));
+            self.bytes = self.parts.values().map(EarlierPart::bytes).sum();
+            if self.bytes > BYTES_MAX / 2 {
+                *self = BySource::default();
+            }
+        }
+    }
+}

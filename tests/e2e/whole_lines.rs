@@ -1,0 +1,190 @@
+//! Checks that `needle grep` finds what `grep -iw` finds in the lines of an application, and that
+//! the lines of one error stay together.
+
+use std::collections::BTreeSet;
+use std::process::Stdio;
+
+use serde_json::{Value, json};
+
+use crate::harness::{Process, Server, finish, json_lines, metric, needle, poll, stdout_of};
+
+const ID: &str = "5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22";
+
+/// Lines of JSON, text and pairs, enough for a column of each key.
+fn lines() -> Vec<String> {
+    let line = |n: usize| {
+        let time = format!("2026-03-01T10:{:02}:{:02}.25Z", n / 60 % 60, n % 60);
+        match n % 4 {
+            0 => format!(
+                r#"{{"time":"{time}","level":"error","msg":"failed","error":"Refused {n}"}}"#
+            ),
+            1 => format!(
+                r#"{{"time": "{time}", "msg": "a \"b\"", "user": "ann", "user": "bob{n}"}}"#
+            ),
+            2 => {
+                format!(r#"{{"time":"{time}","msg":"paid","sum":1.10,"tags":["red",{{"n":{n}}}]}}"#)
+            }
+            _ => format!("time={time} level=warn msg=\"slow cart\" queue=mail{n}"),
+        }
+    };
+    (0..1_200).map(line).collect()
+}
+
+const WORDS: [&str; 9] =
+    ["refused", "ann", "bob5", "red", "tags", "error", "mail7", "paid", "1196"];
+
+fn with_word<'l>(lines: &'l [String], word: &str) -> BTreeSet<&'l str> {
+    let has = |line: &&str| {
+        line.split(|c: char| !c.is_alphanumeric()).any(|own| own.eq_ignore_ascii_case(word))
+    };
+    lines.iter().map(String::as_str).filter(has).collect()
+}
+
+fn assert_found(server: &Server, lines: &[String], when: &str) {
+    for word in WORDS {
+        let arguments = ["grep", "--since", "2026-01-01", "--limit", "0", "-o", "line", word];
+        let printed = stdout_of(&server.cli(&arguments));
+        assert_eq!(BTreeSet::from_iter(printed.lines()), with_word(lines, word), "{word} {when}");
+    }
+}
+
+#[test]
+fn each_word_finds_its_lines_in_memory_and_in_shards() {
+    let lines = lines();
+    let in_pod = |line: &String| format!("2026-03-01T10:00:00.000000000Z stdout F {line}");
+    for sent in [lines.clone(), lines.iter().map(in_pod).collect()] {
+        let mut server = Server::start();
+        let (first, second) = sent.split_at(1_100);
+        server.post("/api/v1/logs", "text/plain", first.join("\n")).expect(200);
+        server.flush();
+        server.post("/api/v1/logs", "text/plain", second.join("\n")).expect(200);
+        assert_found(&server, &lines, "in a shard and in memory");
+        server.kill();
+        server.start_again();
+        stdout_of(&server.cli(&["flush", "--merge"]));
+        assert_found(&server, &lines, "after a crash and a merge");
+    }
+}
+
+#[test]
+fn a_word_finds_its_lines_in_a_pipe_and_in_a_tail() {
+    let lines = lines();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, lines.join("\n")).unwrap();
+    for word in WORDS {
+        let mut command = needle(&["grep", "--stdin", "-o", "line", word]);
+        command.stdin(file.reopen().unwrap()).stdout(Stdio::piped());
+        let printed = stdout_of(&finish(&mut command.spawn().unwrap(), "the end of grep"));
+        assert_eq!(BTreeSet::from_iter(printed.lines()), with_word(&lines, word), "{word}");
+    }
+    let server = Server::start();
+    let tail = Process::spawn(&mut server.command(&["tail", "-n", "0", "-o", "line", "refused"]));
+    let line = r#"{"level":"error","msg":"request failed","error":"connection refused"}"#;
+    poll("the line in the tail", || {
+        server.post("/api/v1/logs", "text/plain", line).expect(200);
+        tail.stdout().lines().any(|printed| printed == line).then_some(())
+    });
+    assert!(
+        stdout_of(&server.cli(&["grep", "-o", "raw", "refused"])).starts_with("request failed\n")
+    );
+}
+
+#[test]
+fn an_empty_answer_offers_the_search_in_every_value() {
+    let server = Server::start();
+    let attribute = json!({"key": "peer", "value": {"stringValue": "Billing is down"}});
+    let record =
+        json!({"severityNumber": 9, "body": {"stringValue": "paid"}, "attributes": [attribute]});
+    let logs = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]});
+    server.post("/v1/logs", "application/json", logs.to_string()).expect(200);
+    for when in ["in memory", "in a shard"] {
+        let notes = String::from_utf8(server.cli(&["grep", "billing"]).stderr).unwrap();
+        assert!(
+            notes.contains("try `*:billing`") && !notes.contains("no record"),
+            "{notes} {when}"
+        );
+        for (query, count) in [
+            ("*:billing", 1),
+            ("*:\"is down\"", 1),
+            ("*:/^Bill.*down$/", 1),
+            ("*:bill* *:(paid OR other)", 1),
+            ("* | where *:billing", 1),
+            ("*:peer", 0),
+            ("-*:billing", 0),
+        ] {
+            assert_eq!(server.search(query).len(), count, "{query} {when}");
+        }
+        server.flush();
+    }
+}
+
+#[test]
+fn a_stack_trace_in_two_requests_belongs_to_its_error() {
+    let mut server = Server::start();
+    let send = |server: &Server, file: &str, lines: &[&str]| {
+        let object = |line: &&str| json!({"file": file, "log": line}).to_string();
+        let body = Vec::from_iter(lines.iter().map(object)).join("\n");
+        server.post("/api/v1/logs?service=shop", "application/x-ndjson", body).expect(200);
+    };
+    let head = format!("2026-03-01 10:00:00,250 ERROR charge failed request_id={ID}");
+    send(&server, "a.log", &[&head, "Traceback (most recent call last):"]);
+    send(&server, "b.log", &["2026-03-01 10:00:00,300 INFO other"]);
+    send(&server, "a.log", &["  File \"pay.py\", line 3, in charge", "KeyError: 4"]);
+    for when in ["at once", "after a crash"] {
+        assert!(server.journey(ID).to_string().contains("KeyError"), "{when}");
+        let errors = server.get("/api/v1/errors", &[]).expect(200);
+        assert_eq!(errors["total"], 1, "{when}: {errors}");
+        assert!(errors["groups"][0].to_string().contains("KeyError"), "{when}: {errors}");
+        let around = server.cli(&["grep", "--since", "2026-01-01", "--json", "-A", "1", "failed"]);
+        let bodies = Vec::from_iter(json_lines(&stdout_of(&around)).iter().map(Value::to_string));
+        assert!(bodies[1].contains("KeyError"), "{when}: {bodies:?}");
+        server.kill();
+        server.start_again();
+    }
+}
+
+#[test]
+fn equal_events_of_one_second_are_no_retries() {
+    let server = Server::start();
+    for time in ["1772359200", "1772359201.25"] {
+        for _ in 0..5 {
+            let event = format!(r#"{{"time":{time},"event":"failed login"}}"#);
+            server.post("/services/collector", "application/json", event).expect(200);
+        }
+    }
+    assert_eq!(server.search("login").len(), 5 + 1);
+}
+
+#[test]
+fn an_error_has_one_group_by_every_way_in() {
+    let server = Server::start();
+    let timed = "2026-03-01 10:00:00,250 ERROR [main] shop.Cart - is empty";
+    let panic = "panic: no cart\n\ngoroutine 1 [running]:\nmain.pay(0x1)\n\t/app/pay.go:4 +0x1d\n\
+                 exit status 2";
+    for text in [r#"{"level":"error","msg":"not paid","error":"refused"}"#, panic, timed] {
+        server.post("/api/v1/logs", "text/plain", text).expect(200);
+        for line in text.lines() {
+            let file = json!({"key": "log.file.name", "value": {"stringValue": "a.log"}});
+            let record = json!({"body": {"stringValue": line}, "attributes": [file]});
+            let logs = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]});
+            server.post("/v1/logs", "application/json", logs.to_string()).expect(200);
+        }
+    }
+    let errors = server.get("/api/v1/errors", &[]).expect(200);
+    let counts = errors["groups"].as_array().unwrap().iter().map(|group| &group["count"]);
+    assert_eq!(Vec::from_iter(counts), [2, 2, 2], "{errors}");
+}
+
+#[test]
+fn the_field_line_is_that_of_the_user() {
+    let server = Server::start();
+    server.post("/api/v1/logs", "text/plain", r#"{"msg":"paid","line":42}"#).expect(200);
+    assert_eq!(stdout_of(&server.cli(&["grep", "-o", "raw", "--fields", "line", "paid"])), "42\n");
+}
+
+#[test]
+fn a_request_of_one_line_takes_little_memory() {
+    let server = Server::start();
+    server.post("/api/v1/logs", "text/plain", r#"{"msg":"paid"}"#).expect(200);
+    assert!((1..10_000).contains(&metric(&server, "needle_storage_live_bytes")));
+}
