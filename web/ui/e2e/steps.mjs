@@ -128,6 +128,17 @@ try {
       .waitFor();
   });
 
+  await onPage("an empty search offers the search in every value", async (page) => {
+    const peer = `peer${randomBytes(4).toString("hex")}`;
+    await fetch(`${base}/api/v1/logs?attr.peer=${peer}`, { method: "POST", body: "no answer" });
+    await open(page, peer);
+    await page
+      .getByRole("status")
+      .getByRole("button", { name: `*:${peer}` })
+      .click();
+    await page.getByRole("table", { name: "Records" }).getByText("no answer").waitFor();
+  });
+
   await onPage(
     "a table has a chart over time, and links to journeys",
     async (page) => {

@@ -118,6 +118,7 @@ function Dropped({ record }: { record: LogOrSpan }) {
 /** Fields that few records have. */
 function More({ record, onFilter }: RecordFieldsProps) {
   const fields: [string, string | undefined][] = [
+    ["line", record.app_line],
     ["event name", record.event_name],
     ["trace state", record.trace_state],
     ["observed", record.observed_timestamp],
