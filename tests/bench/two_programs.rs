@@ -54,7 +54,7 @@ struct Ingest {
     memory_megabytes: f64,
 }
 
-/// Compares the programs on logs and spans, in shards and in memory, and on text lines.
+/// Compares the programs on logs and spans, in shards and in memory, and on lines of text and JSON.
 pub(crate) fn compare(setup: &Setup) -> Comparison {
     let mut comparison = Comparison::default();
     let mut add = |dataset: Dataset| {
@@ -65,7 +65,7 @@ pub(crate) fn compare(setup: &Setup) -> Comparison {
         add(Dataset::in_shards(workload));
         add(Dataset::in_memory(Workload { records: records.min(LIVE_RECORDS), ..workload }));
     }
-    for form in Form::ALL {
+    for form in Form::ALL.into_iter().chain(Form::JSON) {
         add(Dataset::of_lines(form, setup.seed, setup.logs.div_ceil(Form::ALL.len())));
     }
     comparison

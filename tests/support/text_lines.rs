@@ -1,4 +1,4 @@
-//! Generates text lines of three common forms, a few milliseconds apart.
+//! Generates lines of common forms, a few milliseconds apart.
 
 use crate::random::Random;
 
@@ -18,10 +18,16 @@ pub enum Form {
     /// The default of Spring Boot.
     Java,
     Logfmt,
+    /// An object with 7 keys.
+    Json,
+    /// An object with 40 values, some of them nested.
+    WideJson,
 }
 
 impl Form {
+    /// The forms of text.
     pub const ALL: [Form; 3] = [Form::Access, Form::Java, Form::Logfmt];
+    pub const JSON: [Form; 2] = [Form::Json, Form::WideJson];
 
     /// The time of the line with this number.
     pub fn time(number: u64) -> jiff::Timestamp {
@@ -61,8 +67,32 @@ impl Form {
                 random.below(99_999),
                 random.exponential(50.0),
             ),
+            Form::Json | Form::WideJson => format!(
+                "{{\"time\":\"{time:.3}\",\"level\":\"{}\",\"msg\":\"{thing} {}\",\
+                 \"request_id\":\"{request}\",\"path\":\"/v2/{thing}/{}\",\"member\":{},\
+                 \"took\":{:.2}{}}}",
+                level.to_lowercase(),
+                random.pick(&["found", "saved", "locked"]),
+                random.below(9_000),
+                random.below(99_999),
+                random.exponential(50.0),
+                if self == Form::WideJson { more_members(&mut random) } else { String::new() },
+            ),
         }
     }
+}
+
+/// Eleven objects of a name, a number and a truth value.
+fn more_members(random: &mut Random) -> String {
+    let member = |number: u32| {
+        format!(
+            ",\"part{number}\":{{\"name\":\"{}\",\"count\":{},\"cached\":{}}}",
+            random.pick(&THINGS),
+            random.below(1_u64 << number),
+            random.happens(0.8),
+        )
+    };
+    (1..=11).map(member).collect()
 }
 
 fn access_line(random: &mut Random, time: jiff::Timestamp, thing: &str) -> String {
