@@ -185,7 +185,7 @@ impl<'t> InputReader<'_, '_, 't> {
         })
     }
 
-    /// Lets the lines of sources vote whose form is not settled, or no longer fits.
+    /// Settles the form of each source that has none, or whose lines do not fit the one it has.
     fn settle(&mut self, pieces: &[Piece<'_>]) {
         /// So many heads of another form start a new vote.
         const MISSES_MAX: usize = 16;
