@@ -20,7 +20,9 @@ use super::fingerprint_index::FingerprintIndexLayout;
 use super::footer::FooterRegion;
 use super::index::{BuiltIndex, IndexBuilder};
 use super::index_coverage::IndexCoverage;
-use super::line_templates::{LineColumns, LineDescription, Lines, TemplateWriter};
+use super::line_templates::{
+    APP_TEMPLATE_COLUMN, LineColumns, LineDescription, Lines, TemplateWriter,
+};
 use super::meta::ShardMeta;
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
 use super::{
@@ -45,6 +47,8 @@ const CHUNK_ROWS: usize = 4 * PAGE_ROWS;
 /// The maximum length of a dictionary, because every read of a page needs the whole dictionary.
 /// Further values are written without it.
 const DICTIONARY_BYTES_MAX: usize = 128 << 10;
+/// The same for the templates of applications' lines. One of them names all keys of its lines.
+const TEMPLATE_DICTIONARY_BYTES_MAX: usize = 1 << 20;
 /// The footer counts fields and lists keys if there are at most this many.
 pub(super) const KEYS_MAX: usize = 1_000;
 
@@ -334,6 +338,10 @@ fn properties(signal: Signal, layout: &ColumnLayout, has_coarse_times: bool) -> 
         .set_data_page_row_count_limit(PAGE_ROWS)
         .set_write_batch_size(PAGE_ROWS)
         .set_dictionary_page_size_limit(DICTIONARY_BYTES_MAX)
+        .set_column_dictionary_page_size_limit(
+            ColumnPath::from(APP_TEMPLATE_COLUMN),
+            TEMPLATE_DICTIONARY_BYTES_MAX,
+        )
         .set_statistics_enabled(EnabledStatistics::None)
         .set_column_statistics_enabled(ColumnPath::from(time), EnabledStatistics::Page);
     // BYTE_STREAM_SPLIT would be smaller for unsorted integers, but Parquet allows it for them only

@@ -8,9 +8,10 @@ use std::ops::Range;
 
 use memchr::memmem;
 
+use super::Lines;
 use super::fields::{DAY_MINUTES, DIGITS_MAX, Fields, Reference, Spelling};
 use super::template::Template;
-use super::{Lines, json_values};
+use crate::model::column;
 
 /// Longer values are searched before the time, because they may contain it. Shorter ones may equal
 /// a part of it.
@@ -27,24 +28,24 @@ pub(super) fn template(line: &str, fields: &mut Fields<'_>, row: usize) -> Templ
     if !search.find_original() {
         search.find_fields();
     }
-    let mut template = Template::default();
-    let mut done = 0;
-    for (bytes, reference) in search.found {
-        template.push_literal(&line[done..bytes.start]);
-        template.push_reference(reference, fields);
-        done = bytes.end;
-    }
-    template.push_literal(&line[done..]);
-    template
+    search.finish(line)
 }
 
-/// A field that the row has.
-struct Candidate<'a> {
-    /// Its key, or the name of its column.
-    name: &'a str,
-    reference: Reference,
-    bytes: usize,
-    is_found: bool,
+/// The template of a value of JSON that no field has as it is written: a time, an id, or the number
+/// in the column `own` with further zeros. None if it is none of these.
+pub(super) fn value_template(
+    value: &str,
+    own: Option<usize>,
+    fields: &mut Fields<'_>,
+    row: usize,
+) -> Option<Template> {
+    let ids = [column::TRACE_ID, column::SPAN_ID].map(|name| fields.number_of(name));
+    let mut search = LineSearch { line: value.as_bytes(), fields, row, found: Vec::new() };
+    for number in ids.into_iter().chain([own]).flatten() {
+        search.find_field(Reference::Column { number, spelling: Spelling::Places(0) });
+    }
+    search.find_time();
+    (!search.found.is_empty()).then(|| search.finish(value))
 }
 
 struct LineSearch<'s, 'a> {
@@ -55,7 +56,7 @@ struct LineSearch<'s, 'a> {
     found: Vec<(Range<usize>, Reference)>,
 }
 
-impl<'a> LineSearch<'_, 'a> {
+impl LineSearch<'_, '_> {
     /// Whether the line is the end of the original, which has an envelope before it.
     fn find_original(&mut self) -> bool {
         let original = self.fields.text(Reference::Original(0), self.row);
@@ -65,83 +66,54 @@ impl<'a> LineSearch<'_, 'a> {
         start.is_some()
     }
 
+    fn finish(self, line: &str) -> Template {
+        let mut template = Template::default();
+        let mut done = 0;
+        for (bytes, reference) in self.found {
+            template.push_literal(&line[done..bytes.start]);
+            template.push_reference(reference, self.fields);
+            done = bytes.end;
+        }
+        template.push_literal(&line[done..]);
+        template
+    }
+
     fn find_fields(&mut self) {
-        let mut candidates = self.candidates();
-        if self.fields.lines == Lines::Application && self.line.starts_with(b"{") {
-            for (key, value) in json_values::members(self.line) {
-                self.find_member(key, value, &mut candidates);
-            }
-            candidates.retain(|candidate| !candidate.is_found);
-        }
-        candidates.sort_by_key(|candidate| Reverse(candidate.bytes));
-        let short = candidates.partition_point(|candidate| candidate.bytes > SHORT_BYTES_MAX);
-        candidates[..short].iter().for_each(|candidate| self.find_field(candidate.reference));
-        self.find_time();
-        candidates[short..].iter().for_each(|candidate| self.find_field(candidate.reference));
-    }
-
-    fn candidates(&mut self) -> Vec<Candidate<'a>> {
         let column = |number| Reference::Column { number, spelling: Spelling::Places(0) };
-        let columns = (0..self.fields.len()).map(|it| (self.fields.name(it), column(it)));
-        let entries = self.fields.entry_keys(self.row).zip(0..ENTRIES_MAX);
-        let entries =
-            entries.map(|(key, place)| (key, Reference::Entry { place, is_escaped: false }));
-        let named = Vec::from_iter(columns.chain(entries));
-        let candidates = named.into_iter().map(|(name, reference)| {
-            let bytes = self.fields.text(reference, self.row).len();
-            Candidate { name, reference, bytes, is_found: false }
-        });
-        candidates.filter(|candidate| candidate.bytes > 0).collect()
+        let entry = |(place, _)| Reference::Entry { place, is_escaped: false };
+        let entries = (0..ENTRIES_MAX).zip(self.fields.entries(self.row)).map(entry);
+        let all = (0..self.fields.len()).map(column).chain(entries);
+        let mut sized = Vec::from_iter(all.map(|it| (self.fields.text(it, self.row).len(), it)));
+        sized.retain(|(bytes, _)| *bytes > 0);
+        sized.sort_by_key(|(bytes, _)| Reverse(*bytes));
+        let short = sized.partition_point(|(bytes, _)| *bytes > SHORT_BYTES_MAX);
+        sized[..short].iter().for_each(|(_, field)| self.find_field(*field));
+        self.find_time();
+        sized[short..].iter().for_each(|(_, field)| self.find_field(*field));
     }
 
-    /// Replaces a value of JSON by the field with its key, or else by another with its text.
-    fn find_member(&mut self, key: &[u8], value: Range<usize>, candidates: &mut [Candidate<'_>]) {
-        let text = &self.line[value.clone()];
-        let is_named = |candidate: &Candidate<'_>| candidate.name.as_bytes().ends_with(key);
-        for wants_name in [true, false] {
-            for candidate in candidates.iter_mut().filter(|it| is_named(it) == wants_name) {
-                let is_possible =
-                    wants_name || !candidate.is_found && candidate.bytes <= text.len();
-                let spelled = is_possible.then(|| self.spelled_as(candidate.reference, text));
-                if let Some(reference) = spelled.flatten() {
-                    candidate.is_found = true;
-                    self.found.push((value, reference));
-                    return;
-                }
-            }
-        }
-    }
-
-    /// The reference to a field whose text is this value of JSON.
-    fn spelled_as(&mut self, field: Reference, value: &[u8]) -> Option<Reference> {
-        let is_escaped = value.contains(&b'\\');
-        let column = |number, spelling| Reference::Column { number, spelling };
-        let spellings = match field {
-            Reference::Column { number, .. } if self.fields.has_doubles(number) => {
-                let places = value.iter().rev().position(|byte| *byte == b'.').unwrap_or(0);
-                let places = Spelling::Places(places.min(DIGITS_MAX.into()) as u16);
-                [column(number, Spelling::Json), column(number, places)]
-            }
-            Reference::Column { number, .. } if is_escaped => {
-                [column(number, Spelling::Json), field]
-            }
-            Reference::Entry { place, .. } => [Reference::Entry { place, is_escaped }, field],
-            _ => [field; 2],
-        };
-        spellings.into_iter().find(|it| self.fields.text(*it, self.row) == value)
-    }
-
+    /// Replaces a field in the first of its spellings that the line has.
     fn find_field(&mut self, field: Reference) {
-        let Reference::Column { number, .. } = field else {
-            self.find(field, stands_alone);
-            return;
-        };
-        let places_max = if self.fields.has_doubles(number) { DIGITS_MAX } else { 0 };
-        for spelling in (0..=places_max).rev().map(Spelling::Places) {
-            if self.find(Reference::Column { number, spelling }, stands_alone).is_some() {
-                break;
+        let (plain, json) = match field {
+            Reference::Column { number, .. } => {
+                let places_max = if self.fields.has_doubles(number) { DIGITS_MAX } else { 0 };
+                (0..=places_max, Reference::Column { number, spelling: Spelling::Json })
             }
-        }
+            Reference::Entry { place, .. } => (0..=0, Reference::Entry { place, is_escaped: true }),
+            _ => return,
+        };
+        let with_places = |places| match field {
+            Reference::Column { number, .. } => {
+                Reference::Column { number, spelling: Spelling::Places(places) }
+            }
+            _ => field,
+        };
+        let is_json = self.fields.lines == Lines::Application && self.line.starts_with(b"{");
+        // A double without places would fit the start of a longer one.
+        let first = (is_json && *plain.end() > 0).then_some(json);
+        let others = plain.rev().map(with_places).chain(is_json.then_some(json));
+        let mut spellings = first.into_iter().chain(others);
+        spellings.any(|spelling| self.find(spelling, stands_alone).is_some());
     }
 
     fn find_time(&mut self) {

@@ -1,26 +1,25 @@
 //! Writes the fields of a row as a line may have them.
 
+use std::collections::HashMap;
 use std::io::Write as _;
 use std::ops::Range;
 
 use arrow::array::{
     Array as _, ArrayRef, AsArray as _, BooleanArray, FixedSizeBinaryArray, Float64Array,
-    Int64Array, MapArray, RecordBatch, StringArray,
+    Int64Array, RecordBatch, StringArray,
 };
 use arrow::datatypes::{DataType, TimestampNanosecondType};
 
 use super::Lines;
-use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_key, column};
+use super::json_style::JsonStyle;
+use crate::model::{
+    ColumnValue, DictionaryView, ORIGINAL_KEY, Signal, ValueKind, attribute_key, column,
+};
 
 /// The columns besides those of attributes whose values lines have.
-const COLUMNS: [&str; 6] = [
-    column::BODY,
-    column::REQUEST_ID,
-    column::SEVERITY_TEXT,
-    column::SERVICE_NAME,
-    column::TRACE_ID,
-    column::SPAN_ID,
-];
+pub(super) const TEXT_COLUMNS: [&str; 4] =
+    [column::BODY, column::REQUEST_ID, column::SEVERITY_TEXT, column::SERVICE_NAME];
+const ID_COLUMNS: [&str; 2] = [column::TRACE_ID, column::SPAN_ID];
 const SECOND_NS: i64 = 1_000_000_000;
 pub(super) const DAY_MINUTES: u16 = 24 * 60;
 /// The digits of nanoseconds, and the most decimal places of a number.
@@ -76,12 +75,50 @@ impl<'a> Values<'a> {
     }
 }
 
+/// The map of attributes of a batch.
+#[derive(Clone, Copy)]
+struct Entries<'a> {
+    offsets: &'a [i32],
+    keys: &'a StringArray,
+    values: &'a StringArray,
+    /// A letter for the kind of each entry of a row.
+    kinds: Option<DictionaryView<'a>>,
+}
+
+impl<'a> Entries<'a> {
+    fn of(batch: &'a RecordBatch) -> Option<Entries<'a>> {
+        let map = batch.column_by_name(column::ATTRIBUTES)?.as_map_opt()?;
+        Some(Entries {
+            offsets: map.value_offsets(),
+            keys: map.keys().as_string_opt()?,
+            values: map.values().as_string_opt()?,
+            kinds: batch.column_by_name(column::ATTRIBUTE_TYPES).map(|it| DictionaryView::new(it)),
+        })
+    }
+
+    fn places(self, row: usize) -> Range<usize> {
+        self.offsets[row] as usize..self.offsets[row + 1] as usize
+    }
+
+    fn of_row(self, row: usize) -> impl Iterator<Item = (&'a str, ColumnValue<'a>)> {
+        let letters = self.kinds.and_then(|kinds| kinds.get(row)).unwrap_or_default().as_bytes();
+        self.places(row).enumerate().map(move |(n, at)| {
+            let kind = letters.get(n).copied().map_or(ValueKind::String, ValueKind::from_letter);
+            let text = if self.values.is_valid(at) { self.values.value(at) } else { "" };
+            (self.keys.value(at), ColumnValue::Text(kind, text))
+        })
+    }
+}
+
 /// The columns of a batch that a template can refer to.
 pub(super) struct Fields<'a> {
     pub(super) lines: Lines,
     columns: Vec<(&'a str, Values<'a>)>,
     /// The attributes without a column of their own, if templates can refer to them.
-    entries: Option<&'a MapArray>,
+    entries: Option<Entries<'a>>,
+    /// The places of `columns`, by their names.
+    numbers: HashMap<&'a str, usize, ahash::RandomState>,
+    services: Option<DictionaryView<'a>>,
     /// The name of the column of original lines and its texts, if templates can refer to them.
     originals: Option<(&'a str, &'a StringArray)>,
     pub(super) time_column: &'static str,
@@ -95,20 +132,23 @@ impl<'a> Fields<'a> {
     pub(super) fn of(lines: Lines, signal: Signal, batch: &'a RecordBatch) -> Fields<'a> {
         let can_be_named = |name: &str| match attribute_key(name) {
             Some(key) => key != ORIGINAL_KEY && !key.contains('}'),
-            None => COLUMNS.contains(&name),
+            None => TEXT_COLUMNS.contains(&name) || ID_COLUMNS.contains(&name),
         };
         let named = batch.schema_ref().fields().iter().map(|it| it.name()).zip(batch.columns());
-        let further = || named.clone().filter(|_| lines == Lines::Application);
-        let entries = further().find(|(name, _)| *name == column::ATTRIBUTES);
-        let originals = further().find(|(name, _)| attribute_key(name) == Some(ORIGINAL_KEY));
+        let has_further = lines == Lines::Application;
+        let is_original = |name: &str| has_further && attribute_key(name) == Some(ORIGINAL_KEY);
+        let originals = named.clone().find(|(name, _)| is_original(name));
         let columns = named.clone().filter(|(name, _)| can_be_named(name));
         let columns = columns.filter_map(|(name, array)| Some((name.as_str(), Values::of(array)?)));
+        let columns: Vec<_> = columns.collect();
         let times = batch.column_by_name(signal.time_column());
         let times = times.and_then(|times| times.as_primitive_opt::<TimestampNanosecondType>());
         Fields {
             lines,
-            columns: columns.collect(),
-            entries: entries.and_then(|(_, array)| array.as_map_opt()),
+            numbers: columns.iter().map(|(name, _)| *name).zip(0..).collect(),
+            columns,
+            entries: Entries::of(batch).filter(|_| has_further),
+            services: batch.column_by_name(column::SERVICE_NAME).map(|it| DictionaryView::new(it)),
             originals: originals.and_then(|(name, it)| Some((name.as_str(), it.as_string_opt()?))),
             time_column: signal.time_column(),
             times: times.map_or(&[], |times| times.values()),
@@ -125,7 +165,7 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn number_of(&self, name: &str) -> Option<usize> {
-        self.columns.iter().position(|(own, _)| *own == name)
+        self.numbers.get(name).copied()
     }
 
     pub(super) fn has_doubles(&self, number: usize) -> bool {
@@ -145,12 +185,30 @@ impl<'a> Fields<'a> {
         self.entries.is_some()
     }
 
-    /// The keys in the map of a row, in the order of their places.
-    pub(super) fn entry_keys(&self, row: usize) -> impl Iterator<Item = &'a str> + use<'a> {
-        let keys = move |map: &'a MapArray| {
-            entries_of(map, row).map(|at| map.keys().as_string::<i32>().value(at))
-        };
-        self.entries.into_iter().flat_map(keys)
+    /// The attributes in the map of a row, in the order of their places.
+    pub(super) fn entries(
+        &self,
+        row: usize,
+    ) -> impl Iterator<Item = (&'a str, ColumnValue<'a>)> + use<'a> {
+        self.entries.into_iter().flat_map(move |entries| entries.of_row(row))
+    }
+
+    pub(super) fn service(&self, row: usize) -> Option<&'a str> {
+        self.services?.get(row)
+    }
+
+    /// The value of a row in a column; none in a column of ids.
+    #[inline]
+    pub(super) fn value(&self, number: usize, row: usize) -> Option<ColumnValue<'a>> {
+        let text = |text| ColumnValue::Text(ValueKind::String, text);
+        match self.columns[number].1 {
+            Values::Text(all) => all.is_valid(row).then(|| text(all.value(row))),
+            Values::Dictionary(all) => all.get(row).map(text),
+            Values::Int(all) => all.is_valid(row).then(|| ColumnValue::Int(all.value(row))),
+            Values::Double(all) => all.is_valid(row).then(|| ColumnValue::Double(all.value(row))),
+            Values::Bool(all) => all.is_valid(row).then(|| ColumnValue::Bool(all.value(row))),
+            Values::Hex(_) => None,
+        }
     }
 
     /// The text of a reference; empty if the row has no such value.
@@ -163,9 +221,9 @@ impl<'a> Fields<'a> {
             }
             Reference::Entry { place, is_escaped } => {
                 let Some(map) = self.entries else { return written };
-                let Some(at) = entries_of(map, row).nth(usize::from(place)) else { return written };
+                let Some(at) = map.places(row).nth(usize::from(place)) else { return written };
                 let spelling = if is_escaped { Spelling::Json } else { Spelling::Places(0) };
-                return text_of(Values::Text(map.values().as_string()), at, spelling, written);
+                return text_of(Values::Text(map.values), at, spelling, written);
             }
             Reference::Original(start) => {
                 let line = self.originals.filter(|(_, lines)| lines.is_valid(row));
@@ -188,11 +246,6 @@ impl<'a> Fields<'a> {
         }
         written
     }
-}
-
-fn entries_of(map: &MapArray, row: usize) -> Range<usize> {
-    let offsets = map.value_offsets();
-    offsets[row] as usize..offsets[row + 1] as usize
 }
 
 fn text_of<'t>(
@@ -230,19 +283,11 @@ fn text_of<'t>(
     written
 }
 
-/// Escapes only what RFC 8259, section 7, requires, in the short form where there is one.
 fn spelled<'t>(text: &'t str, spelling: Spelling, written: &'t mut Vec<u8>) -> &'t [u8] {
     if spelling != Spelling::Json {
         return text.as_bytes();
     }
-    for byte in text.bytes() {
-        match byte {
-            b'"' | b'\\' => written.extend([b'\\', byte]),
-            8..=10 | 12 | 13 => written.extend([b'\\', b"btn fr"[usize::from(byte - 8)]]),
-            0..=0x1f => write!(written, "\\u{byte:04x}").expect("memory can be written to"),
-            _ => written.push(byte),
-        }
-    }
+    JsonStyle::default().write_escaped(text, written);
     written
 }
 

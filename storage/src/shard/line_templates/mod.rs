@@ -10,11 +10,13 @@
 //!
 //! Most lines of a source have the same template, so the column is a few codes of a dictionary.
 //! Text that no field has stays in the template. Only the file has templates: readers get the
-//! lines. A log may have two of them ([`Lines`]).
+//! lines. A log may have two of them ([`Lines`]). A JSON line has a template of its own kind
+//! ([`object`]).
 
 mod derive;
 mod fields;
-mod json_values;
+mod json_style;
+mod object;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -22,14 +24,18 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray as _, RecordBatch, StringArray, StringDictionaryBuilder};
+use arrow::array::{
+    Array as _, ArrayRef, AsArray as _, RecordBatch, StringArray, StringBuilder,
+    StringDictionaryBuilder,
+};
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{Field, Int32Type, Schema};
 use arrow::error::ArrowError;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_column, column};
-use fields::Fields;
+use fields::{Fields, Reference};
+use object::{LITERALS_COLUMN, ObjectTemplate, ObjectTemplates};
 use template::Template;
 
 /// The column of templates that stands in the place of the original lines.
@@ -76,6 +82,14 @@ pub(super) struct LineDescription {
 }
 
 impl LineDescription {
+    fn add_columns<'n>(&mut self, names: impl Iterator<Item = &'n str>) {
+        for name in names {
+            if !self.columns.contains(name) {
+                self.columns.insert(name.to_owned());
+            }
+        }
+    }
+
     /// Whether a column of the file has to be read to fill the templates in.
     pub(super) fn needs(&self, signal: Signal, stored: &str) -> bool {
         match stored {
@@ -115,6 +129,7 @@ pub(super) struct TemplateWriter {
 struct Templates {
     /// The more often used ones first.
     recent: Vec<Template>,
+    objects: ObjectTemplates,
     description: LineDescription,
 }
 
@@ -145,27 +160,42 @@ impl TemplateWriter {
         let known = &mut self.templates[kind as usize];
         let mut fields = Fields::of(kind, signal, batch);
         let mut templates = StringDictionaryBuilder::<Int32Type>::new();
+        let mut literals = StringBuilder::new();
         for (row, line) in lines.iter().enumerate() {
-            templates.append_option(line.map(|line| known.template_of(line, &mut fields, row)));
+            let found = line.map(|line| known.template_of(line, &mut fields, row));
+            templates.append_option(found.map(|(template, _)| template));
+            literals.append_option(found.map(|(_, it)| it).filter(|it| !it.is_empty()));
         }
-        let templates = Arc::new(templates.finish());
-        if self.columns == LineColumns::Template {
-            return replace(batch, at, kind.template_column(), templates);
+        let mut stored: Vec<(&str, ArrayRef)> =
+            vec![(kind.template_column(), Arc::new(templates.finish()))];
+        if kind == Lines::Application {
+            stored.push((LITERALS_COLUMN, Arc::new(literals.finish())));
         }
-        let twice: Vec<usize> = (0..=at).chain(at..batch.num_columns()).collect();
-        replace(&batch.project(&twice)?, at, kind.template_column(), templates)
+        let name = kind.column();
+        if self.columns == LineColumns::TemplateAndText {
+            stored.push((&name, batch.column(at).clone()));
+        }
+        replace(batch, at, stored)
     }
 
     /// What a reader must know of a column; none if the shard has no such lines.
     pub(super) fn description(&self, kind: Lines) -> Option<LineDescription> {
-        let Templates { recent, description } = &self.templates[kind as usize];
-        (!recent.is_empty()).then(|| description.clone())
+        let Templates { recent, description, .. } = &self.templates[kind as usize];
+        (!recent.is_empty() || description.bytes > 0).then(|| description.clone())
     }
 }
 
 impl Templates {
-    fn template_of(&mut self, line: &str, fields: &mut Fields<'_>, row: usize) -> &str {
+    /// The template of a line, and its literals.
+    fn template_of(&mut self, line: &str, fields: &mut Fields<'_>, row: usize) -> (&str, &str) {
         self.description.bytes += line.len() as u64;
+        if fields.lines == Lines::Application
+            && line.starts_with('{')
+            && !fields.text(Reference::Original(0), row).ends_with(line.as_bytes())
+            && let Some(found) = self.objects.of(line, fields, row, &mut self.description)
+        {
+            return found;
+        }
         let at = match self.recent.iter().position(|known| known.gives(line, fields, row)) {
             Some(at) => {
                 self.recent.swap(at, at / 2);
@@ -173,11 +203,7 @@ impl Templates {
             }
             None => {
                 let template = derive::template(line, fields, row);
-                for name in template.columns(fields) {
-                    if !self.description.columns.contains(name) {
-                        self.description.columns.insert(name.to_owned());
-                    }
-                }
+                self.description.add_columns(template.columns(fields));
                 // Lines that are like no other must not displace the most frequent templates.
                 self.recent.truncate(RECENT_MAX - 1);
                 let at = self.recent.len() / 2;
@@ -185,7 +211,23 @@ impl Templates {
                 at
             }
         };
-        self.recent[at].text()
+        (self.recent[at].text(), "")
+    }
+}
+
+/// A template that is read from a file.
+#[derive(Clone)]
+enum StoredTemplate {
+    Text(Template),
+    Object(Box<ObjectTemplate>),
+}
+
+impl StoredTemplate {
+    fn parse(text: &str, fields: &Fields<'_>) -> Result<StoredTemplate, ArrowError> {
+        Ok(match text.strip_prefix(object::PREFIX) {
+            Some(json) => StoredTemplate::Object(ObjectTemplate::parse(json, fields)?.into()),
+            None => StoredTemplate::Text(Template::parse(text, fields)?),
+        })
     }
 }
 
@@ -201,6 +243,10 @@ fn join_column(
     signal: Signal,
     mut batch: RecordBatch,
 ) -> Result<RecordBatch, ArrowError> {
+    let literals = batch.schema_ref().index_of(LITERALS_COLUMN).ok();
+    let literals = literals.filter(|_| kind == Lines::Application);
+    let literals = literals.map(|at| batch.remove_column(at));
+    let literals = literals.as_ref().and_then(|it| it.as_string_opt::<i32>());
     let Some((at, _)) = batch.schema_ref().column_with_name(kind.template_column()) else {
         return Ok(batch);
     };
@@ -211,34 +257,43 @@ fn join_column(
     let stored = DictionaryView::new(batch.column(at));
     let mut fields = Fields::of(kind, signal, &batch);
     // The dictionary may be that of many more rows.
-    let mut templates: Vec<Option<Template>> = vec![None; stored.texts()];
+    let mut templates: Vec<Option<StoredTemplate>> = vec![None; stored.texts()];
     let (mut bytes, mut ends) = (Vec::new(), Vec::with_capacity(batch.num_rows() + 1));
     ends.push(0);
     for row in 0..batch.num_rows() {
         if let Some(code) = stored.code(row) {
             let template = match &mut templates[code] {
                 Some(template) => template,
-                unread => unread.insert(Template::parse(stored.values().value(code), &fields)?),
+                unread => {
+                    unread.insert(StoredTemplate::parse(stored.values().value(code), &fields)?)
+                }
             };
-            template.write(&mut fields, row, &mut bytes);
+            match template {
+                StoredTemplate::Text(template) => template.write(&mut fields, row, &mut bytes),
+                StoredTemplate::Object(template) => {
+                    let own = literals.filter(|all| all.is_valid(row)).map(|all| all.value(row));
+                    template.write(&mut fields, row, own.unwrap_or_default(), &mut bytes);
+                }
+            }
         }
         let too_long = |_| ArrowError::OffsetOverflowError(bytes.len());
         ends.push(i32::try_from(bytes.len()).map_err(too_long)?);
     }
     let nulls = batch.column(at).nulls().cloned();
     let lines = StringArray::try_new(OffsetBuffer::new(ends.into()), bytes.into(), nulls)?;
-    replace(&batch, at, &kind.column(), Arc::new(lines))
+    replace(&batch, at, vec![(&kind.column(), Arc::new(lines))])
 }
 
+/// The batch with these columns in the place of one.
 fn replace(
     batch: &RecordBatch,
     at: usize,
-    name: &str,
-    values: ArrayRef,
+    named: Vec<(&str, ArrayRef)>,
 ) -> Result<RecordBatch, ArrowError> {
-    let (mut fields, mut columns) =
-        (batch.schema_ref().fields().to_vec(), batch.columns().to_vec());
-    fields[at] = Arc::new(Field::new(name, values.data_type().clone(), true));
-    columns[at] = values;
+    let field = |(name, it): &(&str, ArrayRef)| Field::new(*name, it.data_type().clone(), true);
+    let mut fields = batch.schema_ref().fields().to_vec();
+    let mut columns = batch.columns().to_vec();
+    fields.splice(at..=at, named.iter().map(field).map(Arc::new));
+    columns.splice(at..=at, named.into_iter().map(|(_, values)| values));
     RecordBatch::try_new(Arc::new(Schema::new(fields)), columns)
 }

@@ -145,12 +145,11 @@ fn app_template(row: &Row, line: &str) -> String {
 }
 
 #[test]
-fn the_line_of_an_application_refers_to_values_of_json_and_to_the_original() {
+fn the_line_of_an_application_refers_to_escaped_values_and_to_the_original() {
     let quoted =
         Row { body: Some("a \"b\"\n\u{1}".to_owned()), double: Some(0.1 + 0.2), ..row("") };
-    let line =
-        r#"{"n":7,"m":7, "msg": "a \"b\"\n\u0001","x":0.30000000000000004,"tags":["a","b"]}"#;
-    let template = r#"{{"n":{attributes.n},"m":7, "msg": "{json:body}","x":{json:attributes.x},"tags":{0:attributes}}"#;
+    let line = r#"{ "n":7, "msg": "a \"b\"\n\u0001","x":0.30000000000000004,"tags":["a","b"]}"#;
+    let template = r#"{{ "n":{attributes.n}, "msg": "{json:body}","x":{json:attributes.x},"tags":{0:attributes}}"#;
     assert_eq!(app_template(&quoted, line), template);
     assert_eq!(app_template(&row("10:00:07 stdout F a cart"), "a cart"), "{18:original}");
 }
@@ -162,7 +161,12 @@ fn a_damaged_template_is_an_error() {
     for text in
         ["{", "{body", "{}", "{level}", "{1440:clock}", "{10:fraction}", "{40:attributes.x}"]
     {
-        assert!(Template::parse(text, &fields).is_err(), "{text}");
+        assert!(StoredTemplate::parse(text, &fields).is_err(), "{text}");
+    }
+    let style = serde_json::to_string(&json_style::JsonStyle::default()).unwrap();
+    for members in ["[", r#"[{"path":[]}]"#, r#"[{"path":["a"],"source":{"text":"{"}}]"#] {
+        let text = format!(r#"{{object}}{{"style":{style},"members":{members}}}"#);
+        assert!(StoredTemplate::parse(&text, &fields).is_err(), "{text}");
     }
 }
 
