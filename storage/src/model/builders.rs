@@ -594,8 +594,20 @@ impl AttributesBuilder {
     }
 }
 
+/// A hash of the first and the last eight bytes of a key.
+#[inline]
+fn hash_of_ends(key: &[u8]) -> usize {
+    let ends = match key.first_chunk().zip(key.last_chunk()) {
+        Some((first, last)) => {
+            u64::from_le_bytes(*first) ^ u64::from_le_bytes(*last).rotate_left(29)
+        }
+        None => key.iter().fold(0, |all, byte| all << 8 | u64::from(*byte)),
+    };
+    (ends.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 53) as usize
+}
+
 /// Whether two attributes may have the same key. In a short row, keys are compared only if they
-/// have the same length and the same first and last byte.
+/// have the same hash.
 fn may_repeat_a_key<'k>(
     entries: &[StagedAttribute],
     key: impl Fn(&StagedAttribute) -> &'k str,
@@ -605,9 +617,8 @@ fn may_repeat_a_key<'k>(
     entries.len() > SHORT_ROW_MAX
         || entries.iter().enumerate().any(|(at, entry)| {
             let own = key(entry);
-            let [first, last] = [own.bytes().next(), own.bytes().next_back()]
-                .map(|byte| usize::from(byte.unwrap_or(0)));
-            let (slot, bit) = (&mut seen[first % 32], 1 << ((last + 11 * own.len()) % 64));
+            let hash = hash_of_ends(own.as_bytes());
+            let (slot, bit) = (&mut seen[hash / 64 % 32], 1 << (hash % 64));
             let was_seen = std::mem::replace(slot, *slot | bit) & bit != 0;
             was_seen && entries[..at].iter().any(|before| key(before) == own)
         })

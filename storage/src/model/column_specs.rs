@@ -233,6 +233,8 @@ pub(crate) const EXCEPTION_PREFIX: &str = "exception.";
 pub const ORIGINAL_KEY: &str = "log.record.original";
 /// The attribute of a log whose lines go on with a log of an earlier request.
 pub const CONTINUES_KEY: &str = "needle.continues";
+/// The attribute of such a log with its whole stack trace so far, named as in ECS.
+pub const STACK_TRACE_KEY: &str = "error.stack_trace";
 /// The attribute with the message of an error whose body is something else.
 pub const MESSAGE_KEY: &str = "needle.message";
 /// The key of a resource that holds the name of the sender, if a line names another service.

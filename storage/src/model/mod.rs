@@ -20,7 +20,9 @@ mod view;
 mod within;
 
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
-pub use column_specs::{CONTINUES_KEY, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY, column};
+pub use column_specs::{
+    CONTINUES_KEY, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY, STACK_TRACE_KEY, column,
+};
 pub(crate) use column_specs::{
     EXCEPTION_PREFIX, attribute_column, attribute_key, dictionary_type, is_text_attribute,
     time_type,
@@ -37,8 +39,8 @@ pub(crate) use set_field::column_of_set_field;
 pub use severity::Severity;
 pub use time::UnixNanos;
 pub(crate) use tokenizer::{
-    SplitText, for_each_term, has_ascii_phrase, has_ascii_word, is_plain_text, runs_lowercase,
-    terms_of_word,
+    SplitText, for_each_ascii_run, for_each_term, has_ascii_phrase, has_ascii_word, is_plain_text,
+    runs_lowercase, terms_of_word,
 };
 pub use tokenizer::{ends_with_word, words, words_lowercase};
 pub(crate) use value::write_json_map;

@@ -13,6 +13,8 @@
 //! unspaced scripts, and what stands between such characters: `订单`, `88231`, `已取`, `取消`. A
 //! text that matches a word has all its terms.
 
+use std::ops::Range;
+
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
 use super::scripts::{is_in_word, is_invisible, is_simple, is_unspaced};
@@ -211,38 +213,54 @@ pub(crate) fn runs_lowercase(text: &str, mut visit: impl FnMut(&str)) {
     }
 }
 
-/// Most text is ASCII, whose bytes a table tells apart.
 fn ascii_runs_lowercase(text: &str, mut visit: impl FnMut(&str)) {
-    let mut lower = String::new();
-    let (bytes, mut end) = (text.as_bytes(), 0);
-    while end < bytes.len() {
-        let (start, mut classes) = (end, 0);
-        while let Some(class @ 1..) = bytes.get(end).map(|byte| CLASSES[usize::from(*byte)]) {
-            classes |= class;
-            end += 1;
+    let has_capitals = text.bytes().fold(false, |found, byte| found | byte.is_ascii_uppercase());
+    let lower = has_capitals.then(|| text.to_ascii_lowercase());
+    let text = lower.as_deref().unwrap_or(text);
+    for_each_ascii_run(text, |run| visit(&text[run]));
+}
+
+/// Calls `visit` with the place of each run of an ASCII text. It finds the edges of runs in 64
+/// bytes at once: a loop over the bytes would mispredict a branch at each edge.
+#[inline]
+pub(crate) fn for_each_ascii_run(text: &str, mut visit: impl FnMut(Range<usize>)) {
+    const BLOCK_BYTES: usize = u64::BITS as usize;
+    // The start of a run that goes on in the next block.
+    let mut open = None;
+    for (number, block) in text.as_bytes().chunks(BLOCK_BYTES).enumerate() {
+        let mut padded = [0; BLOCK_BYTES];
+        padded[..block.len()].copy_from_slice(block);
+        let within = alphanumeric_bits(&padded);
+        let behind = within << 1 | u64::from(open.is_some());
+        let mut starts = within & !behind;
+        let mut ends = behind & !within;
+        let take_first = |bits: &mut u64| {
+            let at = number * BLOCK_BYTES + bits.trailing_zeros() as usize;
+            *bits &= *bits - 1;
+            at
+        };
+        while ends != 0 {
+            let start = open.take().unwrap_or_else(|| take_first(&mut starts));
+            visit(start..take_first(&mut ends));
         }
-        if classes & CAPITAL != 0 {
-            text[start..end].clone_into(&mut lower);
-            lower.make_ascii_lowercase();
-            visit(&lower);
-        } else if classes != 0 {
-            visit(&text[start..end]);
+        if starts != 0 {
+            open = Some(take_first(&mut starts));
         }
-        end += 1;
+    }
+    if let Some(start) = open {
+        visit(start..text.len());
     }
 }
 
-const CAPITAL: u8 = 2;
-/// For each byte: 0 if it is no part of a word, [`CAPITAL`], or 1.
-const CLASSES: [u8; 256] = {
-    let (mut classes, mut byte) = ([0; 256], 0_u8);
-    while byte.is_ascii() {
-        classes[byte as usize] =
-            if byte.is_ascii_uppercase() { CAPITAL } else { byte.is_ascii_alphanumeric() as u8 };
-        byte += 1;
-    }
-    classes
-};
+/// One bit for each byte, set if it is an ASCII letter or digit.
+#[inline]
+fn alphanumeric_bits(block: &[u8; 64]) -> u64 {
+    /// The product of eight bytes of 0 or 1 and this number has them as the bits of its top byte.
+    const GATHER: u64 = 0x0102_0408_1020_4080;
+    let flags = block.map(|byte| u8::from(byte.is_ascii_alphanumeric()));
+    let eights = flags.as_chunks::<8>().0.iter().rev();
+    eights.fold(0, |bits, eight| bits << 8 | u64::from_le_bytes(*eight).wrapping_mul(GATHER) >> 56)
+}
 
 #[cfg(test)]
 mod tests;

@@ -37,11 +37,16 @@ pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl 
     }
 }
 
-/// Whether a line is this text, or has it between quotes.
+/// Whether a line is this text, or has this long text between quotes.
 fn has_whole(line: &str, text: &str) -> bool {
+    /// A shorter text is split into words in less time than it is searched.
+    const SEARCHED_BYTES_MIN: usize = 64;
     let is_quoted =
         |at: usize| line[..at].ends_with('"') && line[at + text.len()..].starts_with('"');
-    line == text || text.is_ascii() && line.find(text).is_some_and(is_quoted)
+    line == text
+        || text.len() >= SEARCHED_BYTES_MIN
+            && text.is_ascii()
+            && line.find(text).is_some_and(is_quoted)
 }
 
 pub(super) fn some_text(

@@ -14,6 +14,10 @@ const FREQUENT_SHARE: usize = 64;
 /// terms too).
 const FREQUENT_ROWS_MIN: usize = if cfg!(test) { 3 } else { 64 };
 
+/// The place of a term among those of a shard.
+#[derive(Clone, Copy)]
+pub(super) struct TermNumber(u32);
+
 /// The words of a shard.
 pub(super) struct Postings {
     frequent_rows: u32,
@@ -36,18 +40,24 @@ impl Postings {
     }
 
     /// Adds a term of a row. Rows arrive in ascending order.
-    pub(super) fn add(&mut self, term: &str, row: u32) {
+    pub(super) fn add(&mut self, term: &str, row: u32) -> TermNumber {
         let number = self.terms.get_index_of(term).unwrap_or_else(|| {
             self.counts.push((0, 0));
             self.terms.insert_full(term.into()).0
         });
-        let (count, last) = &mut self.counts[number];
-        if *last != row + 1 {
-            *last = row + 1;
-            *count += 1;
-            if *count <= self.frequent_rows {
-                self.pairs.push((number as u32, row));
-            }
+        let number = TermNumber(number as u32);
+        self.add_row(number, row);
+        number
+    }
+
+    /// The same for a term that was added before.
+    #[inline]
+    pub(super) fn add_row(&mut self, TermNumber(number): TermNumber, row: u32) {
+        let (count, last) = &mut self.counts[number as usize];
+        let is_new = std::mem::replace(last, row + 1) != row + 1;
+        *count += u32::from(is_new);
+        if *count <= self.frequent_rows && is_new {
+            self.pairs.push((number, row));
         }
     }
 

@@ -38,11 +38,12 @@ pub(super) fn may_be_cut(term: &str) -> bool {
 }
 
 fn is_hexadecimal(text: &str) -> bool {
-    text.bytes().all(|b| b.is_ascii_hexdigit())
+    // Without an early end, the compiler tests many bytes at once.
+    text.bytes().fold(true, |all, b| all & b.is_ascii_hexdigit())
 }
 
 fn has_short_ending(text: &str) -> bool {
-    text.trim_start_matches(|c: char| c.is_ascii_digit()).len() <= SUFFIX_BYTES_MAX
+    text.bytes().rev().skip(SUFFIX_BYTES_MAX).all(|b| b.is_ascii_digit())
 }
 
 #[cfg(test)]

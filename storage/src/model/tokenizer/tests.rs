@@ -132,3 +132,14 @@ fn simple_characters_need_no_second_split() {
         assert!(!is_combining_mark(c) && !is_invisible(c), "{c:?}");
     }
 }
+
+proptest! {
+    #[test]
+    fn the_runs_of_ascii_are_found_across_the_edges_of_blocks(
+        text in "([aZ09]{1,70}|[ /:@\\[`{\\x00\\x7f]{1,3}){0,12}",
+    ) {
+        let mut runs = Vec::new();
+        for_each_ascii_run(&text, |run| runs.push(&text[run]));
+        prop_assert_eq!(runs, Vec::from_iter(words(&text)));
+    }
+}

@@ -425,6 +425,11 @@ impl<'a> RecordsView<'a> {
     pub fn links_json(&self, row: usize) -> Option<&'a str> {
         string(self.links, row)
     }
+
+    /// The W3C trace state of a span.
+    pub(crate) fn trace_state(&self, row: usize) -> Option<&'a str> {
+        string(self.trace_state, row)
+    }
 }
 
 /// The map of the attributes without a separate column.

@@ -1,7 +1,7 @@
 //! Builds the index of a shard while its rows are written.
 //!
 //! tantivy's own writer hashes every token of every document into postings and sorts them later.
-//! Here frequent terms, which are most of the tokens, are dropped early ([`Postings`]). The others
+//! Here frequent terms, which are most of the tokens, are dropped early (`Postings`). The others
 //! are written into the same term dictionary and postings through tantivy's serializer.
 
 use std::collections::HashSet;
@@ -14,11 +14,11 @@ use tantivy::postings::InvertedIndexSerializer;
 use tantivy::store::Compressor;
 use tantivy::{IndexSettings, TantivyDocument};
 
+use super::words::WordsBuilder;
 use super::{META_FILE, schema, tokenizers};
 use crate::model::id_terms::for_each_linked_trace;
 use crate::model::{
-    AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within, for_each_term,
-    is_plain_text,
+    AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within, is_plain_text,
 };
 use crate::predicate::for_each_text;
 use crate::shard::ShardError;
@@ -29,9 +29,8 @@ use crate::shard::index_coverage::{
     IndexCoverage, IndexCoverageBuilder, VALUE_BYTES_MAX, for_each_column_value,
     for_each_member_value, for_each_part_value, for_each_value, parts_of,
 };
-use crate::shard::postings::Postings;
 use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
-use crate::shard::word_terms::{LONGER_NUMBERS, is_number, may_be_cut, truncated};
+use crate::shard::word_terms::may_be_cut;
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -40,7 +39,7 @@ const WRITER_BYTES: usize = 256 << 10;
 /// Collects words, values and ids.
 pub(in crate::shard) struct IndexBuilder {
     rows: u32,
-    words: Postings,
+    words: WordsBuilder,
     pages: FingerprintIndexBuilder,
     cover: IndexCoverageBuilder,
     summary: SummaryBuilder,
@@ -67,7 +66,7 @@ impl IndexBuilder {
     pub(in crate::shard) fn new(rows: usize) -> IndexBuilder {
         IndexBuilder {
             rows: 0,
-            words: Postings::new(rows),
+            words: WordsBuilder::new(rows),
             pages: FingerprintIndexBuilder::default(),
             cover: IndexCoverageBuilder::default(),
             summary: SummaryBuilder::default(),
@@ -112,24 +111,7 @@ impl IndexBuilder {
             let row = self.rows;
             self.rows += 1;
             self.add_ids(view, local, row);
-            let (words, pages) = (&mut self.words, &mut self.pages);
-            for_each_text(view, local, |text| {
-                for_each_term(text, |whole| {
-                    let word = truncated(whole);
-                    if is_number(word) {
-                        pages.add(Fingerprint::of_value(super::number_words(), word), row);
-                        for (_, term) in LONGER_NUMBERS.iter().filter(|it| word.len() > it.0) {
-                            pages.add(Fingerprint::of_value(super::number_words(), term), row);
-                        }
-                        // A regular expression may look for the text after a long digest.
-                        if word.len() < whole.len() && !is_number(whole) {
-                            words.add(word, row);
-                        }
-                    } else {
-                        words.add(word, row);
-                    }
-                });
-            });
+            for_each_text(view, local, |text| self.words.add(text, row, &mut self.pages));
             self.add_fields(view, local, row);
         }
     }
@@ -205,7 +187,7 @@ impl IndexBuilder {
         let cover = self.cover.finish();
         // The rows of other terms are not exactly those that match them.
         let is_exact = |word: &str| !may_be_cut(word) && is_plain_text(word);
-        let words = self.words.frequent().filter(|(word, _)| is_exact(word));
+        let words = self.words.postings.frequent().filter(|(word, _)| is_exact(word));
         let summary =
             self.summary.finish(words.map(|(word, rows)| (word.to_owned(), rows)).collect());
         // A segment without documents, whose terms and postings are then replaced. It has no stored
@@ -223,7 +205,7 @@ impl IndexBuilder {
             directory.delete(&segment.relative_path(component)).map_err(std::io::Error::other)?;
         }
         let mut serializer = InvertedIndexSerializer::open(&segment)?;
-        self.words.write(&mut serializer, fields.word)?;
+        self.words.postings.write(&mut serializer, fields.word)?;
         serializer.close()?;
         let meta = IndexMeta { segments: vec![segment.meta().clone()], ..empty.load_metas()? };
         let names = meta.list_segment_files();

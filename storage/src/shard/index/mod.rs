@@ -4,6 +4,7 @@
 
 mod build;
 mod regex;
+mod words;
 
 use std::io;
 use std::ops::Range;
