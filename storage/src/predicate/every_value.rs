@@ -8,12 +8,13 @@ use super::value_test::text_matches;
 use crate::model::{RecordsView, Value, ValueKind, column};
 
 /// The columns that it reads beside those of texts and attributes.
-pub(super) const COLUMNS: [&str; 9] = [
+pub(super) const COLUMNS: [&str; 10] = [
     column::SERVICE_NAME,
     column::SEVERITY_TEXT,
     column::RESOURCE,
     column::SCOPE,
     column::LINKS,
+    column::TRACE_STATE,
     column::TRACE_ID,
     column::SPAN_ID,
     column::REQUEST_ID,
@@ -43,6 +44,8 @@ impl<'s, 'v> ValueSearch<'s, 'v> {
         parts.any(|json| *shared.entry(json).or_insert_with(|| in_json(json)))
             || matches(view.service(row))
             || names.any(matches)
+            || view.body(row).is_some_and(|body| body.starts_with(['{', '[']) && in_json(body))
+            || view.trace_state(row).is_some_and(matches)
             || view.attributes(row).any(|(_, value)| match value.kind() {
                 ValueKind::Array | ValueKind::Map => is_within(&value.to_value(), &matches),
                 _ => matches(&value.text()),
