@@ -7,9 +7,10 @@ use needle_storage::{DecodedRequest, RawRequest};
 
 use crate::ids::IdFinder;
 use crate::line_formats::LineFormatCache;
-use crate::notes::is_replayed;
+use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
+use crate::redaction::TableRows;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;
 
@@ -50,6 +51,7 @@ pub(crate) struct DecodeResult {
     pub(crate) lines: Vec<String>,
     /// The last record of each source.
     pub(crate) open_rows: Vec<OpenRow>,
+    pub(crate) table_rows: TableRows,
     /// The records of earlier requests that it continues, by the place of the next line.
     pub(crate) continued: Vec<(usize, EarlierPart)>,
 }
@@ -108,6 +110,9 @@ pub(crate) struct DecodeBudget {
     body_bytes: usize,
     nesting_max: usize,
     depth: usize,
+    /// Whether version 0.1.0 has accepted the request. It rejected lines with a number beyond all
+    /// doubles, or with a lone surrogate.
+    pub(crate) is_of_earlier_version: bool,
     /// Deviations from the specification that were found while decoding.
     pub(crate) warnings: Rc<ParseWarnings>,
 }
@@ -129,6 +134,7 @@ impl DecodeBudget {
             body_bytes,
             nesting_max: settings.nesting_max,
             depth: 0,
+            is_of_earlier_version: false,
             warnings: Rc::default(),
         }
     }
@@ -140,6 +146,7 @@ impl DecodeBudget {
         if is_replayed(request) {
             budget.lift_counts();
         }
+        budget.is_of_earlier_version = is_of_earlier_version(request);
         budget
     }
 

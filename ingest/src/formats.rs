@@ -168,8 +168,12 @@ impl Previewer {
     pub fn preview(&self, mut request: RawRequest) -> Result<Preview, String> {
         self.0.note_arrival(&mut request);
         let mut outcome = self.0.decode(&request).map_err(|error| error.to_string())?;
-        let policy =
-            self.0.settings.policy.apply(&request.tenant, &self.0.ids, &mut outcome.decoded);
+        let policy = self.0.settings.policy.apply(
+            &request.tenant,
+            &self.0.ids,
+            &mut outcome.decoded,
+            &outcome.table_rows,
+        );
         let rejected = outcome.rejections.first.into_iter();
         Ok(Preview {
             decoded: outcome.decoded,

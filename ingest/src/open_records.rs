@@ -1,18 +1,17 @@
 //! Remembers the last record of each source, because its stack trace may go on in the next request.
 //!
 //! That record is stored already. The further lines become a *continuation*: a record with the
-//! time, level, service and ids of the *earlier part*. The log stores each earlier part that a
-//! request has used in a note, so replay needs no memory.
+//! time, service and ids of the *earlier part*. It has no level, so that one error counts once. The
+//! log stores each earlier part that a request has used in a note, so replay needs no memory.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arrow::array::RecordBatch;
-use needle_storage::model::{CONTINUES_KEY, MESSAGE_KEY, RecordsView, Signal, UnixNanos};
+use needle_storage::model::{
+    CONTINUES_KEY, MESSAGE_KEY, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos,
+};
 use serde::{Deserialize, Serialize};
-
-/// The attribute of a continuation that has the whole stack trace, named as in ECS.
-pub(crate) const STACK_TRACE_KEY: &str = "error.stack_trace";
 
 /// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
 /// (`queue.mem.flush.timeout`).
@@ -57,8 +56,6 @@ pub(crate) struct OpenRow {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct EarlierPart {
     pub(crate) time: u64,
-    pub(crate) severity: u8,
-    pub(crate) severity_text: String,
     pub(crate) service: String,
     pub(crate) trace_id: Option<[u8; 16]>,
     pub(crate) span_id: Option<[u8; 8]>,
@@ -79,8 +76,6 @@ impl EarlierPart {
         let text = whole.as_deref().or(view.body(row)).unwrap_or_default();
         EarlierPart {
             time: view.time(row).0,
-            severity: view.severity(row).0,
-            severity_text: view.severity_text(row).unwrap_or_default().to_owned(),
             service: view.service(row).to_owned(),
             trace_id: view.trace_id(row).map(|id| id.0),
             span_id: view.span_id(row).map(|id| id.0),

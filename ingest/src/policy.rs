@@ -7,7 +7,7 @@ use needle_storage::model::{RecordsView, Tenant};
 use needle_storage::predicate::RecordFilter;
 
 use crate::ids::IdFinder;
-use crate::redaction::{Redaction, RedactionCounts, redact};
+use crate::redaction::{Redaction, RedactionCounts, TableRows, redact};
 
 /// What is not stored. By default, everything is.
 #[derive(Clone, Debug, Default)]
@@ -44,9 +44,11 @@ impl StoragePolicy {
         tenant: &Tenant,
         id_keys: &IdFinder,
         decoded: &mut DecodedRequest,
+        table_rows: &TableRows,
     ) -> PolicyOutcome {
         let dropped = self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded)).collect();
-        let redacted = self.redaction.is_on().then(|| redact(&self.redaction, id_keys, decoded));
+        let redacted =
+            self.redaction.is_on().then(|| redact(&self.redaction, id_keys, decoded, table_rows));
         PolicyOutcome { dropped, redacted: redacted.unwrap_or_default() }
     }
 

@@ -416,13 +416,20 @@ impl IngestInner {
     ) -> Result<DecodedBatch, IngestError> {
         let Decoder { settings, ids, open_records, .. } = &self.decoder;
         let DecodeResult {
-            mut decoded, rejections, received, warnings, open_rows, continued, ..
+            mut decoded,
+            rejections,
+            received,
+            warnings,
+            open_rows,
+            table_rows,
+            continued,
+            ..
         } = self.decoder.decode(&request)?;
         note_result(&mut request, &continued);
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
         let policy = &settings.policy;
-        let outcome = policy.apply(&request.tenant, ids, &mut decoded);
+        let outcome = policy.apply(&request.tenant, ids, &mut decoded, &table_rows);
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),

@@ -296,12 +296,14 @@ impl IdFinder {
         self.text.find(text, found);
     }
 
-    /// Finds the ids that a key or a pattern names in the text of an object. A UUID that nothing
-    /// names is the value of some other field.
-    pub(crate) fn named_in(&self, text: &str, found: &mut FoundIds) {
-        let unnamed = found.unnamed.take();
-        self.text.find(text, found);
-        found.unnamed = unnamed;
+    /// Finds the ids that a pattern names in a value of an object. A UUID that nothing names
+    /// belongs to the field that has it.
+    pub(crate) fn named_in(&self, value: &str, found: &mut FoundIds) {
+        if text::may_name_id(value) {
+            let unnamed = found.unnamed.take();
+            self.text.find(value, found);
+            found.unnamed = unnamed;
+        }
     }
 
     /// Finds the ids that a text names: a status message, the events of a span.

@@ -108,6 +108,17 @@ impl TextPatterns {
     }
 }
 
+/// Whether a pattern other than a bare UUID may match. Each has a sign or a bracket, or it is an
+/// id with hyphens: the shortest is that of X-Ray.
+pub(super) fn may_name_id(text: &str) -> bool {
+    const XRAY_BYTES: usize = 35;
+    const UUID_BYTES: usize = 36;
+    text.bytes().any(|byte| matches!(byte, b'=' | b':' | b'[' | 0x80..))
+        || text.len() >= XRAY_BYTES
+            && text.contains('-')
+            && (text.len() != UUID_BYTES || text.as_bytes()[8] != b'-')
+}
+
 /// Takes the word behind the key of a request id. Returns how many of its bytes to search again.
 fn take_request(between: &str, word: &str, found: &mut FoundIds) -> usize {
     if is_value(between, word) {

@@ -65,10 +65,13 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         let outer = std::mem::take(&mut message.entry.fields);
         let entry = &mut message.entry;
-        self.times
-            .within(entry.stamp(), || entry.take_envelope(fields, carrier.weight(), self.times));
+        let weight = carrier.weight();
+        let before = entry.grounds.time;
+        self.times.within(entry.stamp(), || entry.take_envelope(fields, weight, self.times));
+        // Two envelopes that agree are still no statement of the application.
+        entry.grounds.time = entry.grounds.time.min(before.max(weight.time));
         entry.put_within(outer, message.kind);
-        let stands_alone = self.request.is_of_earlier_version && (is_shipped || !is_of_container);
+        let stands_alone = self.times.is_of_earlier_version && (is_shipped || !is_of_container);
         self.carried.push((!stands_alone).then_some(key), message, &line, self.times);
         Ok(())
     }

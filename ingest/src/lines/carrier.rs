@@ -125,7 +125,7 @@ pub(super) fn merged_line<'f>(fields: &'f [Field<'_>]) -> Option<&'f str> {
 
 /// A level that needle does not know is still one that the application gave.
 pub(super) fn has_level(fields: &[Field<'_>]) -> bool {
-    stated_level(fields).is_some() || fields.iter().any(|field| field.key == "level")
+    fields.iter().any(|field| field.key == "level") || stated_level(fields).is_some()
 }
 
 /// The line among the fields of an object.
@@ -228,8 +228,9 @@ const SOURCE_OWNERS: [&str; 8] =
 /// Whether a key names where a line comes from, as opposed to when, or at which offset.
 fn names_source(key: &str) -> bool {
     const ENDS: [&str; 8] = ["stream", "name", "host", "file", "path", "tag", "source", "app"];
-    const KEYS: [&str; 14] = [
+    const KEYS: [&str; 15] = [
         "filename",
+        "tailed_path",
         "log.file.path",
         "log.file.name",
         "log.iostream",
@@ -266,8 +267,16 @@ pub(super) fn is_position(key: &str) -> bool {
         "__CURSOR",
         "log.record.uid",
     ];
-    const ENDS: [&str; 7] =
-        ["offset", "record_number", "sequence", "sequenceid", "seqnum", "timestamp", "original"];
+    const ENDS: [&str; 8] = [
+        "offset",
+        "ordinal",
+        "record_number",
+        "sequence",
+        "sequenceid",
+        "seqnum",
+        "timestamp",
+        "original",
+    ];
     let ends_with = |end: &&str| {
         let start = key.len().checked_sub(end.len());
         start.and_then(|at| key.get(at..)).is_some_and(|own| own.eq_ignore_ascii_case(end))

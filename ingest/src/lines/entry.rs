@@ -390,8 +390,11 @@ pub(super) fn stated_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
 
 /// Whether fields have a key for the time, the level or the text of a record.
 pub(super) fn is_record(fields: &[Field<'_>]) -> bool {
-    let roles = candidates(fields, SourceKeys::default());
-    roles.iter().any(|it| it.key.role != Role::Service && it.key.evidence > Evidence::Guess)
+    let has = |key: &str| fields.iter().any(|field| field.key.eq_ignore_ascii_case(key));
+    let mut keys = fields.iter().filter_map(|field| role_of(&field.key));
+    keys.any(|key| {
+        key.role != Role::Service && key.evidence > Evidence::Guess && key.beside.is_none_or(has)
+    })
 }
 
 /// The time of a field, with what stands in another: a fraction, or the date before a clock.
@@ -416,7 +419,8 @@ pub(super) fn time_of(
     // `time` and `date`, `time-local` and `date-local`
     if let (Some(rest), Some(text)) =
         (key.get(4..).filter(|_| key[..4].eq_ignore_ascii_case("time")), value.as_str())
-        && let Some(date) = beside(&format!("date{rest}")).and_then(|at| fields[at].value.as_str())
+        && let Some(date) = beside(&(Cow::from("date") + rest))
+        && let Some(date) = fields[date].value.as_str()
         && let Some(time) = times.of_text(&format!("{date} {text}"))
     {
         return Some(time);

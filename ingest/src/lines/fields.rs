@@ -162,7 +162,7 @@ impl<'t> FieldValue<'t> {
 }
 
 /// About the size of fields as text.
-pub(super) fn bytes_of(fields: &[Field<'_>]) -> usize {
+pub(crate) fn bytes_of(fields: &[Field<'_>]) -> usize {
     fields.iter().map(|field| field.key.len() + field.value.to_text().len()).sum()
 }
 

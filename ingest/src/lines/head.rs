@@ -286,7 +286,10 @@ impl<'t> Scanner<'t, '_> {
                 .and_then(|_| Level::of_word(word)),
         };
         let is_item = || self.head.time.is_none() && groups::begins_list(after, word.len() == 1);
-        let Some(level) = level.filter(|_| !is_item()) else { return false };
+        let is_earlier = self.times.is_some_and(|times| times.is_of_earlier_version);
+        let Some(level) = level.filter(|_| is_earlier || !is_item()) else {
+            return false;
+        };
         if !bracket && self.is_in_sentence(word) {
             // "database error: disk full" has a level, and all its words are the message.
             self.head.level = Some(level);

@@ -136,19 +136,28 @@ impl<'t> InputReader<'_, '_, 't> {
         let input = self.input;
         let format = self.format_of(input.messages[0].entry.service.as_deref());
         let is_late =
-            !self.request.is_of_earlier_version && is_backlog(input, &mut self.texts(0, format));
+            !self.times.is_of_earlier_version && is_backlog(input, &mut self.texts(0, format));
         if is_late {
             input.messages.iter().filter_map(|it| it.entry.time).max().inspect(|last| {
                 self.times.note_end(*last);
             });
         }
         let mut splitter = Splitter::new(input, self.times, format, is_late);
-        splitter.splits_lists =
-            input.framing == Framing::Body || !self.request.is_of_earlier_version;
+        splitter.splits_lists = input.framing == Framing::Body || !self.times.is_of_earlier_version;
         let mut has_more = true;
+        let mut has_only_objects = true;
+        let mut window = 0;
         while has_more {
+            let waiting = splitter.pieces.len();
             has_more = splitter.advance(&mut self.request.budget)?;
-            if has_more && splitter.pieces.len() < WINDOW_PIECES {
+            let new = &splitter.pieces[waiting..];
+            window += new.len();
+            has_only_objects &= new.iter().all(Piece::is_bare_object);
+            // Objects whose keys are settled need not wait, and so reuse the same memory.
+            let is_settled = has_only_objects && self.sources[0].form.keys.is_complete();
+            if window >= WINDOW_PIECES {
+                window = 0;
+            } else if has_more && !is_settled {
                 continue;
             }
             self.settle(&splitter.pieces);
@@ -165,6 +174,10 @@ impl<'t> InputReader<'_, '_, 't> {
             Content::Fields(fields, form) => self.fields(around, fields, form),
             Content::Refused(reason) => {
                 self.count_row()?;
+                // The lines below it are not those of the record above it.
+                if !self.times.is_of_earlier_version {
+                    self.close(around.source);
+                }
                 self.request.rows.reject(self.place_of(around.lines.first), reason);
                 Ok(())
             }
@@ -260,7 +273,6 @@ impl<'t> InputReader<'_, '_, 't> {
             form,
             format,
             last_access,
-            is_of_earlier_version: self.request.is_of_earlier_version,
         }
     }
 

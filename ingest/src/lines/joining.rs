@@ -87,7 +87,10 @@ impl<'t> InputReader<'_, '_, 't> {
         let number = around.lines.first.number;
         let message = input.message(number);
         let of_records = around.opened.of_records;
-        if input.framing == Framing::Body || message.carrier == Some(Carrier::Docker) {
+        // Version 0.1.0 read only the streams of containers as inputs, and like Docker's file.
+        let is_like_docker = message.carrier == Some(Carrier::Docker)
+            || self.times.is_of_earlier_version && input.key != 0;
+        if input.framing == Framing::Body || is_like_docker {
             return !of_records;
         }
         let is_of_file =
@@ -219,12 +222,13 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         if join::is_indented(text) {
             // sudo pads the name of its user, and each of its lines is of another process.
+            let is_current = !self.times.is_of_earlier_version;
             return (!opened.lacks_process
-                || has_heads
+                || has_heads && is_current
                 || open.tail.is_trace()
                 || !text.starts_with(' '))
                 && !is_padded_record(text, parsed, &open, is_timed)
-                && (open.names_end.is_some() && !open.tail.is_indented()
+                && (is_current && open.names_end.is_some() && !open.tail.is_indented()
                     || join::continues(open.tail, text));
         }
         if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, record_time)) {
@@ -273,7 +277,7 @@ impl<'t> InputReader<'_, '_, 't> {
             self.times.end_of_time(rest).filter(|_| is_label && Level::of_word(label).is_none())
         };
         let is_aligned =
-            time_bytes(text)? == time_bytes(first)? && !self.request.is_of_earlier_version;
+            time_bytes(text)? == time_bytes(first)? && !self.times.is_of_earlier_version;
         is_aligned.then(|| head::guess(text, self.times)).filter(|head| head.time.is_some())
     }
 

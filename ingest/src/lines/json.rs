@@ -42,11 +42,11 @@ pub(crate) fn object<'t>(
         Object::Read(fields, end) => {
             fields.iter().any(|it| may_be_rounded(&it.value)).then_some(*end)
         }
-        Object::Refused(_, end) => Some(*end),
+        Object::Refused(_, end) => Some(*end).filter(|_| !budget.is_of_earlier_version),
         Object::None => None,
     };
     if let Some(end) = end_of_inexact
-        && let Cow::Owned(quoted) = large_numbers_as_text(&text[..end])
+        && let Cow::Owned(quoted) = storable(&text[..end])
         && let Object::Read(exact, _) = strict_object(&quoted, budget)?
     {
         return Ok(Object::Read(exact.into_iter().map(Field::into_owned).collect(), end));
@@ -82,8 +82,9 @@ fn may_be_rounded(value: &FieldValue<'_>) -> bool {
     }
 }
 
-/// Valid JSON with quotes around the numbers beyond 64 bits, so that they keep all their digits.
-fn large_numbers_as_text(json: &str) -> Cow<'_, str> {
+/// Valid JSON with quotes around the numbers beyond 64 bits, so that they keep all their digits,
+/// and with U+FFFD for each lone surrogate.
+fn storable(json: &str) -> Cow<'_, str> {
     static TEXT_OR_NUMBER: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#""(?:\\.|[^"\\])*"|-?[0-9][0-9.eE+-]*"#).expect("the pattern is valid")
     });
@@ -91,8 +92,19 @@ fn large_numbers_as_text(json: &str) -> Cow<'_, str> {
         let token = &found[0];
         let is_long = !token.contains(['"', '.', 'e', 'E']) && token.parse::<i64>().is_err();
         let is_infinite = token.parse().is_ok_and(f64::is_infinite);
-        if is_long || is_infinite { format!("\"{token}\"") } else { token.to_owned() }
+        if is_long || is_infinite { format!("\"{token}\"") } else { with_whole_characters(token) }
     })
+}
+
+/// JavaScript writes a lone surrogate if it has cut a text within an emoji, and Python for a byte
+/// of a file name that is no UTF-8 (PEP 383). RFC 8259, section 8.2, allows it.
+fn with_whole_characters(text: &str) -> String {
+    static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = r"(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\.";
+        Regex::new(pattern).expect("the pattern is valid")
+    });
+    let whole = |found: &Captures<'_>| found.get(1).map_or(&found[0], |_| "\\ufffd").to_owned();
+    ESCAPE.replace_all(text, whole).into_owned()
 }
 
 fn strict_object<'t>(text: &'t str, budget: &mut DecodeBudget) -> Result<Object<'t>, DecodeError> {
@@ -142,7 +154,7 @@ impl<'t> Visitor<'t> for Members<'_, 't, '_> {
         budget.descend().map_err(A::Error::custom)?;
         while let Some(key) = access.next_key_seed(Text)? {
             budget.element().map_err(A::Error::custom)?;
-            let key = if prefix.is_empty() { key } else { Cow::Owned(format!("{prefix}.{key}")) };
+            let key = if prefix.is_empty() { key } else { [prefix, ".", &key].concat().into() };
             access.next_value_seed(Member { fields, key, budget })?;
         }
         budget.ascend();

@@ -27,8 +27,12 @@ pub(super) struct KeyVotes {
 }
 
 impl KeyVotes {
+    pub(super) fn is_complete(&self) -> bool {
+        self.lines >= VOTES_MAX
+    }
+
     pub(super) fn add(&mut self, fields: &[Field<'_>]) {
-        if self.lines >= VOTES_MAX {
+        if self.is_complete() {
             return;
         }
         self.lines += 1;
@@ -47,7 +51,7 @@ impl KeyVotes {
     /// Counts a line of text, if it is nothing but pairs.
     pub(super) fn add_pairs(&mut self, text: &str) {
         let has_pairs = || text.split(' ').next().is_some_and(|word| word.contains('='));
-        if self.lines < VOTES_MAX
+        if !self.is_complete()
             && has_pairs()
             && let Some(fields) = pairs::line(text)
         {

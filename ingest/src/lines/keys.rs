@@ -299,6 +299,15 @@ static LENGTHS: LazyLock<[u64; 1_024]> = LazyLock::new(|| {
     lengths
 });
 
+/// The lengths of the wrappers, by the low five bits of their first byte.
+static WRAPPER_LENGTHS: LazyLock<[Vec<usize>; 32]> = LazyLock::new(|| {
+    let mut lengths: [Vec<usize>; 32] = Default::default();
+    for wrapper in WRAPPERS.iter().chain(PAYLOADS) {
+        lengths[usize::from(wrapper.as_bytes()[0] % 32)].push(wrapper.len());
+    }
+    lengths
+});
+
 /// The low five bits of a letter are the same in both cases.
 fn ends_of(key: &str) -> usize {
     let low_bits = |byte: Option<u8>| usize::from(byte.unwrap_or(0) % 32);
@@ -324,8 +333,9 @@ pub(super) fn role_of(key: &str) -> Option<KeyRole> {
         return None;
     }
     let may_be_wrapped = || {
-        let has_dot_at = |wrapper: &&str| key.as_bytes().get(wrapper.len()) == Some(&b'.');
-        key.starts_with('_') || WRAPPERS.iter().chain(PAYLOADS).any(has_dot_at)
+        let first = key.bytes().next().unwrap_or(0);
+        let mut lengths = WRAPPER_LENGTHS[usize::from(first % 32)].iter();
+        first == b'_' || lengths.any(|length| key.as_bytes().get(*length) == Some(&b'.'))
     };
     if !may_be_listed(key) && !may_be_wrapped() {
         return None;
@@ -333,9 +343,13 @@ pub(super) fn role_of(key: &str) -> Option<KeyRole> {
     // On the stack: this is asked for every field of every record.
     let mut buffer = [0; KEY_BYTES_MAX];
     let lower = &mut buffer[..key.len()];
-    lower.copy_from_slice(key.as_bytes());
-    lower.make_ascii_lowercase();
-    let lower = std::str::from_utf8(lower).ok()?;
+    let lower = if key.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        lower.copy_from_slice(key.as_bytes());
+        lower.make_ascii_lowercase();
+        std::str::from_utf8(lower).ok()?
+    } else {
+        key
+    };
     // GELF marks the fields of the sender by a line before them.
     let found = listed(lower).or_else(|| listed(lower.strip_prefix('_')?)).copied();
     found.or_else(|| {

@@ -260,7 +260,7 @@ proptest! {
         for log in found {
             let known = lines.entry(log.common.request_ids.concat()).or_default();
             prop_assert_eq!(attribute(&log, CONTINUES_KEY).is_some(), !known.is_empty(), "{}", way.name);
-            prop_assert_eq!(log.severity.level(), "error");
+            prop_assert_eq!(log.severity.level() == "error", known.is_empty());
             known.push(log.line().unwrap().into_owned());
         }
         for log in files.iter().flat_map(|file| &file.logs) {

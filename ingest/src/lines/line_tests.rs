@@ -85,6 +85,15 @@ fn replay_reads_a_request_of_an_earlier_version_by_its_rules() {
     let disk = format!("{usual}DISK 1796129202 2026.12.01 n7 RAS APP FATAL failed");
     let replayed = |body: &str| DECODER.decode_numbered(&request(body.as_bytes()), 9).unwrap();
     assert_eq!(replayed(&disk).records.num_rows(), 3);
+    assert_eq!(replayed("{\"msg\":\"a\"}\n{\"e\":1e400}").records.num_rows(), 1);
+    assert_eq!(replayed("2026-12-01 10:00:00 [info] 2 plugins\n * stomp").records.num_rows(), 2);
+    let shipped = |line| json!({"log": line, "stream": "stdout", "pod_name": "a"}).to_string();
+    let table = ["time,level,message,user", "2026-12-01T10:00:00Z,info,a,b", ""].map(shipped);
+    let rows = replayed(&table.join("\n")).records;
+    let view = RecordsView::new(Signal::Logs, &rows);
+    assert_eq!((view.len(), view.body(1)), (2, Some("a,b")));
+    let counts = replayed("Fatal: 0, skipped: 3");
+    assert_eq!(RecordsView::new(Signal::Logs, &counts.records).severity(0).level(), "fatal");
     let moved = replayed(r#"{"ts":1796119200,"msg":"a","timestamp":1551398400}"#);
     let time = RecordsView::new(Signal::Logs, &moved.records).time(0);
     assert_eq!(time.0, 1_551_398_400_000_000_000);
@@ -212,4 +221,49 @@ fn an_id_in_the_head_counts_and_a_checksum_in_the_message_does_not() {
     assert_eq!(trace_of(format!("2026-12-01 10:00:00.100 INFO c.e.Order - md5 is [{id}]")), None);
     let line = format!("2026-12-01 10:00:00.100 [TID: {id}.55.17961192001000001] INFO paid");
     assert_eq!(one(&line).common.request_ids, [format!("{id}.55.17961192001000001")]);
+}
+
+#[test]
+fn each_priority_of_syslog_has_a_level() {
+    check(&[
+        ("<8>1 2026-12-01T10:00:00Z h raid 7 - - gone", "2026-12-01T10:00:00Z fatal raid gone"),
+        ("<9>Dec  1 10:00:00 h raid[7]: gone", "2026-12-01T10:00:00Z error raid gone"),
+    ]);
+}
+
+#[test]
+fn a_value_of_an_object_may_name_an_id_and_the_id_of_a_parent_is_not_its_own() {
+    let id = "6e0c63257de34c92bf9efcd03927272e";
+    let trace_of = |line: serde_json::Value| one(&line.to_string()).common.trace_id;
+    for value in [json!(format!("no: trace_id={id}")), json!([format!("00-{id}-{}-01", &id[..16])])]
+    {
+        assert_eq!(trace_of(json!({"msg": "a", "cause": value})).unwrap().to_string(), id);
+    }
+    assert_eq!(trace_of(json!({"msg": "a", "parent": {"trace_id": id}})), None);
+}
+
+#[test]
+fn a_lone_surrogate_is_replaced_in_the_value_and_stays_in_the_line() {
+    let line = r#"{"level":"error","msg":"\ud83d \uD83D\uDE00 \\ud83d caf\udce9"}"#;
+    let log = one(line);
+    assert_eq!(shown(&log), "- error - \u{fffd} 😀 \\ud83d caf\u{fffd}");
+    assert_eq!(log.line().unwrap(), line);
+}
+
+#[test]
+fn a_stack_trace_below_a_rejected_line_joins_no_earlier_record() {
+    let deep = format!("{}1{}", r#"{"a":"#.repeat(200), "}".repeat(200));
+    let body = format!("{{\"msg\":\"paid\"}}\n{deep}\n\tat a.Pay.run(Pay.java:3)");
+    let outcome = DECODER.decode(&request(body.as_bytes())).unwrap();
+    assert_eq!((outcome.rejections.count, &*shown(&logs_of(&outcome)[0])), (1, "- - - paid"));
+}
+
+#[test]
+fn a_field_of_the_application_is_not_taken_for_its_line() {
+    let line = r#"{"msg":"hi","log.record.original":"other"}"#;
+    let records = json!({"logRecords": [{"body": {"stringValue": line}}]});
+    let body = json!({"resourceLogs": [{"scopeLogs": [records]}]}).to_string();
+    let format = BodyFormat::OtlpLogsJson;
+    let sent = needle_storage::RawRequest { format, ..request(body.as_bytes()) };
+    assert_eq!(logs_of(&DECODER.decode(&sent).unwrap())[0].line().unwrap(), line);
 }

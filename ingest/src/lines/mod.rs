@@ -65,7 +65,7 @@ pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
 pub(crate) use evidence::Evidence;
-pub(crate) use fields::{Field, FieldValue};
+pub(crate) use fields::{Field, FieldValue, bytes_of};
 pub(crate) use folding::fold;
 pub(crate) use json::{Object, object};
 pub(crate) use kind::Kind;

@@ -91,7 +91,7 @@ impl LineReader<'_> {
         let service = message.entry.service.as_deref().unwrap_or_default();
         let key = Inputs::key(message.origin.key, std::iter::once(service));
         let key = Inputs::key(key, carrier::source_names(&message.entry.fields));
-        let key = (!self.is_of_earlier_version).then_some(key);
+        let key = (!self.is_of_earlier_version()).then_some(key);
         self.inputs.push(key, message.into_owned(), line, &self.times);
     }
 }

@@ -24,8 +24,6 @@ pub(crate) struct LineReader<'d> {
     /// Each input is read with a copy.
     pub(super) times: TimestampParser<'static>,
     pub(super) inputs: Inputs<'static>,
-    /// Whether version 0.1.0 has accepted the request. It made one record of each message.
-    pub(super) is_of_earlier_version: bool,
     /// Tells the sender from others, if the request arrives now.
     pub(super) client: Option<u64>,
     /// In replay: the records of earlier requests that it continues, by the place of the next line.
@@ -57,7 +55,6 @@ impl<'d> LineReader<'d> {
             formats: decoder.line_formats.of(request).map_err(DecodeError::LineFormat)?,
             times: TimestampParser::of(request)?,
             inputs: Inputs::default(),
-            is_of_earlier_version: notes::is_of_earlier_version(request),
             client: notes::client_key(request),
             noted: notes::continued(request),
             continued: Vec::new(),
@@ -65,6 +62,11 @@ impl<'d> LineReader<'d> {
             without_zone: 0,
             previewed: decoder.keeps_lines.then(Vec::new),
         })
+    }
+
+    /// Whether version 0.1.0 has accepted the request. It made one record of each message.
+    pub(crate) fn is_of_earlier_version(&self) -> bool {
+        self.times.is_of_earlier_version
     }
 
     pub(crate) fn new(

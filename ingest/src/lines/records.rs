@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use needle_storage::model::{AttributesBuilder, SENDER_KEY, Severity, UnixNanos, ValueKind};
+use needle_storage::model::{AttributesBuilder, ORIGINAL_KEY, SENDER_KEY, UnixNanos, ValueKind};
 
-use super::entry::{Entry, Level};
+use super::entry::Entry;
 use super::fields::{Field, have_conflict, rename_conflicts};
 use super::input::{Framing, Input};
 use super::kind::Kind;
@@ -90,13 +90,11 @@ impl<'t> Record<'t> {
 
     /// Makes it a continuation, whose first line has this text.
     pub(super) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>) {
-        let severity = Severity(earlier.severity);
-        let level = Level { severity, text: earlier.severity_text.clone().into() };
         let tail = earlier.end.tail.after(&text);
         self.open =
             self.open.map(|open| OpenEnd { tail, plain_lines_left: PLAIN_LINES_MAX, ..open });
         self.entry.time = Some(UnixNanos(earlier.time));
-        self.entry.level = Some(level).filter(|_| severity != Severity::UNSPECIFIED);
+        self.entry.level = None;
         self.entry.service = Some(earlier.service.clone().into());
         self.entry.set_text(text);
         self.earlier = Some(Box::new(earlier));
@@ -151,6 +149,11 @@ impl<'t> Record<'t> {
             && self.lines.iter().all(|line| line.inner == line.first_byte())
     }
 
+    /// Whether its line has a field that readers would take for the line.
+    fn has_own_original(&self) -> bool {
+        self.entry.fields.iter().any(|field| field.key == ORIGINAL_KEY)
+    }
+
     /// What the application wrote.
     fn app_line<'i>(&self, input: &'i Input<'_>) -> Cow<'i, str> {
         let is_doubtful = input.message(self.lines.first.number).whole.is_some();
@@ -158,6 +161,18 @@ impl<'t> Record<'t> {
             Some(whole) => Cow::Borrowed(whole),
             None => input.written(line.inner..line.end),
         })
+    }
+
+    /// The line that the record keeps. `sent` is the entry of Loki, or the body of OTLP.
+    fn line<'r>(&'r self, input: &'r Input<'_>, sent: Option<&'r str>) -> Cow<'r, str> {
+        let message = input.message(self.lines.first.number);
+        let merged = self.merged.as_deref().filter(|_| self.lines.more.is_empty());
+        match (&self.member, sent) {
+            (Some(member), _) => Cow::Borrowed(member.as_str()) + self.app_line(input),
+            // A client of Loki has queries for the line that it pushed.
+            (_, Some(sent)) if message.kind == Kind::Entry || self.is_bare(message) => sent.into(),
+            _ => merged.map_or_else(|| self.app_line(input), Cow::Borrowed),
+        }
     }
 
     /// Its lines as they stand in the body of a request, without colour codes.
@@ -215,6 +230,31 @@ impl<'t> Record<'t> {
 }
 
 impl LineReader<'_> {
+    /// Tells redaction which texts are the row of a table. `sent` are the original and the body of
+    /// OTLP. Returns whether these are among them.
+    fn note_row(
+        &mut self,
+        input: &Input<'_>,
+        record: &Record<'_>,
+        line: &str,
+        sent: [Option<&str>; 2],
+    ) -> bool {
+        if !self.decoder.settings.policy.redaction.is_on() {
+            return false;
+        }
+        let first = record.lines.first;
+        let is_json = |text: &str| without_colours(text).trim_start().starts_with('{');
+        let is_row = record.is_object
+            && record.member.is_none()
+            && !is_json(&input.text[first.inner..first.end]);
+        // A row may carry the line of the record in a cell.
+        let is_in_row = input.message(first.number).whole.is_some() && !is_json(line);
+        let texts = sent.into_iter().flatten().filter(|_| is_row);
+        let texts = texts.chain((is_row || is_in_row).then_some(line));
+        self.rows.table_rows.extend(texts.map(str::to_owned));
+        is_row
+    }
+
     /// Appends the row of a record.
     pub(super) fn append<'t>(&mut self, input: &Input<'t>, mut record: Record<'t>) {
         let first = record.lines.first;
@@ -222,7 +262,7 @@ impl LineReader<'_> {
         self.without_zone += usize::from(record.entry.grounds.is_zone_assumed);
         self.rows.note_time(message.entry.time);
         self.rows.note_time(record.open.and_then(|open| open.time));
-        let names = (!self.is_of_earlier_version).then(|| record.resource_names(message));
+        let names = (!self.is_of_earlier_version()).then(|| record.resource_names(message));
         self.rows.use_origin(&message.origin, &names.unwrap_or_default());
         self.rows.builder.set_service(record.entry.service.as_deref().or(self.default_service));
         let attributes = self.rows.builder.attributes();
@@ -239,17 +279,12 @@ impl LineReader<'_> {
             _ => Some(&*plain).filter(|_| record.member.is_none()),
         };
         let original = original.filter(|original| record.entry.text() != Some(original));
-        let merged = record.merged.as_deref().filter(|_| record.lines.more.is_empty());
-        let line = match (&record.member, &sent) {
-            (Some(member), _) => Cow::Borrowed(member.as_str()) + record.app_line(input),
-            // A client of Loki has queries for the line that it pushed.
-            (_, Some(sent)) if message.kind == Kind::Entry => Cow::Borrowed(&**sent),
-            (_, Some(sent)) if record.is_bare(message) => Cow::Borrowed(&**sent),
-            _ => merged.map_or_else(|| record.app_line(input), Cow::Borrowed),
-        };
+        let line = record.line(input, sent.as_deref());
         let body = sent.as_deref().filter(|_| message.kind == Kind::Body);
         // Only a line that is stored as it was sent has colour codes, and they may touch an id.
         let searched = if self.options.is_raw { without_colours(&plain) } else { (&*plain).into() };
+        let implied = original.or(body.filter(|_| !record.has_own_original()));
+        let is_row = self.note_row(input, &record, &line, [original, body]);
         let level = record.entry.level.as_ref();
         let mut raw = RawLog {
             time: record.entry.time.map_or(0, |time| time.0),
@@ -260,14 +295,15 @@ impl LineReader<'_> {
             read: Some(ReadLog {
                 message: record.entry.text().unwrap_or_default(),
                 searched: &searched,
-                is_object: record.is_object,
+                fields: record.is_object.then_some(&record.entry.fields),
+                is_row,
                 head: input
                     .text
                     .get(first.inner..first.inner + record.head_bytes)
                     .unwrap_or_default(),
                 earlier: record.earlier.as_deref(),
                 original,
-                app_line: Some(&*line).filter(|line| original.or(body) != Some(line)),
+                app_line: Some(&*line).filter(|line| implied != Some(line)),
             }),
             ..RawLog::default()
         };

@@ -7,17 +7,20 @@ use std::rc::Rc;
 use arrow::array::UInt32Array;
 use arrow::compute::take_record_batch;
 use needle_storage::model::{
-    Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds, Severity,
-    Signal, SpanId, SpanRow, SpansBuilder, TraceId, UnixNanos, Value, ValueKind,
+    Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds,
+    STACK_TRACE_KEY, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId, UnixNanos, Value,
+    ValueKind,
 };
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
 use super::envelope::workload_of;
+use super::fields::Field;
 use super::join::{exception_type, is_of_stack};
 use super::opening::SOURCE_HASHER;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
-use crate::open_records::{EarlierPart, OpenRow, STACK_TRACE_KEY};
+use crate::open_records::{EarlierPart, OpenRow};
+use crate::redaction::TableRows;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
 /// The resource of the following records: typed JSON, the service, and the ids in its attributes.
@@ -114,7 +117,10 @@ pub(crate) struct ReadLog<'a> {
     pub(super) message: &'a str,
     /// Its lines without colour codes, in which ids are found.
     pub(super) searched: &'a str,
-    pub(super) is_object: bool,
+    /// Its fields, if it is an object or a row.
+    pub(super) fields: Option<&'a [Field<'a>]>,
+    /// Whether redaction may replace its line by its fields.
+    pub(super) is_row: bool,
     /// What its logger wrote before the message.
     pub(super) head: &'a str,
     pub(super) earlier: Option<&'a EarlierPart>,
@@ -149,6 +155,7 @@ pub(crate) struct LogAppender<'d> {
     /// The place of each row in the request.
     places: Vec<usize>,
     pub(super) open_rows: Vec<OpenRow>,
+    pub(super) table_rows: TableRows,
     /// Records that got the arrival time because they have no time.
     pub(super) without_time: usize,
     /// The first time that a record or an envelope had.
@@ -179,6 +186,7 @@ impl<'d> LogAppender<'d> {
             rejections: Rejections::default(),
             places: Vec::with_capacity(rows),
             open_rows: Vec::new(),
+            table_rows: TableRows::default(),
             without_time: 0,
             first_time: None,
             has_identity: false,
@@ -303,11 +311,12 @@ impl<'d> LogAppender<'d> {
         }
     }
 
-    /// Keeps the message of an error whose body is its whole line.
+    /// Keeps the message of an error or of a row whose body is its whole line.
     fn mark_message(&mut self, raw: &RawLog<'_>, message: &str) {
         let is_error = severity(raw.severity_number, raw.severity_text) >= Severity::ERROR;
         let is_other = |(_, body): (ValueKind, &str)| body.trim_end() != message.trim_end();
-        if is_error && !message.is_empty() && raw.body.is_some_and(is_other) {
+        let is_row = raw.read.is_some_and(|read| read.is_row);
+        if (is_error || is_row) && !message.is_empty() && raw.body.is_some_and(is_other) {
             self.builder.attributes().push_str(MESSAGE_KEY, message);
         }
     }
@@ -317,7 +326,10 @@ impl<'d> LogAppender<'d> {
         let whole = format!("{}\n{text}", earlier.text);
         self.builder.attributes().push_bool(CONTINUES_KEY, true);
         if earlier.end.tail.is_trace() || whole.lines().any(is_of_stack) {
-            self.mark_exception(&whole);
+            // `has:exception` finds the part in which the exception gets its name.
+            if exception_type(&earlier.text).is_none() {
+                self.mark_exception(&whole);
+            }
             let message = whole.lines().next().unwrap_or_default();
             self.builder.attributes().push_str(MESSAGE_KEY, message);
             self.builder.attributes().push_str(STACK_TRACE_KEY, &whole);
@@ -329,9 +341,13 @@ impl<'d> LogAppender<'d> {
         let mut found = self.origin.resource.ids.clone();
         finder.attributes(self.builder.attributes().staged(), &mut self.known_keys, &mut found);
         match (raw.read, raw.body) {
-            (Some(read), _) if read.is_object => {
-                finder.body(read.message, &mut found);
-                finder.named_in(read.searched, &mut found);
+            (Some(ReadLog { message, fields: Some(fields), .. }), _) => {
+                finder.body(message, &mut found);
+                for Field { value, .. } in fields {
+                    if matches!(value.kind(), ValueKind::String | ValueKind::Array) {
+                        finder.named_in(&value.to_text(), &mut found);
+                    }
+                }
             }
             (Some(read), _) => {
                 finder.body(read.searched, &mut found);
@@ -378,6 +394,7 @@ impl<'d> LogAppender<'d> {
             warnings: budget.warnings.as_ref().clone(),
             lines,
             open_rows: self.open_rows,
+            table_rows: self.table_rows,
             continued: Vec::new(),
         }
     }
@@ -481,6 +498,7 @@ impl<'d> SpanAppender<'d> {
             warnings: budget.warnings.as_ref().clone(),
             lines: Vec::new(),
             open_rows: Vec::new(),
+            table_rows: TableRows::default(),
             continued: Vec::new(),
         }
     }

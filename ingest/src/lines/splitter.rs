@@ -165,7 +165,8 @@ impl<'t> Splitter<'t> {
         let is_object = message.kind == Kind::Object;
         let text = self.text[line.start..line.end].trim_start();
         let start = line.end - text.len();
-        let may_go_on = !is_object && !message.is_event && message.kind != Kind::Syslog;
+        let is_whole = is_object || message.is_event || message.kind == Kind::Syslog;
+        let may_go_on = !is_whole && !self.times.is_of_earlier_version;
         let is_configured = || !is_object && self.format.is_some_and(|format| format.matches(text));
         let read = match text.starts_with('{') && !is_configured() {
             true => object(if may_go_on { &self.text[start..] } else { text }, budget)?,
@@ -429,7 +430,8 @@ impl<'t> Splitter<'t> {
     fn row(&mut self, line: Line, text: &'t str) -> bool {
         let message = self.input.message(line.number);
         let is_of_file = !message.is_event && message.kind != Kind::Syslog && !text.contains('\n');
-        if !is_of_file || self.format.is_some_and(CompiledFormat::describes_lines) {
+        let has_tables = self.is_body() || !self.times.is_of_earlier_version;
+        if !is_of_file || !has_tables || self.format.is_some_and(CompiledFormat::describes_lines) {
             return false;
         }
         if self.directive(line, text) {

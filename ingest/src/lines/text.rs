@@ -64,7 +64,6 @@ pub(super) struct TextReader<'r> {
     pub(super) format: Option<&'r CompiledFormat>,
     /// The access form that fitted last, which is tried first.
     pub(super) last_access: &'r mut usize,
-    pub(super) is_of_earlier_version: bool,
 }
 
 impl TextReader<'_> {
@@ -185,7 +184,7 @@ impl TextReader<'_> {
         let is_message = entry.service.is_some() && !entry::is_record(&fields);
         let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
         let named = self.format.map(|format| &format.keys);
-        let is_of_earlier_version = self.is_of_earlier_version;
+        let is_of_earlier_version = self.times.is_of_earlier_version;
         let keys = SourceKeys { votes: Some(&self.form.keys), named, is_of_earlier_version };
         entry.take_fields(fields, Weight { service, keys, ..Weight::WITHIN }, self.times);
     }

@@ -1,6 +1,6 @@
 //! Redacts every column of a batch that has texts. Columns without a change are not copied.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use arrow::array::{
@@ -9,7 +9,7 @@ use arrow::array::{
 };
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
-use needle_storage::model::{ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
+use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
 use super::copies::RedactedTexts;
@@ -23,11 +23,16 @@ use crate::ids::IdFinder;
 /// Their texts are letters for kinds, or ids.
 const NOT_REDACTED: [&str; 3] = [column::ATTRIBUTE_TYPES, column::BODY_TYPE, column::REQUEST_ID];
 
+/// The texts of a request that are rows of a table. A row has no keys and its own escapes, so no
+/// rule finds each secret in it.
+pub(crate) type TableRows = HashSet<String, ahash::RandomState>;
+
 /// Replaces what the rules find in the records, and counts it.
 pub(crate) fn redact(
     rules: &Redaction,
     id_keys: &IdFinder,
     decoded: &mut DecodedRequest,
+    table_rows: &TableRows,
 ) -> RedactionCounts {
     let records = decoded.records.clone();
     let (schema, mut columns, _) = records.clone().into_parts();
@@ -40,7 +45,7 @@ pub(crate) fn redact(
             *column = redacted;
         }
     }
-    (0..view.len()).for_each(|row| pass.row(row));
+    (0..view.len()).for_each(|row| pass.row(row, table_rows));
     names().zip(&mut columns).for_each(|(name, column)| *column = pass.finished(name, column));
     decoded.records = RecordBatch::try_new(schema, columns).expect("the columns keep their types");
     pass.redactor.counts
@@ -130,7 +135,7 @@ impl<'a> BatchPass<'a> {
         }
     }
 
-    fn row(&mut self, row: usize) {
+    fn row(&mut self, row: usize, table_rows: &TableRows) {
         let view = self.view;
         let ids = || {
             let spans = [view.span_id(row), view.parent_span_id(row)].into_iter().flatten();
@@ -176,7 +181,9 @@ impl<'a> BatchPass<'a> {
         if self.redactor.removed.len() > of_attributes {
             self.redact_copies(row, original, of_attributes);
         }
-        self.replace_table_row(row, original);
+        if !table_rows.is_empty() {
+            self.replace_table_row(row, original, table_rows);
+        }
         if !self.new_texts.is_empty() {
             self.correct_kinds(row);
         }
@@ -195,30 +202,34 @@ impl<'a> BatchPass<'a> {
         self.redactor.counts = counts;
     }
 
-    /// Replaces a line that is a row of a table by its fields in JSON, if one of them was redacted.
-    /// A row has no keys and its own escapes, so no rule finds each secret in it.
-    fn replace_table_row(&mut self, row: usize, original: Option<usize>) {
+    /// Replaces the texts that are a row of a table by its fields in JSON, if one was redacted.
+    fn replace_table_row(&mut self, row: usize, original: Option<usize>, table_rows: &TableRows) {
         let [keys, values] = self.keys_and_values;
         let edit = |edits: &'_ Edits, at| edits.get(&at).cloned().flatten();
         let new_body = self.edits.get(column::BODY).and_then(|edits| edit(edits, row));
         let is_edited =
             new_body.is_some() || self.value_edits.range(self.entries_of(row)).next().is_some();
-        let Some(line) = self.view.app_line(row).filter(|_| is_edited) else { return };
-        let line = without_colours(line);
-        let first = line.trim_start().lines().next().unwrap_or_default().trim_end();
+        let is_row = |text: Option<&str>| text.is_some_and(|text| table_rows.contains(text));
         let body = self.view.body(row);
-        let mut texts = body.into_iter().chain(original.map(|at| values.value(at)));
-        if first.starts_with('{') || texts.any(|text| without_colours(text).contains(first)) {
+        let columns = [(column::APP_LINE, self.view.app_line(row)), (column::BODY, body)];
+        let columns = Vec::from_iter(columns.into_iter().filter(|(_, text)| is_row(*text)));
+        let sent = original.filter(|at| is_row(Some(values.value(*at))));
+        if !is_edited || columns.is_empty() && sent.is_none() {
             return;
         }
-        let message = new_body.or(body.map(str::to_owned)).map(|it| ("message".to_owned(), it));
+        let message = new_body.or(body.map(str::to_owned)).filter(|_| !is_row(body));
+        let message = message.map(|text| ("message".to_owned(), text));
         let fields = self.entries_of(row).filter(|at| Some(*at) != original).map(|at| {
             let key = edit(&self.key_edits, at).unwrap_or_else(|| keys.value(at).to_owned());
+            let key = if key == MESSAGE_KEY { "message".to_owned() } else { key };
             (key, edit(&self.value_edits, at).unwrap_or_else(|| values.value(at).to_owned()))
         });
         let members = message.into_iter().chain(fields).map(|(key, it)| (key, Value::String(it)));
         let json = Value::Map(members.collect()).text();
-        self.edits.entry(column::APP_LINE).or_default().insert(row, Some(json));
+        for (name, _) in columns {
+            self.edits.entry(name).or_default().insert(row, Some(json.clone()));
+        }
+        self.value_edits.extend(sent.map(|at| (at, Some(json))));
     }
 
     /// Replaces the removed values within the texts of other attributes, such as an error message.

@@ -17,6 +17,6 @@ mod tests;
 mod text;
 mod values;
 
-pub(crate) use batch::redact;
+pub(crate) use batch::{TableRows, redact};
 pub use rules::{Redaction, RedactionCounts};
 pub(crate) use text::redact_messages;

@@ -81,8 +81,26 @@ fn a_column_of_csv_is_also_replaced_in_the_original_line() {
         ("sent", r#""{""token"":""5550100""}""#),
     ] {
         let csv = format!("time,level,message,{names}\n2026-01-02T03:04:05Z,info,called,{cells}\n");
-        let records = format!("{:?}", stored(BodyFormat::TextLogs, &csv));
-        assert!(records.contains("called") && !records.contains("5550100"), "{records}");
+        let line = |text| json!({"date": 1_767_323_045, "file": "/a.csv", "log": text}).to_string();
+        let entries = Vec::from_iter(csv.lines().map(|text| ["1767323045000000000", text]));
+        let file = json!([{"key": "log.file.name", "value": {"stringValue": "a.csv"}}]);
+        let log = |text| json!({"body": {"stringValue": text}, "attributes": file});
+        let scope = json!({"logRecords": Vec::from_iter(csv.lines().map(log))});
+        for (format, body) in [
+            (BodyFormat::TextLogs, csv.clone()),
+            (BodyFormat::JsonLogs, Vec::from_iter(csv.lines().map(line)).join("\n")),
+            (
+                BodyFormat::LokiJson,
+                json!({"streams": [{"stream": {"job": "a"}, "values": entries}]}).to_string(),
+            ),
+            (
+                BodyFormat::OtlpLogsJson,
+                json!({"resourceLogs": [{"scopeLogs": [scope]}]}).to_string(),
+            ),
+        ] {
+            let records = format!("{:?}", stored(format, &body));
+            assert!(records.contains("called") && !records.contains("5550100"), "{records}");
+        }
     }
 }
 

@@ -129,7 +129,7 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
             let tags = tags_of(process.as_ref().and_then(|it| it.tags), &mut writer.budget)?;
             writer.set_process(process.as_ref().map(|it| &*it.service.0), tags);
             for span in spans {
-                match append(&mut writer, span.get(), &|span, of| is_below(&parents, span, of)) {
+                match append(&mut writer, span.get(), &|span| begins_circle(&parents, span)) {
                     Err(DecodeError::Json(why)) => {
                         writer.reject(format!("it is no span of Jaeger: {why}"))?;
                     }
@@ -156,29 +156,39 @@ fn tags_of(list: Option<&RawValue>, budget: &mut DecodeBudget) -> Result<Attribu
     Ok(tags)
 }
 
-/// The parent of each span of a trace, as far as CHILD_OF names it.
-fn parents_of(spans: &RawValue) -> HashMap<&str, &str> {
+/// The span that another one names first, of those with the strongest kind of reference.
+struct Parent<'t> {
+    id: &'t str,
+    /// The start of the child, if it only follows from this span.
+    follower_start: Option<u64>,
+}
+
+/// The parent of each span of a trace.
+fn parents_of(spans: &RawValue) -> HashMap<&str, Parent<'_>> {
     let spans: Vec<&RawValue> = serde_json::from_str(spans.get()).unwrap_or_default();
     let spans = spans.into_iter().filter_map(|it| serde_json::from_str::<Span<'_>>(it.get()).ok());
     let with_parents = spans.filter_map(|span| {
         let references: Vec<Reference<'_>> = serde_json::from_str(span.references?.get()).ok()?;
-        Some((span.span_id, references.iter().find(|it| it.kind == "CHILD_OF")?.span_id))
+        let parent = references.iter().min_by_key(|it| it.kind != "CHILD_OF")?;
+        let follower_start = (parent.kind != "CHILD_OF").then_some(span.start_time);
+        Some((span.span_id, Parent { id: parent.span_id, follower_start }))
     });
     with_parents.collect()
 }
 
-/// Whether a span is a descendant of another.
-fn is_below(parents: &HashMap<&str, &str>, span: &str, ancestor: &str) -> bool {
+/// Whether a span is its own ancestor, and the first of those in that circle that only follow.
+fn begins_circle(parents: &HashMap<&str, Parent<'_>>, span: &Span<'_>) -> bool {
     /// Bounds the work for each span, and ends a circle.
     const DEPTH_MAX: usize = 256;
-    let ancestors = std::iter::successors(parents.get(span), |span| parents.get(*span));
-    ancestors.take(DEPTH_MAX).any(|span| *span == ancestor)
+    let ancestors = std::iter::successors(parents.get(span.span_id), |it| parents.get(it.id));
+    let is_later = |it: &&Parent<'_>| it.follower_start.is_none_or(|it| it >= span.start_time);
+    ancestors.take(DEPTH_MAX).take_while(is_later).any(|parent| parent.id == span.span_id)
 }
 
 fn append(
     writer: &mut SpanWriter<'_>,
     sent: &str,
-    is_below: &dyn Fn(&str, &str) -> bool,
+    begins_circle: &dyn Fn(&Span<'_>) -> bool,
 ) -> Result<(), DecodeError> {
     let (span, budget) = (json::parse::<Span<'_>>(sent)?, &mut writer.budget);
     let (mut references, mut events) = (Vec::new(), Vec::new());
@@ -191,9 +201,7 @@ fn append(
         (0..references.len()).filter(|at| id::<16>(references[*at].trace_id) == id(span.trace_id));
     let parent = own.min_by_key(|at| references[*at].kind != "CHILD_OF");
     // A span may follow from its own descendant. That reference is a link.
-    let parent = parent.filter(|at| {
-        references[*at].kind == "CHILD_OF" || !is_below(references[*at].span_id, span.span_id)
-    });
+    let parent = parent.filter(|at| references[*at].kind == "CHILD_OF" || !begins_circle(&span));
     let parent_id = parent.map(|at| references.remove(at).span_id).or(span.parent_id);
     json::each_of(span.logs, |Log { timestamp, fields }| {
         let mut fields = tags_of(fields, budget)?;

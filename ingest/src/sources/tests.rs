@@ -223,13 +223,16 @@ fn a_topic_may_mix_lines_and_otlp() {
 
 #[test]
 fn a_value_of_kafka_is_read_like_a_line_of_a_file() {
-    let values: [&[u8]; 3] = [
-        b"8=FIX.4.2\x0135=D\x01",
-        b"\0\0\0\0\x07{\"msg\":\"paid\"}",
-        br#"{"Records":[{"eventName":"a","message":"one"},{"eventName":"b","message":"two"}]}"#,
+    let values: [(&[u8], &str); 7] = [
+        (b"8=FIX.4.2\x0135=D\x01", "8=FIX.4.2\u{1}35=D\u{1}"),
+        (b"\0\0\0\0\x07{\"msg\":\"paid\"}", "paid"),
+        (br#"{"Records":[{"message":"one"},{"message":"two"}]}"#, "one|two"),
+        (br#"[{"msg":"one"},{"msg":"two"}]"#, "one|two"),
+        (b"{\"msg\":\"one\"}\n{\"msg\":\"two\"}\n", "one|two"),
+        (b"\xef\xbb\xbf{\"msg\":\"paid\"}", "paid"),
+        (b"\xff\xfep\0a\0i\0d\0", "paid"),
     ];
-    for (value, expected) in values.into_iter().zip(["8=FIX.4.2\u{1}35=D\u{1}", "paid", "one|two"])
-    {
+    for (value, expected) in values {
         let message = KafkaMessage { value: value.into(), ..KafkaMessage::default() };
         assert_eq!(texts(decoded(kafka_bodies(vec![message]).remove(0))), (expected.into(), 0));
     }
@@ -262,15 +265,51 @@ fn a_span_of_zipkin_without_a_time_gets_that_of_its_parent() {
 fn a_span_of_jaeger_that_follows_from_its_child_stays_the_root() {
     let span = |id: &str, kind: &str, other: &str| {
         let references = json!([{"refType": kind, "traceID": "1", "spanID": other}]);
-        let start = ARRIVAL.0 / 1_000;
+        let start = ARRIVAL.0 / 1_000 + u64::from(id.as_bytes()[0]);
         json!({"traceID": "1", "spanID": id, "startTime": start, "references": references})
     };
-    let all = [
-        span("a", "FOLLOWS_FROM", "b"),
-        span("b", "CHILD_OF", "a"),
-        span("c", "FOLLOWS_FROM", "b"),
-    ];
-    let found = spans(BodyFormat::Jaeger, &json!({"data": [{"traceID": "1", "spans": all}]}));
-    let places = found.iter().map(|span| (span.parent_span_id.is_some(), span.links.len()));
-    assert_eq!(Vec::from_iter(places), [(false, 1), (true, 0), (true, 0)]);
+    for kind in ["CHILD_OF", "FOLLOWS_FROM"] {
+        let all =
+            [span("a", "FOLLOWS_FROM", "b"), span("b", kind, "a"), span("c", "FOLLOWS_FROM", "b")];
+        let found = spans(BodyFormat::Jaeger, &json!({"data": [{"traceID": "1", "spans": all}]}));
+        let places = found.iter().map(|span| (span.parent_span_id.is_some(), span.links.len()));
+        assert_eq!(Vec::from_iter(places), [(false, 1), (true, 0), (true, 0)], "{kind}");
+    }
+}
+
+#[test]
+fn a_stack_trace_behind_dockers_driver_for_journald_is_one_record() {
+    let lines = ["2026-12-01 10:00:00 ERROR no", "java.lang.Error: A", "\tat a.A.f(A.java:1)"];
+    let entry = |(number, line)| format!("CONTAINER_LOG_ORDINAL={number}\nMESSAGE={line}\n");
+    let entries = Vec::from_iter(lines.iter().enumerate().map(entry));
+    let (logs, _) = of_messages("journald", &Vec::from_iter(entries.iter().map(String::as_bytes)));
+    assert_eq!(Vec::from_iter(logs.iter().map(|log| log.line().unwrap())), [lines.join("\n")]);
+}
+
+/// The log of a forward message whose record has these texts, each of less than 256 bytes.
+fn forwarded(seconds: u32, record: &[(&str, &str)]) -> Log {
+    let mut message = [&b"\x93\xa1t\xce"[..], &seconds.to_be_bytes()].concat();
+    message.push(0x80 + record.len() as u8);
+    for text in record.iter().flat_map(|(key, value)| [key, value]) {
+        message.extend([0xd9, text.len() as u8].into_iter().chain(text.bytes()));
+    }
+    of_messages("forward", &[&message]).0.remove(0)
+}
+
+#[test]
+fn a_record_of_fluentd_that_has_only_a_message_is_its_envelope() {
+    let line = r#"level=error msg="db down""#;
+    for record in [&[("message", line)][..], &[("message", line), ("tailed_path", "/a.log")]] {
+        let log = forwarded(1_796_119_200, record);
+        assert_eq!((&*log.line().unwrap(), log.severity.level()), (line, "error"));
+    }
+    let own = forwarded(1_796_119_200, &[("message", "paid"), ("user", "ann")]);
+    assert_eq!(own.line().unwrap(), r#"{"message":"paid","user":"ann"}"#);
+}
+
+#[test]
+fn the_time_of_a_line_counts_before_two_envelopes_that_agree() {
+    let line = r#"{"time":"2026-12-01T09:59:40Z","msg":"paid"}"#;
+    let record = [("time", "2026-12-01T10:00:00Z"), ("stream", "stdout"), ("log", line)];
+    assert_eq!(forwarded(1_796_119_200, &record).common.time.0, 1_796_119_180_000_000_000);
 }

@@ -36,6 +36,7 @@ use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
+use crate::notes;
 
 /// A time at the begin of a text.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -51,6 +52,9 @@ pub(crate) struct LeadingTimestamp {
 #[derive(Clone, Debug)]
 pub(crate) struct TimestampParser<'t> {
     arrival: UnixNanos,
+    /// Whether version 0.1.0 has accepted the request. Replay must find the records that it found:
+    /// they have ids, and some may be deleted. Each step of the reader can ask here.
+    pub(crate) is_of_earlier_version: bool,
     /// Of times that carry none.
     zone: TimeZone,
     /// Whether the request told it.
@@ -97,6 +101,7 @@ impl<'t> TimestampParser<'t> {
         Ok(TimestampParser {
             zone,
             zone_is_told: request.timezone.is_some(),
+            is_of_earlier_version: notes::is_of_earlier_version(request),
             ..TimestampParser::at(request.arrival)
         })
     }
@@ -105,6 +110,7 @@ impl<'t> TimestampParser<'t> {
     pub(crate) fn at(arrival: UnixNanos) -> TimestampParser<'static> {
         TimestampParser {
             arrival,
+            is_of_earlier_version: false,
             zone: TimeZone::UTC,
             zone_is_told: false,
             lines: "",
@@ -118,31 +124,8 @@ impl<'t> TimestampParser<'t> {
     }
 
     /// The same for a text of several lines.
-    pub(crate) fn with_lines<'l>(self, lines: &'l str) -> TimestampParser<'l> {
-        let TimestampParser {
-            arrival,
-            zone,
-            zone_is_told,
-            end,
-            orders,
-            ahead_ns,
-            arrangement,
-            envelope,
-            seen,
-            ..
-        } = self;
-        TimestampParser {
-            arrival,
-            zone,
-            zone_is_told,
-            lines,
-            end,
-            orders,
-            ahead_ns,
-            arrangement,
-            envelope,
-            seen,
-        }
+    pub(crate) fn with_lines(self, lines: &'t str) -> TimestampParser<'t> {
+        TimestampParser { lines, ..self }
     }
 
     /// When the request arrived.

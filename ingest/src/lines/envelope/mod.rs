@@ -175,7 +175,7 @@ fn compose<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t
         || !is_column
         || !line[name_end..].starts_with(' ')
         || severity_of_word(name).is_some()
-        || super::groups::is_ids(name)
+        || super::groups::is_ids(name) && !times.is_of_earlier_version
         || !name.contains(|c: char| c.is_alphabetic())
     {
         return None;

@@ -23,10 +23,15 @@ fn priority(line: &str) -> Option<(i64, usize)> {
     Some((rest[..digits].parse().ok().filter(|number| *number < 192)?, start + digits + 2))
 }
 
+/// The level in a priority, which also has the facility (RFC 5424, section 6.2.1).
+fn level_of(priority: i64) -> Option<Level<'static>> {
+    Scale::Syslog.severity(priority % 8).map(Level::of)
+}
+
 /// Only the priority of a syslog message, before a text that may begin with a time of its own.
 pub(in crate::lines) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
     let (number, inner) = priority(line)?;
-    let level = Scale::Syslog.severity(number).map(Level::of);
+    let level = level_of(number);
     Some(Envelope { level, inner, ..Envelope::default() })
 }
 
@@ -67,7 +72,7 @@ fn add_cisco<'t>(header: &mut Envelope<'t>, message: &'t str) {
     header.inner = message.len() - rest.trim_start_matches(['*', '.']).len();
 }
 
-pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+pub(super) fn rfc_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let mut at = priority.map_or(0, |(_, end)| end);
     let has_version = line[at..].starts_with("1 ");
@@ -107,7 +112,7 @@ pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Env
             .map(|(key, value)| Field::typed(key, Cow::Borrowed(value))),
     );
     structured_data(&data[..data_end], &mut fields);
-    let level = priority.and_then(|(number, _)| Scale::Syslog.severity(number)).map(Level::of);
+    let level = priority.and_then(|(number, _)| level_of(number));
     let level = level.or_else(|| {
         let written = fields
             .iter()
@@ -117,8 +122,9 @@ pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Env
     let message = data[data_end..].strip_prefix(' ').unwrap_or(&data[data_end..]);
     // rsyslog's `%msg%` keeps the blank that follows the tag of RFC 3164. More are an indentation.
     let message = message.trim_start_matches('\u{feff}');
-    let inner = line.len()
-        - message.strip_prefix(' ').filter(|it| !it.starts_with(' ')).unwrap_or(message).len();
+    let bare = message.trim_start_matches(' ');
+    let is_indented = message.len() - bare.len() > 1 && !times.is_of_earlier_version;
+    let inner = line.len() - if is_indented { message.len() } else { bare.len() };
     let service = Some(name).filter(|name| *name != "-").map(Cow::Borrowed);
     Some(Envelope {
         source: &line[header + length..header + length + host.len() + name.len() + 1],
@@ -194,7 +200,7 @@ pub(super) fn rfc_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option
     let priority = priority(line);
     let start = priority.map_or(0, |(_, end)| end);
     let after = &line[start..];
-    let level = priority.and_then(|(number, _)| Scale::Syslog.severity(number)).map(Level::of);
+    let level = priority.and_then(|(number, _)| level_of(number));
     let Some(end) = times.end_of_time(after) else {
         // systemd takes a priority before any text.
         let inner = start + after.len() - after.trim_start().len();

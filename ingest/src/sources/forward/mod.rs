@@ -15,7 +15,7 @@ use super::source::{Cut, Framing, Source, StreamSource, Unpacked};
 use crate::compression::Compression;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Kind, LineReader, Message};
+use crate::lines::{Evidence, Field, Kind, LineReader, Message};
 use crate::tenant_limits::ByteReservation;
 use msgpack::{Item, Reader};
 
@@ -178,6 +178,16 @@ fn append(
     message.offer_service(tag, Evidence::Default);
     if record.write_json(&mut json, 0).is_none() {
         return reader.reject("it is nested too deeply");
+    }
+    // The parser `none` of Fluentd puts a line under `message`, and `in_tail` may add its path
+    // (docs.fluentd.org, `message_key` and `path_key`).
+    let is_of_line = |field: &Field<'_>| field.key == "message" || field.key == "tailed_path";
+    if json.starts_with("{\"message\":\"")
+        && !reader.is_of_earlier_version()
+        && let Ok(fields) = reader.parse(&json)?
+        && fields.iter().all(is_of_line)
+    {
+        return reader.push_carried(message.with_kind(Kind::Line), fields, None);
     }
     reader.push(message, &json)
 }

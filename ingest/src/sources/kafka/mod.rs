@@ -9,13 +9,14 @@ pub(crate) mod batches;
 use futures::{StreamExt as _, TryStreamExt as _};
 use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::{BodyFormat, RawRequest};
+use serde_json::value::RawValue;
 
 use super::drivers::batch::{Body, FIELD, MESSAGE, TIME, parts};
 use super::source::Source;
 use crate::compression::EXPANSION;
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
-use crate::lines::{Evidence, Field, Kind, LineReader, Message};
+use crate::lines::{Evidence, Field, Kind, LineReader, Message, bytes_of};
 use crate::otlp::{ProtobufReader, WireValue};
 use crate::service::{Ingest, now};
 pub use batches::KafkaFetch;
@@ -33,6 +34,10 @@ const REQUESTS_AT_ONCE: usize = 64;
 const TOPIC: &str = "messaging.destination.name";
 const PARTITION: &str = "messaging.destination.partition.id";
 const KEY: &str = "messaging.kafka.message.key";
+
+/// How a request of metrics in JSON begins.
+const METRICS: &[u8] = b"{\"resourceMetrics\"";
+const NO_TEXT: &str = "the message is neither text nor logs or traces in OTLP";
 
 /// A message of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -143,9 +148,12 @@ pub(crate) fn requests(messages: Vec<KafkaMessage>) -> Vec<(i64, BodyFormat, Bod
 /// Whether bytes are Avro, protobuf or the like. Text may have control characters too, such as the
 /// separators of FIX, but it does not begin with one.
 fn is_binary(bytes: &[u8]) -> bool {
-    let is_control = |byte: &u8| matches!(byte, 0..=6 | 0x10..=0x1a);
     bytes.iter().take(4).any(is_control)
         || bytes.iter().any(is_control) && str::from_utf8(bytes).is_err()
+}
+
+fn is_control(byte: &u8) -> bool {
+    matches!(byte, 0..=6 | 0x10..=0x1a)
 }
 
 fn otlp_format(value: &[u8]) -> Option<BodyFormat> {
@@ -196,8 +204,9 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
                 let mut message = Message::of(Kind::Line, value.len());
                 message.set_time(time.take(), Evidence::Envelope);
                 message.offer_service(request.option(TOPIC).unwrap_or_default(), Evidence::Default);
+                let field_bytes = bytes_of(&fields);
                 message.add_fields(std::mem::take(&mut fields));
-                append(&mut reader, message, value)?;
+                append(&mut reader, message, field_bytes, value)?;
             }
             _ => {}
         }
@@ -208,8 +217,19 @@ fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, Decod
 fn append(
     reader: &mut LineReader<'_>,
     message: Message<'_>,
+    field_bytes: usize,
     value: &[u8],
 ) -> Result<(), DecodeError> {
+    /// Each object of a list gets a copy of the key and the headers. A list that would need more
+    /// stays one line.
+    const COPIED_BYTES_MAX: usize = 16 << 20;
+    if reader.is_of_earlier_version() {
+        let is_text = !value.trim_ascii().is_empty() && !value.iter().take(1_024).any(is_control);
+        return match is_text && !value.starts_with(METRICS) {
+            true => reader.push(message, &reader.text(value)),
+            false => reader.reject(NO_TEXT),
+        };
+    }
     // The serializers of a schema registry write 0 and the id of the schema before their data
     // (Confluent, "Formats, Serializers, and Deserializers", wire format).
     let value = match value {
@@ -219,8 +239,27 @@ fn append(
     if value.is_empty() {
         return reader.reject("the message is empty");
     }
-    if is_binary(value) || value.starts_with(b"{\"resourceMetrics\"") {
-        return reader.reject("the message is neither text nor logs or traces in OTLP");
+    let is_utf_16 = matches!(value, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
+    if is_binary(value) && !is_utf_16 || value.starts_with(METRICS) {
+        return reader.reject(NO_TEXT);
     }
-    reader.push(message, &reader.text(value))
+    let text = reader.text(value);
+    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
+    match objects(text).filter(|all| all.len() * field_bytes <= COPIED_BYTES_MAX) {
+        Some(all) => all.iter().try_for_each(|it| reader.push(message.with_bytes(it.len()), it)),
+        None => reader.push(message, text),
+    }
+}
+
+/// The objects of a text that is a list of them, or several lines of them.
+fn objects(text: &str) -> Option<Vec<&str>> {
+    let values: Vec<&RawValue> = if text.starts_with('[') {
+        serde_json::from_str(text).ok()?
+    } else if text.starts_with('{') && text.contains("\n{") {
+        serde_json::Deserializer::from_str(text).into_iter().collect::<Result<_, _>>().ok()?
+    } else {
+        return None;
+    };
+    let all = Vec::from_iter(values.into_iter().map(RawValue::get));
+    (!all.is_empty() && all.iter().all(|json| json.starts_with('{'))).then_some(all)
 }

@@ -14,7 +14,7 @@ use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, Variab
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
-use super::continued::repeats;
+use super::continued::ErrorRecords;
 use super::field_values::first_text;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
@@ -28,8 +28,6 @@ use crate::patterns::templates::templates;
 use crate::plain_text::journey_id;
 use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
 use crate::search::completeness;
-
-const IS_ERROR: &str = "has:error OR has:exception";
 
 impl QueryEngine {
     /// The `limit` most frequent groups among the errors of a scope, with so many buckets of time.
@@ -47,8 +45,9 @@ impl QueryEngine {
         let range = AskedRange::of(&scope.query, start, end);
         self.answer_in_time("errors", tenant, range, move |context, start| {
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
-            let errors = Scope { start, ..scope.narrowed(IS_ERROR)? };
-            let mut shapes = shapes(context, &errors, buckets.unwrap_or(TimeBuckets::ONE))?;
+            let records = ErrorRecords::of(context, &Scope { start, ..scope.clone() })?;
+            let mut shapes = shapes(context, &records, buckets.unwrap_or(TimeBuckets::ONE))?;
+            let errors = records.scope;
             add_history(context, &errors, &mut shapes)?;
             let mut groups = merged(shapes);
             let (total_groups, total) =
@@ -134,15 +133,15 @@ impl Group {
 
 fn shapes(
     context: &QueryContext,
-    errors: &Scope,
+    records: &ErrorRecords,
     buckets: TimeBuckets,
 ) -> Result<Shapes, QueryError> {
     /// Of a shape beside its text, with the entries of some buckets.
     const SHAPE_BYTES: usize = 512;
+    let ErrorRecords { scope: errors, repeats } = records;
     let query = errors.table("set __group = error_group(), __service = service")?.query;
     let (mut shapes, charge) = (Shapes::new(), MemoryCharge::new(&context.executor));
     let text = |row: &RecordRow, name| first_text(&row.fields, &[name]).unwrap_or_default().1;
-    let repeats = repeats(context, errors)?;
     context.select(&query, errors.start, errors.end)?.run(RecordPage::All, &mut |rows| {
         for row in rows.into_iter().filter(|row| !repeats.contains(&row.record_id)) {
             let group = text(&row, "__group");
