@@ -90,7 +90,11 @@ fn otlp_can_be_sent_to_another_server() {
         for record in &mut records {
             let record = record.as_object_mut().unwrap();
             // The first server read them from lines, the second one from OTLP.
-            let others = ["record_id", "observed_timestamp", "resource", "scope", "app_line"];
+            if let Some(line) = record.remove("app_line") {
+                let attributes = record.entry("attributes").or_insert_with(|| json!({}));
+                attributes["log.record.original"] = line;
+            }
+            let others = ["record_id", "observed_timestamp", "resource", "scope"];
             record.retain(|key, _| !others.contains(&key.as_str()));
         }
         records.sort_by_key(|record| record["timestamp"].as_str().unwrap().to_owned());

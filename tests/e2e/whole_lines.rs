@@ -87,14 +87,16 @@ fn a_word_finds_its_lines_in_a_pipe_and_in_a_tail() {
     assert!(
         stdout_of(&server.cli(&["grep", "-o", "raw", "refused"])).starts_with("request failed\n")
     );
+    let chosen = server.cli(&["grep", "-o", "raw", "--fields", "needle.line", "refused"]);
+    assert_eq!(stdout_of(&chosen).lines().next(), Some(line));
 }
 
 #[test]
 fn an_empty_answer_offers_the_search_in_every_value() {
     let server = Server::start();
     let attribute = json!({"key": "peer", "value": {"stringValue": "Billing is down"}});
-    let record =
-        json!({"severityNumber": 9, "body": {"stringValue": "paid"}, "attributes": [attribute]});
+    let body = json!({"kvlistValue": {"values": [{"key": "a", "value": {"stringValue": "paid"}}]}});
+    let record = json!({"severityNumber": 9, "body": body, "attributes": [attribute]});
     let logs = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]});
     server.post("/v1/logs", "application/json", logs.to_string()).expect(200);
     for when in ["in memory", "in a shard"] {
@@ -109,6 +111,7 @@ fn an_empty_answer_offers_the_search_in_every_value() {
             ("*:/^Bill.*down$/", 1),
             ("*:bill* *:(paid OR other)", 1),
             ("* | where *:billing", 1),
+            ("*:/^paid$/", 1),
             ("*:peer", 0),
             ("-*:billing", 0),
         ] {
@@ -130,8 +133,14 @@ fn a_stack_trace_in_two_requests_belongs_to_its_error() {
     send(&server, "a.log", &[&head, "Traceback (most recent call last):"]);
     send(&server, "b.log", &["2026-03-01 10:00:00,300 INFO other"]);
     send(&server, "a.log", &["  File \"pay.py\", line 3, in charge", "KeyError: 4"]);
+    send(&server, "b.log", &["\tat a.Pay.run(Pay.java:3)"]);
     for when in ["at once", "after a crash"] {
         assert!(server.journey(ID).to_string().contains("KeyError"), "{when}");
+        for query in ["level:error", "has:exception"] {
+            assert_eq!(server.search(query).len(), 1, "{query} {when}");
+        }
+        let printed = stdout_of(&server.cli(&["trace", ID]));
+        assert_eq!(printed.matches("pay.py").count(), 1, "{when}: {printed}");
         let errors = server.get("/api/v1/errors", &[]).expect(200);
         assert_eq!(errors["total"], 1, "{when}: {errors}");
         assert!(errors["groups"][0].to_string().contains("KeyError"), "{when}: {errors}");

@@ -3,6 +3,7 @@
 
 use anyhow::Context;
 use jiff::Timestamp;
+use needle_storage::model::ORIGINAL_KEY;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
@@ -70,6 +71,12 @@ fn scope(record: &Object) -> (Value, Value) {
 
 fn log(record: &Object) -> anyhow::Result<Value> {
     let mut log = common(record);
+    if let Some(line) = record.get("app_line") {
+        // OTLP has no other place for the line.
+        let mut attributes = object(record, "attributes");
+        attributes.entry(ORIGINAL_KEY).or_insert_with(|| line.clone());
+        log.insert("attributes".to_owned(), key_values(&attributes));
+    }
     log.insert("timeUnixNano".to_owned(), nanoseconds(record, "timestamp", 0)?);
     if record.contains_key("observed_timestamp") {
         let observed = nanoseconds(record, "observed_timestamp", 0)?;

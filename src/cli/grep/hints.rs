@@ -70,14 +70,14 @@ fn explain_nothing(
     notes: &[String],
 ) -> anyhow::Result<Vec<String>> {
     let mut reasons = Vec::from_iter(named_file(&command.query));
-    let anytime =
-        Search { query: search.query.clone(), range: TimeRange::default(), newest_first: true };
-    if search.range != TimeRange::default()
-        && let Some(raw) = client.search(&anytime, Some(1)).next().transpose()?
-    {
-        let record: Record = serde_json::from_str(raw.get())?;
-        reasons.push(newest_elsewhere(command, record.timestamp));
-        return Ok(reasons);
+    let mut offer = None;
+    if search.range != TimeRange::default() {
+        let anytime = Anytime::search(client, &search.query)?;
+        if let Some(record) = anytime.newest {
+            reasons.push(newest_elsewhere(command, record.timestamp));
+            return Ok(reasons);
+        }
+        offer = anytime.offer;
     }
     if let Some(position) = Query::pipe_position(&search.query) {
         let filter = Search { query: search.query[..position].to_owned(), ..search.clone() };
@@ -93,17 +93,19 @@ fn explain_nothing(
     if !causes.is_empty() {
         return Ok([reasons, causes].concat());
     }
-    if let Some(offer) = offer_of_values(client, &anytime.query)? {
-        // The answer itself has the note, unless its time range is another.
-        reasons.extend((!notes.contains(&offer)).then_some(offer));
+    // The notes of the answer are printed already.
+    if notes.iter().any(|note| is_offer(note)) {
         return Ok(reasons);
+    }
+    if offer.is_some() {
+        return Ok(reasons.into_iter().chain(offer).collect());
     }
     let words = words(&search.query);
     let mut missing = Vec::new();
     for word in words.iter().take(COUNTED_WORDS_MAX).filter(|_| words.len() > 1) {
         let query = quoted_text(word);
         if client.count(&Search { query: query.clone(), ..Search::default() })?.count == 0 {
-            match offer_of_values(client, &query)? {
+            match Anytime::search(client, &query)?.offer {
                 Some(offer) => reasons.push(offer),
                 None => missing.push(query),
             }
@@ -119,13 +121,27 @@ fn explain_nothing(
     Ok(reasons)
 }
 
-/// The server's note that a field has the words of a query, or may have them, at any time.
-fn offer_of_values(client: &Client, query: &str) -> anyhow::Result<Option<String>> {
-    let mut pages =
-        client.search(&Search { query: query.to_owned(), ..Search::default() }, Some(1));
-    pages.next().transpose()?;
-    let offer = pages.notes.iter().find(|note| note.starts_with("words search messages"));
-    Ok(offer.map(|note| shown(note)))
+/// The answer to a query without a time range.
+struct Anytime {
+    newest: Option<Record>,
+    offer: Option<String>,
+}
+
+impl Anytime {
+    fn search(client: &Client, query: &str) -> anyhow::Result<Anytime> {
+        let search = Search { query: query.to_owned(), newest_first: true, ..Search::default() };
+        let mut pages = client.search(&search, Some(1));
+        let newest = pages.next().transpose()?;
+        Ok(Anytime {
+            newest: newest.map(|raw| serde_json::from_str(raw.get())).transpose()?,
+            offer: pages.notes.iter().find(|note| is_offer(note)).map(|note| shown(note)),
+        })
+    }
+}
+
+/// Whether a note of the server says that a field has the words of a query, or may have them.
+fn is_offer(note: &str) -> bool {
+    note.starts_with("words search messages")
 }
 
 /// Names the services of a query that no record has, each with a similar one.

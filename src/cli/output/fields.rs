@@ -85,6 +85,10 @@ fn field<'a>(record: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
         "service.name" => "service",
         name => name,
     };
+    if name == "needle.line" {
+        let line = record.get("app_line").or_else(|| inner("attributes", "log.record.original"));
+        return line.or_else(|| record.get("body")).or_else(|| record.get("name"));
+    }
     if name == "request_id" {
         return record.get("request_ids").and_then(|ids| ids.get(0));
     }

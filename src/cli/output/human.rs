@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use anstyle::{AnsiColor, Color, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_storage::model::{CONTINUES_KEY, MESSAGE_KEY, STACK_TRACE_KEY};
 use regex::Regex;
 use serde_json::Value;
 
@@ -303,6 +304,11 @@ fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
         }
         _ => false,
     };
+    // The server has copied these from the text of this record, or of the one that it continues.
+    let is_repeated = |key: &str| match key {
+        STACK_TRACE_KEY => record.attributes.contains_key(CONTINUES_KEY),
+        _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY),
+    };
     let (set, stored): (Vec<_>, Vec<_>) =
         record.attributes.iter().partition(|(key, _)| set_names.contains(key));
     let set = set.into_iter().map(|(key, value)| (key.as_str(), plain(value)));
@@ -310,6 +316,7 @@ fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
         .into_iter()
         // The original line says the same as the text, and the path is the same in every line.
         .filter(|(key, _)| !matches!(key.as_str(), "log.record.original" | "log.file.path"))
+        .filter(|(key, _)| !is_repeated(key))
         .filter(|(_, value)| !is_id(value))
         .map(|(key, value)| (key.as_str(), plain(value)));
     // An id in the text is not repeated.
