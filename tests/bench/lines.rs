@@ -16,9 +16,6 @@ use crate::server_process::Program;
 use crate::table::{Table, microseconds_each};
 
 const REQUEST_LINES: usize = 1_000;
-/// Many lines have one of these words, and none has both.
-const WORD: &str = "parcel";
-const OTHER_WORD: &str = "basket";
 const SCAN: &str = "a regular expression over all lines";
 
 pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
@@ -44,7 +41,7 @@ pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
             each(floor_bytes as f64),
         );
         let name = format!("{form:?}: {SCAN}");
-        table.add_cost(&name, &run_repeatedly(&program, &scan(&bodies)), "");
+        table.add_cost(&name, &run_repeatedly(&program, &scan(form, &bodies)), "");
     }
     table
 }
@@ -68,17 +65,24 @@ pub(crate) fn send(program: &Program, bodies: &[String]) -> Result<(), String> {
 }
 
 /// The questions with which two programs are compared.
-pub(crate) fn questions(bodies: &[String]) -> Vec<Question> {
-    let mut questions = vec![Question::repeated(SCAN, scan(bodies))];
-    questions.extend(absent_texts(WORD, OTHER_WORD));
-    questions.push(absent_words_by_command(WORD));
+pub(crate) fn questions(form: Form, bodies: &[String]) -> Vec<Question> {
+    let [word, other] = words_of(form);
+    let mut questions = vec![Question::repeated(SCAN, scan(form, bodies))];
+    questions.extend(absent_texts(word, other));
+    questions.push(absent_words_by_command(word));
     questions
 }
 
-fn scan(bodies: &[String]) -> CheckedQuery {
+/// Many messages have one of these words, and no line has both.
+fn words_of(form: Form) -> [&'static str; 2] {
+    if Form::JSON.contains(&form) { ["saved", "locked"] } else { ["parcel", "basket"] }
+}
+
+fn scan(form: Form, bodies: &[String]) -> CheckedQuery {
+    let [word, _] = words_of(form);
     let lines = bodies.iter().flat_map(|body| body.lines());
-    let matches = lines.filter(|line| line.contains(WORD)).count();
-    CheckedQuery::count(format!("/{WORD}/"), Expected::Count(matches))
+    let matches = lines.filter(|line| line.contains(word)).count();
+    CheckedQuery::count(format!("/{word}/"), Expected::Count(matches))
 }
 
 fn compressed_bytes(body: &[u8]) -> usize {

@@ -99,7 +99,7 @@ impl Dataset {
             name: format!("{form:?} lines"),
             records,
             is_flushed: true,
-            questions: lines::questions(&bodies),
+            questions: lines::questions(form, &bodies),
             requests: Requests::Lines(bodies),
         }
     }
