@@ -267,3 +267,9 @@ fn a_field_of_the_application_is_not_taken_for_its_line() {
     let sent = needle_storage::RawRequest { format, ..request(body.as_bytes()) };
     assert_eq!(logs_of(&DECODER.decode(&sent).unwrap())[0].line().unwrap(), line);
 }
+
+#[test]
+fn an_object_without_a_message_is_the_original_of_the_lines_below_it() {
+    let lines = "{\"name\":\"disk\"}\n log_response http.py:202";
+    assert_eq!(attribute(&one(lines), "log.record.original").as_deref(), Some(lines));
+}

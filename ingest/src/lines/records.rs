@@ -50,6 +50,8 @@ pub(super) struct Record<'t> {
     pub(super) lines: Lines,
     /// Whether it begins with an object or a row.
     pub(super) is_object: bool,
+    /// Whether its message is only the lines below an object that has none.
+    pub(super) has_joined_message: bool,
     /// The text of a member of a list, which has no line.
     pub(super) member: Option<String>,
     /// The line of the application, if its object only has it as a field.
@@ -79,6 +81,7 @@ impl<'t> Record<'t> {
             entry,
             lines,
             is_object: false,
+            has_joined_message: false,
             member: None,
             merged: None,
             bytes,
@@ -102,6 +105,7 @@ impl<'t> Record<'t> {
 
     /// Joins lines, and adds `text` to the message.
     pub(super) fn join(&mut self, lines: Lines, text: &str) {
+        self.has_joined_message |= self.entry.text().is_none();
         self.bytes += 1 + lines.bytes();
         self.lines.more.extend(lines.iter());
         let (kind, message) = self.entry.body.get_or_insert((ValueKind::String, Cow::Borrowed("")));
@@ -273,7 +277,7 @@ impl LineReader<'_> {
         let sent = matches!(message.kind, Kind::Entry | Kind::Body).then(|| record.sent(input));
         let is_bare_object = record.is_object && first.inner == first.start;
         let original = match message.kind {
-            Kind::Line | Kind::Object if is_bare_object => None,
+            Kind::Line | Kind::Object if is_bare_object && !record.has_joined_message => None,
             Kind::Entry => sent.as_deref(),
             Kind::Body => None,
             _ => Some(&*plain).filter(|_| record.member.is_none()),

@@ -53,7 +53,8 @@ PARSERS = {
 
 def lines_of(form: str, rng: random.Random) -> list[str]:
     """Return random lines of a form, and some of no form."""
-    lines = ["no fields here", "  indented  ", "from nobody", "{not json"]
+    # Below another line, needle would join the indented one to it.
+    lines = ["  indented  ", "no fields here", "from nobody", "{not json"]
     for number in range(25):
         fields = {key: rng.choice(values) for key, values in VALUES.items() if rng.random() < 0.85}
         if form == "json":
