@@ -12,7 +12,7 @@ use super::{Layout, Member, ObjectTemplate, Trial, derive};
 
 /// So many templates are tried for lines with the same keys.
 const SAME_KEYS_MAX: usize = 8;
-/// A family begins anew when it has more members.
+/// A family with more members forgets them, because each row has to pass all of them.
 const FAMILY_MEMBERS_MAX: usize = 256;
 /// All templates are forgotten when their texts are larger.
 const KEPT_BYTES_MAX: usize = 1 << 20;
