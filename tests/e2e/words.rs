@@ -90,3 +90,24 @@ fn piped_lines_are_found() {
         assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), count.to_string(), "{query}");
     }
 }
+
+#[test]
+fn letters_with_the_same_capital_are_equal() {
+    let groups = [["οδός", "ΟΔΌΣ"], ["başarısız", "BAŞARISIZ"], ["5\u{B5}s", "5\u{3BC}s"]];
+    let lines = groups.as_flattened().iter().map(|word| json!({"msg": format!("at {word} now")}));
+    let mut server = Server::start();
+    server.send_lines(&lines.collect::<Vec<_>>());
+    for when in ["in memory", "in a shard"] {
+        for word in groups.as_flattened() {
+            for form in ["{}", "{}*", "\"at {}\"", "body:{}", "*:{}", "* | where {}", "{} OR none"]
+            {
+                let query = form.replace("{}", word);
+                assert_eq!(server.search(&query).len(), 2, "{query} {when}");
+            }
+            assert_eq!(server.search(&format!("-{word}")).len(), 4, "-{word} {when}");
+        }
+        server.flush();
+    }
+    assert_eq!(server.stop(), Some(0));
+    stdout_of(&run(needle(&["check", "--data"]).arg(server.data())));
+}

@@ -7,6 +7,7 @@ use needle_storage::predicate::{
 
 use super::error::{LanguageError, nearest, shown, suggestion};
 use super::fields::{self, KINDS, LINE, STATUSES, Target};
+use super::letter_variants::in_both_spellings;
 use super::token::{Operator, SearchText};
 use super::values::{Operand, attribute_as_written, compile, field_predicate, lowercase_words};
 
@@ -114,7 +115,8 @@ fn on_attribute(
     if !is_text || words.is_empty() {
         return field_predicate(&field, operand);
     }
-    Ok(Predicate::Field { field, test: FieldTest::Text(TextTest::Phrase(words)) })
+    let test = FieldTest::Text(TextTest::Phrase(words));
+    Ok(in_both_spellings(Predicate::Field { field, test }))
 }
 
 /// Whether `name:value` also tests the attribute with the same name. It does not if the attribute

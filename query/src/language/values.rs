@@ -8,6 +8,7 @@ use regex::{Regex, RegexBuilder};
 
 use super::error::{LanguageError, nearest, shown, suggestion};
 use super::fields::{self, KINDS, STATUSES, Target};
+use super::letter_variants::in_both_spellings;
 use super::token::{Operator, SearchText};
 use crate::ids;
 use crate::limits::REGEX_BYTES_MAX;
@@ -90,7 +91,7 @@ pub(super) fn field_predicate(
     }
     let wanted = match class_of_status(field, operand)? {
         Some(class) => class,
-        None => on_field(field_test(field, operand)?),
+        None => in_both_spellings(on_field(field_test(field, operand)?)),
     };
     Ok(match operand.operator {
         Operator::NotEqual => {
@@ -427,7 +428,7 @@ pub(crate) fn lowercase_words(text: &str) -> Vec<String> {
 /// words.
 pub(super) fn quoted_predicate(text: &str, position: usize) -> Result<Predicate, LanguageError> {
     match phrase(lowercase_words(text)) {
-        Some(test) => Ok(Predicate::Text(test)),
+        Some(test) => Ok(in_both_spellings(Predicate::Text(test))),
         None if text.trim().is_empty() => Err(LanguageError::new(
             position,
             "these quotes are empty: write the text to search for between them",
@@ -449,7 +450,7 @@ pub(super) fn bare_predicate(
     }
     if stars.is_empty() {
         let Some(test) = phrase(lowercase_words(text)) else { return Ok(None) };
-        let words = Predicate::Text(test);
+        let words = in_both_spellings(Predicate::Text(test));
         let id = ids::looks_like_id(text)
             .then(|| ids::test_of(IdKind::Any, ids::without_punctuation(text)));
         return Ok(Some(match id.flatten() {
@@ -459,10 +460,11 @@ pub(super) fn bare_predicate(
     }
     if stars == [text.len() - 1] && ends_with_word(&text[..text.len() - 1]) {
         let words = lowercase_words(&text[..text.len() - 1]);
-        return Ok(Some(Predicate::Text(match words.as_slice() {
+        let test = match words.as_slice() {
             [prefix] => TextTest::Prefix(prefix.clone()),
             _ => TextTest::PhrasePrefix(words),
-        })));
+        };
+        return Ok(Some(in_both_spellings(Predicate::Text(test))));
     }
     let inside = pieces(text, stars);
     if inside.iter().all(String::is_empty) {

@@ -5,6 +5,7 @@ mod column_specs;
 pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;
+mod letter_variants;
 mod record;
 mod record_batches;
 mod record_fields;
@@ -29,6 +30,8 @@ pub(crate) use column_specs::{
 };
 pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
+pub(crate) use letter_variants::has_letter_variants;
+pub use letter_variants::with_usual_letters;
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
 };

@@ -2,9 +2,10 @@
 //!
 //! A *run* is a sequence of letters and digits, as written. The *words* of a text are its runs
 //! after it is composed (NFC, Unicode Standard Annex 15), with the marks of unspaced scripts. A
-//! text is *plain* if it is composed and has no character of an unspaced script; then its words are
-//! its runs. A text is searched by both, so `cafe` followed by a combining accent is found by
-//! `café` and by `cafe`.
+//! text is searched by both, so `cafe` followed by a combining accent is found by `café` and by
+//! `cafe`. If it has variants of letters, such as `ς`, it is also searched with the usual ones. A
+//! text is *plain* if it is composed, and has no variant and no character of an unspaced script;
+//! then only its runs count.
 //!
 //! A match begins and ends at the edge of a word or beside a character of an unspaced script. No
 //! dictionary is needed for that: `订单88231已取消` is found by `88231`, `取消` and `单88231`.
@@ -17,6 +18,7 @@ use std::ops::Range;
 
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
+use super::letter_variants::{usual_letter, with_usual_letters};
 use super::scripts::{is_in_word, is_invisible, is_simple, is_unspaced};
 
 /// Calls `visit` with each word of `text` in lower case.
@@ -63,7 +65,8 @@ pub(crate) fn terms_of_word(word: &str) -> impl Iterator<Item = &str> {
 
 /// Whether a text is plain: only its whole runs match.
 pub(crate) fn is_plain_text(text: &str) -> bool {
-    text.is_ascii() || (!text.contains(is_unspaced) && is_nfc(text))
+    let is_special = |c: char| is_unspaced(c) || usual_letter(c).is_some();
+    text.is_ascii() || (!text.contains(is_special) && is_nfc(text))
 }
 
 /// Whether the last character of a text belongs to a word.
@@ -76,6 +79,8 @@ pub(crate) struct SplitText {
     runs: String,
     /// None if they are the same as the runs.
     words: Option<String>,
+    /// The words with usual letters; none if they have no variant.
+    usual: Option<String>,
 }
 
 impl SplitText {
@@ -84,7 +89,8 @@ impl SplitText {
         runs_lowercase(text, |run| runs.extend([run, " "]));
         let has_only_runs = text.chars().all(is_simple) || is_plain_text(text);
         let words = (!has_only_runs).then(|| joined_words(text));
-        SplitText { words: words.filter(|words| *words != runs), runs }
+        let usual = with_usual_letters(words.as_ref().unwrap_or(&runs));
+        SplitText { words: words.filter(|words| *words != runs), usual, runs }
     }
 
     /// Whether it has these lower-case words in sequence.
@@ -118,7 +124,7 @@ impl SplitText {
     }
 
     fn forms(&self) -> impl Iterator<Item = &str> {
-        self.words.iter().chain([&self.runs]).map(String::as_str)
+        self.words.iter().chain([&self.runs]).chain(&self.usual).map(String::as_str)
     }
 }
 

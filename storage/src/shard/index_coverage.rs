@@ -36,6 +36,9 @@ pub(super) struct IndexCoverage {
     /// runs.
     #[serde(default)]
     pub(super) all_terms: bool,
+    /// Whether the index has the words with variants of letters also with the usual letters.
+    #[serde(default)]
+    pub(super) usual_letters: bool,
     /// Whether the index knows the pages with numbers that are longer than an id.
     #[serde(default)]
     pub(super) long_numbers: bool,
@@ -113,6 +116,7 @@ impl IndexCoverageBuilder {
             doubles,
             within: true,
             all_terms: true,
+            usual_letters: true,
             long_numbers: true,
             resources: all.then(|| self.resources.into_iter().collect()),
         }

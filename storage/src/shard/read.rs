@@ -265,6 +265,11 @@ impl ShardReader {
         matches!(&self.index, Index::Open(index) if !index.has_all_terms())
     }
 
+    /// Whether its index has the words with variants of letters only as they are written.
+    pub(super) fn lacks_usual_letters(&self) -> bool {
+        matches!(&self.index, Index::Open(index) if !index.has_usual_letters())
+    }
+
     /// False also if the texts cannot be read; the scan then reports why.
     fn has_only_plain_texts(&self) -> bool {
         *self.is_plain.get_or_init(|| {

@@ -28,6 +28,7 @@ use super::{BLOCKS_KEY, FORMAT, SHARD_KEY, ShardError, footer};
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{
     ColumnValue, IdHash, RecordId, RecordsView, TraceId, UnixNanos, Value, Within, for_each_term,
+    has_letter_variants, runs_lowercase,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest, for_each_text};
 
@@ -258,13 +259,16 @@ impl ShardScan<'_> {
     /// Every word and every value of a field that can be looked up in the index.
     fn values(&mut self, view: &RecordsView<'_>, local: usize, row: u32) -> Result<(), ShardError> {
         let mut lookups: Vec<(String, Predicate)> = Vec::new();
+        let mut add_word = |word: &str| {
+            let predicate = Predicate::Text(TextTest::Word(word.to_owned()));
+            lookups.push((format!("word\0{word}"), predicate));
+        };
         for_each_text(view, local, |text| {
-            for_each_term(text, |word| {
-                lookups.push((
-                    format!("word\0{word}"),
-                    Predicate::Text(TextTest::Word(word.to_owned())),
-                ));
-            });
+            if self.reader.lacks_usual_letters() && has_letter_variants(text) {
+                runs_lowercase(text, &mut add_word);
+            } else {
+                for_each_term(text, &mut add_word);
+            }
         });
         for_each_column_value(view, local, |column, value| {
             lookups.extend(

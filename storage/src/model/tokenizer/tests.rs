@@ -92,6 +92,12 @@ fn composed_and_decomposed_forms_find_each_other() {
 }
 
 #[test]
+fn a_variant_of_a_letter_is_found_by_its_capital() {
+    check("η οδός μας", &["οδός", "ΟΔΌΣ", "ΟΔΌΣ ΜΑΣ", "ΟΔΌΣ*"], &["οδό"]);
+    check("başarısız 12\u{B5}s", &["BAŞARISIZ", "başarısız", "12\u{3BC}s"], &["basarisiz"]);
+}
+
+#[test]
 fn terms_are_pairs_and_what_stands_between_them() {
     let terms = |word| terms_of_word(word).collect::<Vec<_>>();
     assert_eq!(terms("订单88231已取消"), ["订单", "88231", "已取", "取消"]);

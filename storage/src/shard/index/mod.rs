@@ -198,6 +198,11 @@ impl ShardIndex {
         self.cover.all_terms
     }
 
+    /// Whether it has the words with variants of letters also with the usual letters.
+    pub(super) fn has_usual_letters(&self) -> bool {
+        self.cover.usual_letters
+    }
+
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
         self.find_among(key, self.searches.fetch_add(1, Ordering::Relaxed) >= SINGLE_SEARCHES_MAX)
     }
