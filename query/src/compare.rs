@@ -10,6 +10,7 @@ use needle_storage::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason,
 };
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::fields::{attribute_name, column_name, resource_name};
 use crate::histogram::at_most;
@@ -18,7 +19,6 @@ use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
 use crate::response::{
     CompareAnswer, CompareRequest, FieldDifference, SkippedField, ValueDifference,
 };
-use crate::search::completeness;
 
 /// Half the width of the confidence interval, in standard deviations. One value in a thousand
 /// differs by this much by chance, and many values are compared.

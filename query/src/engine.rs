@@ -34,6 +34,7 @@ use needle_storage::predicate::{IdKind, IdTest, RecordFilter};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
+use crate::completeness::completeness;
 use crate::durations::exact_max;
 use crate::error::QueryError;
 use crate::field_rollups;
@@ -223,7 +224,7 @@ impl QueryEngine {
             let selection = context.select(&request.query, request.start, request.end)?;
             let (count, coverage) = selection.count()?;
             let notes = selection.warnings(count == 0 && coverage.covered.is_none());
-            Ok(CountAnswer { count, notes, completeness: search::completeness(&coverage) })
+            Ok(CountAnswer { count, notes, completeness: completeness(&coverage) })
         })
         .await
     }
@@ -352,7 +353,7 @@ impl QueryEngine {
         Ok(CountAnswer {
             count: deleted.records,
             notes: Vec::new(),
-            completeness: search::completeness(&deleted.coverage),
+            completeness: completeness(&deleted.coverage),
         })
     }
 

@@ -6,6 +6,7 @@ use needle_storage::model::{RecordField, ValueKind};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, FieldCounts, Histogram, HistogramCounts, TimeBuckets};
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::histogram::{at_most, facet};
 use crate::language;
@@ -13,7 +14,6 @@ use crate::limits::{VALUES, VALUES_MAX};
 use crate::response::{
     FieldPlace, FieldSummary, FieldValuesAnswer, FieldValuesRequest, FieldsAnswer,
 };
-use crate::search::completeness;
 
 /// The name and the type of a field that is not an attribute.
 fn name_and_type(field: RecordField) -> (&'static str, &'static str) {

@@ -5,11 +5,11 @@ use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Facet, Predicate};
 use needle_storage::{Group, Histogram, HistogramCounts, TimeBuckets};
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::language::{self, Query};
 use crate::limits::{HISTOGRAM_BUCKETS, HISTOGRAM_BUCKETS_MAX, VALUES, VALUES_MAX};
 use crate::response::{HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
-use crate::search::completeness;
 
 const SECOND_NS: u64 = 1_000_000_000;
 const MINUTE_NS: u64 = 60 * SECOND_NS;

@@ -6,10 +6,10 @@ use needle_storage::model::{RecordsView, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage};
 
+use crate::completeness::completeness;
 use crate::error::{QueryError, in_order};
 use crate::limits::{ID_PREFIX_CHARACTERS_MIN, IDS_FOUND, IDS_FOUND_KEPT};
 use crate::response::{FoundId, FoundIdKind, IdsAnswer, IdsRequest};
-use crate::search::completeness;
 
 const COLUMNS: [&str; 6] = [
     column::TIMESTAMP,

@@ -14,11 +14,12 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError, Search};
 
 use crate::bulk::{self, BulkReader, Detail, opening_id};
+use crate::completeness::completeness;
 use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
 use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS};
 use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
 use crate::stitch::StitchOptions;
-use crate::{cursor, first_error, journey_title, search};
+use crate::{cursor, first_error, journey_title};
 
 /// A position in the order of records.
 type Place = (UnixNanos, RecordId);
@@ -199,7 +200,7 @@ pub(crate) fn page_of<'a>(
     let note = limits.first().map(|first| {
         format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
     });
-    let (notes, completeness) = (note.into_iter().collect(), search::completeness(&coverage));
+    let (notes, completeness) = (note.into_iter().collect(), completeness(&coverage));
     Ok(JourneysAnswer { journeys, next_cursor: None, notes, completeness })
 }
 

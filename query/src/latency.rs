@@ -10,10 +10,10 @@ use needle_storage::model::{RecordsView, Severity, Signal, StatusCode, UnixNanos
 use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
 use needle_storage::{ColumnScan, Coverage, TimeBuckets};
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::histogram;
 use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
-use crate::search::completeness;
 
 const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::STATUS_CODE, column::SEVERITY_NUMBER];
 static HAS_DURATION: Predicate =

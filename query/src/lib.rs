@@ -4,6 +4,7 @@ mod alerts;
 mod analysis;
 mod bulk;
 mod compare;
+mod completeness;
 mod cursor;
 #[cfg(test)]
 mod differential_tests;
@@ -62,6 +63,7 @@ mod usage;
 mod warnings;
 
 pub use alerts::*;
+pub use completeness::TIMED_OUT;
 pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, now};
 pub use error::QueryError;
 pub use human_duration::human_duration;
@@ -86,7 +88,6 @@ pub use needle_storage::{
 pub use plain_text::{cell_text, journey_id, one_line, record_line, record_message, time_text};
 pub use query_ids::{QueryId, certain_ids};
 pub use response::*;
-pub use search::TIMED_OUT;
 pub use span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};
 pub use summarizer::summarize;
 pub use table::{Cell, Table, TableColumnSummary, escape_formula};

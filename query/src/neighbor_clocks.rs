@@ -14,12 +14,12 @@ use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate
 use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, Snapshot, SnapshotVersion};
 use parking_lot::Mutex;
 
-use crate::graph::Visit;
 use crate::journey::{self, JourneyOutline, ids_of, read_collected};
 use crate::limits::{
     NEIGHBOR_DISTANCES_NS, NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX, NEIGHBORS_MAX,
     UNCERTAIN_CLOCKS_MAX,
 };
+use crate::reader::Visit;
 use crate::stitch::{
     ALL_INSTANCE_KEYS, OffsetObservation, RecordVisitor, StitchOptions, StitchedJourney,
     UncertainClock, collect_records, observe_offsets, stitch,

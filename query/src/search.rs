@@ -2,15 +2,13 @@
 
 use needle_storage::model::RecordId;
 use needle_storage::predicate::Predicate;
-use needle_storage::{Coverage, CoveredTime, FoundRecords, ReadError, Search, Snapshot};
+use needle_storage::{CoveredTime, FoundRecords, ReadError, Search, Snapshot};
 
+use crate::completeness::completeness;
 use crate::cursor;
 use crate::error::QueryError;
 use crate::limits::SEARCH_LIMIT_MAX;
-use crate::response::{Completeness, CompletenessState, Order, SearchAnswer, SearchRequest};
-
-/// The beginning of the reason of an answer that has covered only a part of its time range.
-pub const TIMED_OUT: &str = "timed out, so only the time";
+use crate::response::{Order, SearchAnswer, SearchRequest};
 
 /// The search that a request describes.
 pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Search, QueryError> {
@@ -79,35 +77,9 @@ pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
     }
 }
 
-/// Which data was searched and which could not be read.
-pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
-    let mut reasons = coverage.failures.clone();
-    reasons.extend(coverage.covered.map(timed_out));
-    let state =
-        if reasons.is_empty() { CompletenessState::Complete } else { CompletenessState::Partial };
-    Completeness {
-        state,
-        reasons,
-        shards_searched: coverage.shards_searched,
-        shards_failed: coverage.shards_failed(),
-        covered: coverage.covered,
-    }
-}
-
-pub(crate) fn timed_out(covered: CoveredTime) -> String {
-    let (side, time) = match covered {
-        CoveredTime::From(time) => ("from", time),
-        CoveredTime::Until(time) => ("before", time),
-    };
-    let time = jiff::Timestamp::from_nanosecond(time.0.into()).expect("jiff has the year 2554");
-    format!(
-        "{TIMED_OUT} {side} {time} is searched completely: use a shorter time range or a longer \
-         timeout"
-    )
-}
-
 #[cfg(test)]
 mod tests {
+    use needle_storage::Coverage;
     use needle_storage::model::{CommonFields, Log, Record, RecordId, UnixNanos};
 
     use super::*;
@@ -155,20 +127,5 @@ mod tests {
             refused(SearchRequest { cursor: Some("x".to_owned()), ..request() })
                 .contains("not a cursor")
         );
-    }
-
-    #[test]
-    fn an_unreadable_shard_makes_the_response_partial() {
-        let coverage = Coverage {
-            shards_searched: 3,
-            failures: vec!["shard x: checksum".to_owned()],
-            covered: None,
-        };
-        let completeness = completeness(&coverage);
-        assert_eq!(
-            (completeness.state, completeness.shards_failed),
-            (CompletenessState::Partial, 1)
-        );
-        assert_eq!(completeness.reasons, ["shard x: checksum"]);
     }
 }

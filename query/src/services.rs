@@ -8,6 +8,7 @@ use needle_storage::model::{
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
 
+use crate::completeness::completeness;
 use crate::durations::{Durations, ExactBudget};
 use crate::limits::SERVICES_MAX;
 use crate::reader::Reader;
@@ -16,7 +17,6 @@ use crate::response::{
     CompletenessState, Percentiles, RequestSummary, ServiceSummary, ServicesAnswer,
 };
 use crate::rollups::{Cell, Question, Rest, decode};
-use crate::search::completeness;
 use crate::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
 
 /// The columns that are read for counts, and for times and durations besides.

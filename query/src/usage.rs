@@ -14,9 +14,9 @@ use needle_storage::{
     readable, split,
 };
 
+use crate::completeness::completeness;
 use crate::patterns::templates::templates;
 use crate::response::Completeness;
-use crate::search::completeness;
 
 /// About so many records of each signal are read.
 const SAMPLE_RECORDS: u64 = 2_000_000;

@@ -34,8 +34,8 @@ mod tests;
 use needle_storage::ReadError;
 use needle_storage::predicate::Predicate;
 
+use crate::completeness::completeness;
 use crate::response::{CompletenessState, Verdict, WhyAnswer};
-use crate::search::completeness;
 pub(crate) use causes::Periods;
 use causes::{Comparison, REQUESTS_MIN, Request, Timeline};
 pub(crate) use periods::periods;

@@ -14,11 +14,11 @@ use needle_storage::{
 };
 
 use super::report::Report;
-use crate::graph::Visit;
 use crate::language::Query;
 use crate::limits::BULK_GRAPH_BYTES_MAX;
 use crate::prefer_ids::prefer_ids;
 use crate::query_ids::add_carried_words;
+use crate::reader::Visit;
 use crate::stitch::{OffsetObservation, RecordVisitor};
 use crate::{bulk, graph, journey, neighbor_clocks, search, warnings};
 

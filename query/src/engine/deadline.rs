@@ -14,10 +14,10 @@ use super::context::QueryContext;
 use super::forecast::Forecast;
 use super::now;
 use super::report::Answer;
+use crate::completeness::timed_out;
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::response::CompletenessState;
-use crate::search::timed_out;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// A range that is chosen by a forecast should take this share of the remaining time. A forecast

@@ -5,12 +5,12 @@ use needle_storage::model::{RecordId, Tenant};
 
 use super::context::QueryContext;
 use super::{QueryEngine, now};
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::field_rollups;
 use crate::language::{KnownKeys, Query};
 use crate::reader::Reader;
 use crate::response::{Completeness, FieldsRequest};
-use crate::search::completeness;
 use crate::span_metrics::{self, SpanMetrics};
 
 impl QueryEngine {

@@ -5,10 +5,11 @@ use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::{DerivedRow, Search};
 
 use super::selection::Selection;
+use crate::completeness::completeness;
 use crate::cursor::{self, RowPosition};
 use crate::error::QueryError;
 use crate::response::{Order, SearchAnswer, SearchRequest};
-use crate::search::{self, completeness};
+use crate::search;
 
 /// The length of the first slice of time, and how much longer each further one is. Few slices cover
 /// years, and each costs a plan.

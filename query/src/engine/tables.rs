@@ -11,11 +11,11 @@ use needle_storage::model::Tenant;
 use super::QueryEngine;
 use super::context::QueryContext;
 use super::deadline::AskedRange;
+use crate::completeness::completeness;
 use crate::error::{QueryError, in_order};
 use crate::reader::Reader;
 use crate::requests;
 use crate::response::AggregateRequest;
-use crate::search::completeness;
 use crate::sql::query_error;
 use crate::table::Table;
 

@@ -17,12 +17,11 @@ use needle_storage::model::{RecordsView, Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
+use crate::completeness::completeness;
 use crate::journey;
 use crate::limits::{GRAPH_LATE_JOURNEYS_MAX, GRAPH_SAMPLED_RECORDS};
-use crate::reader::Reader;
-pub(crate) use crate::reader::Visit;
+use crate::reader::{Reader, Visit};
 use crate::response::{CompletenessState, GraphAnswer, GraphNode};
-use crate::search::completeness;
 use crate::services::ServiceStats;
 use edges::{Callee, Edges};
 use peers::Peer;

@@ -8,9 +8,9 @@ use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use super::inferred::{JourneySample, add_ids};
 use super::{GraphReader, GraphScope};
+use crate::completeness::completeness;
 use crate::journey::{self, JourneyOutline, ids_of};
 use crate::response::{InferredFrom, Journey, TimeSpentAnswer, TimeSpentStep};
-use crate::search::completeness;
 use crate::stitch::StitchOptions;
 
 const COLUMNS: [&str; 2] = [column::TRACE_ID, column::REQUEST_ID];

@@ -1,5 +1,7 @@
 //! Errors of the query language: what is wrong, at which position, and what to do about it.
 
+use crate::limits::QUERY_BYTES_MAX;
+
 /// A syntax error or an invalid value in a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message} at position {position}")]
@@ -34,6 +36,15 @@ impl LanguageError {
         let indent = " ".repeat(prefix.len() + shown_before.len());
         format!("{prefix}{line}{suffix}\n{indent}^")
     }
+}
+
+/// Refuses a text that no query can be.
+pub(super) fn within_limit(text: &str) -> Result<(), LanguageError> {
+    if text.len() <= QUERY_BYTES_MAX {
+        return Ok(());
+    }
+    let message = format!("the query, or its translation, has more than {QUERY_BYTES_MAX} bytes");
+    Err(LanguageError::new(0, message + ": shorten it"))
 }
 
 /// The beginning of a text, short enough for a message.

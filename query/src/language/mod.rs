@@ -21,6 +21,8 @@ mod rows;
 mod steps;
 mod token;
 mod traceql;
+mod translation;
+mod typed_text;
 mod values;
 mod writing;
 mod zone;

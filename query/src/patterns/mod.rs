@@ -14,13 +14,13 @@ use needle_storage::{
     TimeBuckets, readable,
 };
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::histogram::{self, at_most};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX, PATTERNS, PATTERNS_MAX};
 use crate::response::{
     CompletenessState, HistogramRequest, Pattern, PatternsAnswer, PatternsRequest,
 };
-use crate::search::completeness;
 use templates::{Template, templates};
 
 /// The scan that a request describes, and how the response is limited.

@@ -21,33 +21,7 @@ pub use self::services::*;
 pub use self::tail::*;
 pub use self::views::*;
 pub use self::why::*;
-
-/// Which data was searched, and what is missing.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Completeness {
-    /// Whether the response is complete.
-    pub state: CompletenessState,
-    /// The reasons why it is not, as text.
-    pub reasons: Vec<String>,
-    /// Number of shards that were read, or skipped because of their index, time range or ids.
-    pub shards_searched: usize,
-    /// Number of shards that could not be read.
-    pub shards_failed: usize,
-    /// If the query has timed out, the time for which the response is complete.
-    pub covered: Option<CoveredTime>,
-}
-
-/// Whether a response is complete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum CompletenessState {
-    /// All stored records were searched.
-    #[default]
-    Complete,
-    /// More records of this journey may still arrive.
-    Arriving,
-    /// Some data could not be searched.
-    Partial,
-}
+pub use crate::completeness::{Completeness, CompletenessState};
 
 /// The order of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

@@ -7,9 +7,9 @@ mod value_tests;
 
 use needle_sql::{Executor, QuerySource, SqlError, run_statement};
 
+use crate::completeness::completeness;
 use crate::error::QueryError;
 use crate::language::{LanguageError, in_query, nearest, places};
-use crate::search::completeness;
 use crate::table::Table;
 
 /// Runs a statement.

@@ -12,7 +12,7 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 use needle_sql::Rows;
 use needle_storage::model::UnixNanos;
 
-use crate::response::Completeness;
+use crate::completeness::Completeness;
 
 pub use csv_injection::escape_formula;
 

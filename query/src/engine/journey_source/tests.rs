@@ -12,13 +12,14 @@ use needle_test_support::campaign;
 use super::*;
 use crate::Query;
 use crate::bulk::{nodes_of, opening_id};
+use crate::completeness::completeness;
 use crate::journey::SearchReader as _;
+use crate::neighbor_clocks;
 use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::stitch::StitchOptions;
 use crate::stitch::tests::builder::{Shop, at, checkout, trace};
 use crate::test_requests::requests;
 use crate::test_store::{TestStore, texts};
-use crate::{neighbor_clocks, search};
 
 fn context(store: &TestStore, is_cancelled: bool) -> QueryContext {
     let snapshot = Arc::new(store.store.snapshot(&Tenant::default()));
@@ -306,7 +307,7 @@ fn a_cancelled_query_ends_and_an_unreadable_shard_is_reported() {
     let coverage =
         context(&store, false)
             .journeys(&all, JourneyDetail::Members, &Predicate::All, &mut |_| Ok(()));
-    let completeness = search::completeness(&coverage.expect("an answer"));
+    let completeness = completeness(&coverage.expect("an answer"));
     assert!(completeness.state == CompletenessState::Partial && completeness.shards_failed > 0);
 }
 

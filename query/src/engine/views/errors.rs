@@ -16,6 +16,7 @@ use twox_hash::XxHash3_64;
 
 use super::continued::ErrorRecords;
 use super::field_values::first_text;
+use crate::completeness::completeness;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
@@ -27,7 +28,6 @@ use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::patterns::templates::templates;
 use crate::plain_text::journey_id;
 use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
-use crate::search::completeness;
 
 impl QueryEngine {
     /// The `limit` most frequent groups among the errors of a scope, with so many buckets of time.

@@ -3,6 +3,7 @@
 use needle_storage::model::{Attributes, Record, RecordId, Tenant, Value};
 use needle_storage::predicate::Predicate;
 
+use crate::completeness::completeness;
 use crate::engine::context::QueryContext;
 use crate::engine::{QueryEngine, StepRunner};
 use crate::error::QueryError;
@@ -43,7 +44,7 @@ impl QueryEngine {
                 for (index, journey) in answer.journeys.iter().enumerate() {
                     let search = journey.search(present.clone(), 1);
                     let found = context.snapshot.search(&search, &context.cancelled())?;
-                    answer.completeness.include(crate::search::completeness(&found.coverage));
+                    answer.completeness.include(completeness(&found.coverage));
                     owners.extend(found.records.first().map(|_| index));
                     records.extend(found.records);
                 }

@@ -20,9 +20,7 @@ pub(super) use writing::{
 
 use super::error::LanguageError;
 use super::query::{Query, in_query};
-use super::{logql, traceql};
 use crate::error::QueryError;
-use crate::limits::QUERY_BYTES_MAX;
 
 pub(super) type Translated<T> = Result<T, LanguageError>;
 
@@ -51,27 +49,6 @@ impl SampleTimes {
             offset_ns => format!("{every} offset {}", duration_text(offset_ns)),
         }
     }
-}
-
-/// The translation of a whole text that was pasted from LogQL or TraceQL; none if it is neither.
-pub(super) fn pasted(text: &str, keys: &KnownKeys) -> Option<Translated<String>> {
-    if !text.contains('{') && !text.trim_start().starts_with("vector(") {
-        return None;
-    }
-    match logql::pasted(text, keys) {
-        Some(Ok(translated)) => Some(Ok(translated)),
-        Some(Err(error)) => traceql::pasted(text, keys).filter(Result::is_ok).or(Some(Err(error))),
-        None => traceql::pasted(text, keys),
-    }
-}
-
-/// Refuses a text that no query can be.
-pub(super) fn within_limit(text: &str) -> Translated<()> {
-    if text.len() <= QUERY_BYTES_MAX {
-        return Ok(());
-    }
-    let message = format!("the query, or its translation, has more than {QUERY_BYTES_MAX} bytes");
-    Err(LanguageError::new(0, message + ": shorten it"))
 }
 
 /// The error for what has no form in needle's language.

@@ -7,7 +7,7 @@ use super::super::fields;
 use super::super::lexer::{Lexer, LexerState};
 use super::super::token::{SearchText, Token, is_blank};
 use super::super::writing::{listed, quoted_text};
-use super::translation::Edit;
+use crate::language::translation::Edit;
 
 /// A text that has the form of a list.
 pub(super) struct List<'a> {

@@ -2,7 +2,7 @@
 
 use super::super::logql::Embedded;
 use super::super::token::is_blank;
-use super::translation::Edit;
+use crate::language::translation::Edit;
 
 /// The edits for the LogQL that begins at `start`.
 pub(super) fn edits(query: &str, start: usize, logql: &Embedded, is_negated: bool) -> Vec<Edit> {

@@ -7,16 +7,15 @@
 mod lists;
 mod logql;
 mod scan;
-mod translation;
 
 #[cfg(test)]
 mod tests;
 
 use super::error::LanguageError;
 use super::token::SearchText;
+use super::translation::Translation;
 pub(super) use scan::RELATIONS;
 pub(super) use scan::{Item, Kind, items};
-pub(super) use translation::Translation;
 
 /// Translates a query. One in needle's own syntax stays as it is.
 pub(super) fn translate(typed: &str) -> Result<Translation, LanguageError> {

@@ -9,8 +9,8 @@ use super::super::lexer::{Lexer, LexerState};
 use super::super::logql::embedded;
 use super::super::parser::Parser;
 use super::super::token::{Operator, SearchText, Token, is_blank};
-use super::translation::Edit;
 use super::{lists, logql};
+use crate::language::translation::Edit;
 
 pub(in crate::language) const RELATIONS: [&str; 11] = [
     "trace",

@@ -7,8 +7,9 @@ use super::metric_parser::COMPARISONS;
 use super::pipeline::{Context, Pipeline, SAMPLE};
 use super::tree::{Binary, Grouping, Metric, RangeAggregation, VectorAggregation};
 use super::vector::{ALL, Vector, by_time_and, column};
+use crate::language::error::within_limit;
 use crate::language::foreign::{
-    Translated, duration_text, go_regex, number_text, single_quoted, unsupported, within_limit,
+    Translated, duration_text, go_regex, number_text, single_quoted, unsupported,
 };
 use crate::language::writing::regex_text;
 

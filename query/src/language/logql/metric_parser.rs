@@ -3,8 +3,8 @@
 
 use super::parser::{Parser, duration_ns};
 use super::tree::{Binary, Grouping, Metric, RangeAggregation, Stage, Tree, VectorAggregation};
-use crate::language::error::LanguageError;
-use crate::language::foreign::{Translated, unsupported, within_limit};
+use crate::language::error::{LanguageError, within_limit};
+use crate::language::foreign::{Translated, unsupported};
 
 /// The functions over a range. The first five take lines, and those from `rate` on take `unwrap`.
 const RANGE_FUNCTIONS: [&str; 14] = [

@@ -6,11 +6,11 @@ use needle_storage::model::TraceId;
 use super::labels::{JOURNEY_LABEL, LEVEL, LabelPlan, Layer, first_of, stream_fields};
 use super::template;
 use super::tree::{LabelChoice, LabelFilter, LabelSource, Logs, Stage};
-use crate::language::error::LanguageError;
+use crate::language::error::{LanguageError, within_limit};
 use crate::language::fields;
 use crate::language::foreign::{
     Filter, KnownKeys, Matcher, Place, Translated, all_of, any_of, go_regex, name_text, negated,
-    number_text, single_quoted, unsupported, within_limit,
+    number_text, single_quoted, unsupported,
 };
 use crate::language::steps::pattern;
 use crate::language::values::{LEVELS, compile};

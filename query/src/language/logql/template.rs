@@ -2,8 +2,9 @@
 //! "Template functions" in the manual of Loki.
 
 use super::labels::LabelPlan;
+use crate::language::error::within_limit;
 use crate::language::foreign::{
-    KnownKeys, Scanner, all_of, any_of, go_regex, negated, single_quoted, within_limit,
+    KnownKeys, Scanner, all_of, any_of, go_regex, negated, single_quoted,
 };
 use crate::language::writing::regex_text;
 use crate::limits::FOREIGN_DEPTH_MAX;

@@ -10,10 +10,10 @@ use needle_storage::model::ValueKind;
 use super::attribute::{AttributeScope, SpanAttribute};
 use super::parser::{COMPARISONS, KINDS, STATUSES};
 use super::tree::{Constant, Field, Spans, Test};
-use crate::language::error::LanguageError;
+use crate::language::error::{LanguageError, within_limit};
 use crate::language::foreign::{
     KnownKeys, MatchOperator, Matcher, Place, Translated, all_of, any_of, duration_text, name_text,
-    negated, single_quoted, unsupported, within_limit,
+    negated, single_quoted, unsupported,
 };
 
 const IDS: [&str; 3] = ["trace:id", "span:id", "span:parentID"];

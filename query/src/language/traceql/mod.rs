@@ -75,7 +75,8 @@ impl TraceQl {
         terms.push(format!("needle.duration>={}ns", ages[ages.len() - 1]));
         let (terms, time) = (terms.join(" OR "), time_text(time_ns));
         let ends = format!("set timestamp = timestamp + needle.duration | where timestamp>={time}");
-        Query::parse(&format!("kind:span ({terms}) | {ends} | count() by trace_id"))
+        let text = format!("kind:span ({terms}) | {ends} | count() by trace_id");
+        Query::native(&text).map_err(|error| in_query(error, &text))
     }
 
     /// Whether it returns samples instead of spans.

@@ -3,8 +3,8 @@
 use super::attribute::{SCOPES, SpanAttribute};
 use super::tree::{Constant, Field, Function, Metrics, Spans, Test, Tree};
 use crate::language::LogQl;
-use crate::language::error::LanguageError;
-use crate::language::foreign::{Scanner, Translated, number_text, unsupported, within_limit};
+use crate::language::error::{LanguageError, within_limit};
+use crate::language::foreign::{Scanner, Translated, number_text, unsupported};
 use crate::limits::PIPE_LIMIT_MAX;
 
 const STRUCTURAL: [&str; 15] =

@@ -2,36 +2,32 @@
 
 use std::ops::Range;
 
-use super::super::error::LanguageError;
+use super::error::LanguageError;
 
 /// A part of the typed text, and what replaces it.
-pub(in crate::language) type Edit = (Range<usize>, String);
+pub(super) type Edit = (Range<usize>, String);
 
 /// A query as it was typed, and in needle's syntax.
 #[derive(Clone, Debug, Default)]
-pub(in crate::language) struct Translation {
-    pub(in crate::language) typed: String,
-    pub(in crate::language) translated: String,
+pub(super) struct Translation {
+    pub(super) typed: String,
+    pub(super) translated: String,
     /// The replaced parts in their order: where each is in `typed`, and where in `translated`.
     replaced: Vec<(Range<usize>, Range<usize>)>,
     /// Notes on what stays text, although it may be meant as syntax.
-    pub(in crate::language) hints: Vec<String>,
+    pub(super) hints: Vec<String>,
     /// Whether all of the text was in another language.
-    pub(in crate::language) is_whole: bool,
+    pub(super) is_whole: bool,
 }
 
 impl Translation {
-    pub(in crate::language) fn whole(typed: &str, translated: String) -> Translation {
+    pub(super) fn whole(typed: &str, translated: String) -> Translation {
         let replaced = Translation::new(typed, vec![(0..typed.len(), translated)], Vec::new());
         Translation { is_whole: true, ..replaced }
     }
 
     /// Applies edits, which do not overlap.
-    pub(in crate::language) fn new(
-        typed: &str,
-        mut edits: Vec<Edit>,
-        hints: Vec<String>,
-    ) -> Translation {
+    pub(super) fn new(typed: &str, mut edits: Vec<Edit>, hints: Vec<String>) -> Translation {
         edits.sort_by_key(|(span, _)| (span.start, span.end));
         let (mut text, mut replaced, mut copied) = (String::new(), Vec::new(), 0);
         for (span, replacement) in edits {
@@ -45,13 +41,13 @@ impl Translation {
     }
 
     /// The note that names the query that runs, if it is not the typed one.
-    pub(in crate::language) fn note(&self) -> Option<String> {
+    pub(super) fn note(&self) -> Option<String> {
         (self.translated != self.typed)
             .then(|| format!("searching for: {}", self.translated.trim()))
     }
 
     /// The position in the typed text for one in the translation.
-    pub(in crate::language) fn typed_position(&self, position: usize) -> usize {
+    pub(super) fn typed_position(&self, position: usize) -> usize {
         match self.replaced.iter().rfind(|(_, new)| new.start <= position) {
             Some((old, new)) if position < new.end => old.start,
             Some((old, new)) => old.end + (position - new.end),
@@ -60,7 +56,7 @@ impl Translation {
     }
 
     /// An error of the translation, at its position in the typed text.
-    pub(in crate::language) fn typed_error(&self, error: LanguageError) -> LanguageError {
+    pub(super) fn typed_error(&self, error: LanguageError) -> LanguageError {
         let position = self.typed_position(error.position);
         // `child(a | count())` before the pipe ends in a parenthesis that is not closed.
         let message = match self.hints.first().filter(|_| error.message.contains("parenthes")) {

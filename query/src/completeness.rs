@@ -1,0 +1,80 @@
+//! Says which data an answer has searched, and what is missing.
+
+use needle_storage::{Coverage, CoveredTime};
+
+/// The beginning of the reason of an answer that has covered only a part of its time range.
+pub const TIMED_OUT: &str = "timed out, so only the time";
+
+/// Which data was searched, and what is missing.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Completeness {
+    /// Whether the response is complete.
+    pub state: CompletenessState,
+    /// The reasons why it is not, as text.
+    pub reasons: Vec<String>,
+    /// Number of shards that were read, or skipped because of their index, time range or ids.
+    pub shards_searched: usize,
+    /// Number of shards that could not be read.
+    pub shards_failed: usize,
+    /// If the query has timed out, the time for which the response is complete.
+    pub covered: Option<CoveredTime>,
+}
+
+/// Whether a response is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum CompletenessState {
+    /// All stored records were searched.
+    #[default]
+    Complete,
+    /// More records of this journey may still arrive.
+    Arriving,
+    /// Some data could not be searched.
+    Partial,
+}
+
+/// Which data was searched and which could not be read.
+pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
+    let mut reasons = coverage.failures.clone();
+    reasons.extend(coverage.covered.map(timed_out));
+    let state =
+        if reasons.is_empty() { CompletenessState::Complete } else { CompletenessState::Partial };
+    Completeness {
+        state,
+        reasons,
+        shards_searched: coverage.shards_searched,
+        shards_failed: coverage.shards_failed(),
+        covered: coverage.covered,
+    }
+}
+
+pub(crate) fn timed_out(covered: CoveredTime) -> String {
+    let (side, time) = match covered {
+        CoveredTime::From(time) => ("from", time),
+        CoveredTime::Until(time) => ("before", time),
+    };
+    let time = jiff::Timestamp::from_nanosecond(time.0.into()).expect("jiff has the year 2554");
+    format!(
+        "{TIMED_OUT} {side} {time} is searched completely: use a shorter time range or a longer \
+         timeout"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreadable_shard_makes_the_response_partial() {
+        let coverage = Coverage {
+            shards_searched: 3,
+            failures: vec!["shard x: checksum".to_owned()],
+            covered: None,
+        };
+        let completeness = completeness(&coverage);
+        assert_eq!(
+            (completeness.state, completeness.shards_failed),
+            (CompletenessState::Partial, 1)
+        );
+        assert_eq!(completeness.reasons, ["shard x: checksum"]);
+    }
+}
