@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 use super::arguments::{ServerArguments, TimeRange, URL_DEFAULT};
 use super::profile;
-use super::response_reader::{Count, Journey, SearchPage};
+use super::response_reader::{Count, IdList, Journey, SearchPage};
 use crate::exit::TimedOut;
 
 /// Records of one page.
@@ -445,6 +445,13 @@ impl Client {
     /// How many records match.
     pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Count> {
         self.ask_allowing_part("/api/v1/count", &search.parameters())
+    }
+
+    /// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix,
+    /// for example because it is too short.
+    pub(crate) fn ids_with_prefix(&self, prefix: &str) -> Option<Vec<String>> {
+        let list: IdList = self.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
+        Some(list.ids.into_iter().map(|found| found.id).collect())
     }
 
     /// The journey of an id with all its nodes, and its JSON; `None` if no record has

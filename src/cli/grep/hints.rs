@@ -11,7 +11,6 @@ use super::super::arguments::TimeRange;
 use super::super::client::{Client, Search};
 use super::super::output::{nearest, shown};
 use super::super::response_reader::{FieldValues, Record};
-use super::super::trace::ids_with_prefix;
 use super::GrepCommand;
 
 /// Words of a query that are counted one by one.
@@ -193,7 +192,7 @@ fn begun_ids(client: &Client, query: &str) -> Vec<String> {
     let Some(prefix) = certain_ids(query).into_iter().next().or_else(word) else {
         return Vec::new();
     };
-    let ids = ids_with_prefix(client, &prefix).unwrap_or_default();
+    let ids = client.ids_with_prefix(&prefix).unwrap_or_default();
     // A whole id is not the reason why the other conditions find nothing.
     let longer = ids.iter().filter(|id| id.replace('-', "").len() > prefix.replace('-', "").len());
     longer

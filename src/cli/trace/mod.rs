@@ -13,7 +13,7 @@ use super::arguments::{Format, OutputArguments, ServerArguments};
 use super::client::{Client, Search};
 use super::grep::journeys::{Columns, entries, entry_line};
 use super::output::{LineKind, Printer, plural, shown, verdict};
-use super::response_reader::{Completeness, IdList, Journey};
+use super::response_reader::{Completeness, Journey};
 use crate::exit::ExitStatus;
 use crate::terminal;
 use waterfall::{RenderOptions, Waterfall};
@@ -200,7 +200,7 @@ fn find(
     {
         return Ok(Ok(found));
     }
-    match ids_with_prefix(client, id).unwrap_or_default().as_slice() {
+    match client.ids_with_prefix(id).unwrap_or_default().as_slice() {
         [] => return explain_unknown_id(command, client, id).map(Err),
         [only] => {
             command.output.note(&format!("the only id that begins with {id} is {}", shown(only)));
@@ -246,13 +246,6 @@ fn explain_unknown_id(
     };
     command.output.note(&note);
     Ok(verdict(false, &counted.completeness, command.allow_partial))
-}
-
-/// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix, for
-/// example because it is too short.
-pub(super) fn ids_with_prefix(client: &Client, prefix: &str) -> Option<Vec<String>> {
-    let list: IdList = client.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
-    Some(list.ids.into_iter().map(|found| found.id).collect())
 }
 
 /// As [`verdict`], but silent: the first line of the output already says what is missing.

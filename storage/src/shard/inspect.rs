@@ -13,10 +13,9 @@ use super::footer::FooterRegion;
 use super::meta::ShardMeta;
 use super::parquet_metadata::footer_entry;
 use super::read::ShardReader;
-use super::write::{IndexDescription, ShardDescription};
+use super::write::{IndexDescription, ShardDescription, read_meta};
 use super::{BLOCKS_KEY, FIRST_INDEXED_FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer};
 use crate::disk::{Disk, LocalDisk};
-use crate::model::{RecordId, Signal, Tenant, UnixNanos};
 
 /// The content of a shard's file.
 #[derive(Clone, Debug, Default, serde::Serialize)]
@@ -249,36 +248,6 @@ pub(super) fn open(
         FooterRegion { offset: blocks.bytes, crc32: tail_crc32 },
     )?;
     ShardReader::of_bytes(&meta, bytes)
-}
-
-/// The catalog's row of a shard, from its footer.
-pub(super) fn read_meta(
-    description: &ShardDescription,
-    path: &str,
-    bytes: u64,
-    footer: FooterRegion,
-) -> Result<ShardMeta, ShardError> {
-    let unknown = || ShardError::Form(format!("unknown signal {:?}", description.signal));
-    Ok(ShardMeta {
-        id: description.id.clone(),
-        tenant: Tenant::new(&description.tenant)
-            .map_err(|error| ShardError::Form(error.to_string()))?,
-        signal: Signal::ALL
-            .into_iter()
-            .find(|signal| signal.as_str() == description.signal)
-            .ok_or_else(unknown)?,
-        path: path.to_owned(),
-        offset: 0,
-        time_min: UnixNanos(description.time_min),
-        time_max: UnixNanos(description.time_max),
-        record_min: RecordId(description.record_min),
-        record_max: RecordId(description.record_max),
-        rows: description.rows,
-        bytes,
-        format: description.format,
-        footer,
-        flush_ids: description.flush_ids.clone(),
-    })
 }
 
 fn columns(parquet: &ArrowReaderMetadata) -> Vec<ColumnReport> {

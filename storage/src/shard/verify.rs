@@ -18,12 +18,12 @@ use super::index::Candidates;
 use super::index_coverage::{
     for_each_column_value, for_each_member_value, for_each_part_value, for_each_value, parts_of,
 };
-use super::inspect::{open, read_meta};
+use super::inspect::open;
 use super::meta::ShardMeta;
 use super::parquet_metadata::footer_entry;
 use super::read::{Projection, ShardReader};
 use super::row_ranges::RowRanges;
-use super::write::ShardDescription;
+use super::write::{ShardDescription, read_meta};
 use super::{BLOCKS_KEY, FORMAT, SHARD_KEY, ShardError, footer};
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{

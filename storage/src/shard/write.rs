@@ -105,6 +105,36 @@ pub(super) struct ShardDescription {
     pub(super) directory: Option<u64>,
 }
 
+/// The catalog's row of a shard, from its footer.
+pub(super) fn read_meta(
+    description: &ShardDescription,
+    path: &str,
+    bytes: u64,
+    footer: FooterRegion,
+) -> Result<ShardMeta, ShardError> {
+    let unknown = || ShardError::Form(format!("unknown signal {:?}", description.signal));
+    Ok(ShardMeta {
+        id: description.id.clone(),
+        tenant: Tenant::new(&description.tenant)
+            .map_err(|error| ShardError::Form(error.to_string()))?,
+        signal: Signal::ALL
+            .into_iter()
+            .find(|signal| signal.as_str() == description.signal)
+            .ok_or_else(unknown)?,
+        path: path.to_owned(),
+        offset: 0,
+        time_min: UnixNanos(description.time_min),
+        time_max: UnixNanos(description.time_max),
+        record_min: RecordId(description.record_min),
+        record_max: RecordId(description.record_max),
+        rows: description.rows,
+        bytes,
+        format: description.format,
+        footer,
+        flush_ids: description.flush_ids.clone(),
+    })
+}
+
 impl ShardDescription {
     pub(super) fn of_compound(shard: &ShardMeta, directory: u64) -> ShardDescription {
         ShardDescription {

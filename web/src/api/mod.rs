@@ -5,6 +5,7 @@ mod foreign;
 mod jaeger;
 mod loki;
 mod mcp;
+mod span_metrics;
 mod tempo;
 pub(crate) mod v1;
 
@@ -35,7 +36,8 @@ pub(crate) fn routes() -> Routes {
     let routes = routes.route(Access::Read, utoipa_axum::routes!(mcp::mcp));
     let foreign = [loki::API, tempo::API, jaeger::API, jaeger::API_V3];
     let routes = foreign.iter().fold(routes, |routes, api| api.add_to(routes));
-    monitoring::routes(monitoring::span_routes(routes))
+    let routes = routes.route(Access::Read, utoipa_axum::routes!(span_metrics::span_metrics));
+    monitoring::routes(routes)
 }
 
 /// The routes of a process that answers no queries.

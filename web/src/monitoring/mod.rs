@@ -1,7 +1,6 @@
 //! Implements the routes for monitoring the server: `/healthz`, `/readyz`, `/metrics`.
 
 mod exposition;
-mod spans;
 
 use axum::Json;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -21,11 +20,6 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Access::Open, routes!(health))
         .route(Access::Open, routes!(readyz))
         .route(Access::Read, routes!(metrics))
-}
-
-/// Adds the route that only a process with queries has.
-pub(crate) fn span_routes(routes: Routes) -> Routes {
-    routes.route(Access::Read, routes!(spans::span_metrics))
 }
 
 /// Whether the process is running.

@@ -34,9 +34,8 @@ use serde::{Deserialize, Serialize};
 
 use super::file::{ShardFile, get};
 use super::footer::FooterRegion;
-use super::inspect::read_meta;
 use super::parquet_metadata::footer_entry;
-use super::write::ShardDescription;
+use super::write::{ShardDescription, read_meta};
 use super::{FORMAT, FlushIdSet, ReadCache, SHARD_KEY, ShardError, ShardMeta, footer, page_reader};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordId, UnixNanos};
