@@ -191,7 +191,7 @@ fn a_long_line_is_found() {
 fn an_import_cycle_is_found() {
     let cycle = [
         ("storage/src/a.rs", "use crate::b::{B, Other};"),
-        ("storage/src/b/mod.rs", "use crate::a::A;"),
+        ("storage/src/b/mod.rs", "mod inner;"),
         ("storage/src/b/inner.rs", "fn f() { crate::c::g() }"),
         ("storage/src/c.rs", "use super::{a::A, d};"),
         ("storage/src/d.rs", ""),
@@ -211,10 +211,15 @@ fn an_import_cycle_is_found() {
         ],
         &["web/src/x: a imports b"],
     );
+    assert_violations(
+        import_cycles,
+        &[("web/src/a/mod.rs", "use crate::b::B;"), ("web/src/b/mod.rs", "use super::a::A;")],
+        &["web/src: a imports b in web/src/a/mod.rs, b imports a in web/src/b/mod.rs"],
+    );
 }
 
 #[test]
-fn imports_of_mod_files_and_of_tests_are_no_cycle() {
+fn imports_of_submodules_and_of_tests_are_no_cycle() {
     let allowed = [
         ("storage/src/lib.rs", "pub use a::A;"),
         (
@@ -224,7 +229,7 @@ fn imports_of_mod_files_and_of_tests_are_no_cycle() {
         ("storage/src/b.rs", "use crate::d::D; // use crate::a::A;"),
         ("storage/src/d.rs", "use std::fmt;"),
         ("storage/src/d/tests.rs", "use crate::a::A;"),
-        ("storage/src/e/mod.rs", "use crate::a::A; mod f;"),
+        ("storage/src/e/mod.rs", "use crate::a::A; use crate::e::f::F; mod f;"),
         ("storage/src/e/f.rs", "use super::E;"),
     ];
     assert_violations(import_cycles, &allowed, &[]);

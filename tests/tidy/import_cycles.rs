@@ -1,8 +1,7 @@
 //! Finds import cycles between the modules of one folder.
 //!
 //! A module imports another one if it contains a path to it that begins with `crate` or `super`.
-//! Paths in `mod.rs` do not count, because that file has to refer to its submodules. Test code does
-//! not count either.
+//! Paths between a module and its own submodules do not count, and neither does test code.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +67,7 @@ fn imports(files: &[RustFile]) -> Imports {
         files.iter().filter_map(|file| Some((module_of(&file.path)?, file))).collect();
     let mut imports = Imports::new();
     for ((crate_folder, module), file) in &modules {
-        if is_test_file(&file.path) || file.path.ends_with("/mod.rs") || module.is_empty() {
+        if is_test_file(&file.path) || module.is_empty() {
             continue;
         }
         for path in file.own_paths() {
