@@ -11,13 +11,17 @@ mod forecast;
 mod foreign;
 mod journey_source;
 mod journeys;
+mod metrics;
 mod pages;
 mod report;
 mod requests;
 mod selection;
+mod sql;
 mod suggestions;
+pub(crate) mod summarizer;
 mod tables;
 mod tails;
+pub(crate) mod trace_view;
 mod unstored;
 mod usage;
 mod views;
@@ -34,25 +38,27 @@ use needle_storage::predicate::{IdKind, IdTest, RecordFilter};
 use needle_storage::{ClusterReport, Store};
 use tokio::sync::Semaphore;
 
-use crate::completeness::completeness;
-use crate::durations::exact_max;
 use crate::error::QueryError;
-use crate::field_rollups;
-use crate::graph::GraphScope;
-use crate::journey_cache::JourneyCache;
+use crate::journey::cache::JourneyCache;
+use crate::journey::neighbor_clocks;
 use crate::language::Query;
 use crate::limits::TIMEOUT_RESERVE_SHARE;
-use crate::metrics::Metrics;
-use crate::reader::Reader;
+use crate::output::completeness::completeness;
+use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer, HistogramRequest,
     PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
 };
-use crate::table::Table;
-use crate::{fields, graph, histogram, neighbor_clocks, search, services, sql};
+use crate::rollups::durations::exact_max;
+use crate::rollups::reader::Reader;
+use crate::search::field_rollups;
+use crate::search::{self, fields, histogram};
+use crate::services::graph::GraphScope;
+use crate::services::{self, graph};
 use context::QueryContext;
 use deadline::AskedRange;
+use metrics::Metrics;
 use report::Answer;
 use tails::TailDispatchers;
 pub use unstored::{StepRows, StepRunner};

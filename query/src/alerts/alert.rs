@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use super::rule::Labels;
-use crate::ui_link::page_link;
+use crate::output::ui_link::page_link;
 
 /// The findings with the same labels in successive evaluations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

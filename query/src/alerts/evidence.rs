@@ -11,7 +11,7 @@ use super::queries::{causes, within};
 use super::rule::Rule;
 use crate::engine::QueryEngine;
 use crate::language::Query;
-use crate::plain_text::{journey_id, one_line, record_line, record_message};
+use crate::output::plain_text::{journey_id, one_line, record_line, record_message};
 use crate::response::{Cause, CauseField, SearchRequest};
 
 /// The evidence holds up an alert for at most this long.

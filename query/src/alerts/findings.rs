@@ -9,9 +9,9 @@ use twox_hash::XxHash3_64;
 use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
 use super::rule::{ALERTS_CUT, Labels, RULE_FAILED, Rule, label_name};
 use crate::language::{ColumnRole, condition_text};
-use crate::plain_text::{cell_text, one_line};
+use crate::output::plain_text::{cell_text, one_line};
+use crate::output::table::{Cell, TableColumnSummary};
 use crate::response::{Cause, CauseKind, Completeness, CompletenessState};
-use crate::table::{Cell, TableColumnSummary};
 
 /// Stands for an empty text.
 const EMPTY: &str = "\"\"";

@@ -16,10 +16,10 @@ use super::rule::Rule;
 use super::state::RuleState;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
-use crate::human_duration::human_duration;
 use crate::language::Query;
-use crate::plain_text::time_text;
-use crate::table::{Cell, Table};
+use crate::output::human_duration::human_duration;
+use crate::output::plain_text::time_text;
+use crate::output::table::{Cell, Table};
 
 /// A page ends after this time, or with this many ended alerts.
 const PAGE_TIME: Duration = Duration::from_secs(2);

@@ -8,10 +8,10 @@ use needle_storage::model::UnixNanos;
 use super::rule::Rule;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
-use crate::human_duration::human_duration;
 use crate::language::Query;
+use crate::output::human_duration::human_duration;
+use crate::output::table::Table;
 use crate::response::{AggregateRequest, WhyAnswer, WhyRequest};
-use crate::table::Table;
 
 pub(super) async fn table(
     engine: &QueryEngine,

@@ -13,7 +13,7 @@ use twox_hash::XxHash3_64;
 
 use super::rule::{Rule, RuleId, RuleSource, RuleText};
 use super::state::RuleState;
-use crate::plain_text::time_text;
+use crate::output::plain_text::time_text;
 
 const RULES: &str = "alert-rules";
 const STATES: &str = "alert-states";

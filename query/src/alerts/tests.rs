@@ -9,8 +9,9 @@ use needle_test_support::random::Random;
 
 use super::rule::RULE_FAILED;
 use super::*;
-use crate::test_shop::{self as shop, Fate, at_minute};
-use crate::test_store::{Row, SECOND, START, TestStore};
+use crate::tests::test_shop as shop;
+use crate::tests::test_shop::{Fate, at_minute};
+use crate::tests::test_store::{Row, SECOND, START, TestStore};
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 const ERRORS: &str = "level:error | count() by service | where count>1";

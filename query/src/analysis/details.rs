@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use needle_storage::model::{ColumnValue, RecordsView, Signal, StatusCode, column};
 
 use super::causes::{Failure, FailureKind, Name, Names};
-use crate::first_error;
-use crate::peer_names::{URL_KEYS, authority_of};
+use crate::journey::first_error;
+use crate::stitch::peer_names::{URL_KEYS, authority_of};
 use crate::stitch::{ALL_INSTANCE_KEYS, EXCEPTION_KEYS, PEER_KEYS, STATUS_KEYS};
 
 pub(super) const COLUMNS: [&str; 9] = [

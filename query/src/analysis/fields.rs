@@ -10,9 +10,9 @@ use needle_storage::{Coverage, DerivedRow, ReadError, RecordSets};
 
 use super::causes::{Failure, Finding, Measure, Point, RecordKey, Suspect, Symptom, Timeline};
 use super::scope::is_outcome_key;
-use crate::bulk::BulkReader;
-use crate::compare::differences_in_attributes;
+use crate::journey::bulk::BulkReader;
 use crate::response::CauseField;
+use crate::search::compare::differences_in_attributes;
 
 /// Of the hurt requests and of the others.
 const COMPARED_MAX: usize = 300;

@@ -34,7 +34,7 @@ mod tests;
 use needle_storage::ReadError;
 use needle_storage::predicate::Predicate;
 
-use crate::completeness::completeness;
+use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, Verdict, WhyAnswer};
 pub(crate) use causes::Periods;
 use causes::{Comparison, REQUESTS_MIN, Request, Timeline};
@@ -48,7 +48,7 @@ const CAUSES_WITH_FIELDS: usize = 10;
 /// The causes of what has changed in the time range. The queries that show the evidence lie within
 /// `scope`.
 pub(crate) fn why(
-    source: &Source<'_, impl crate::bulk::BulkReader>,
+    source: &Source<'_, impl crate::journey::bulk::BulkReader>,
     periods: Periods,
     scope: Option<&crate::Query>,
 ) -> Result<WhyAnswer, ReadError> {

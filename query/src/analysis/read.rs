@@ -12,10 +12,10 @@ use needle_storage::{ColumnScan, Coverage, ReadError};
 use super::causes::{Name, Names, Periods, Request, RequestNode, Timeline, Visit, visits};
 use super::details::{ATTRIBUTES, COLUMNS, DetailReader, Details};
 use super::slices::{Counter, Slicer};
-use crate::bulk::{self, BulkJourney, BulkReader, Detail};
+use crate::journey::bulk::{self, BulkJourney, BulkReader, Detail};
 use crate::response::Node;
+use crate::rollups::totals::HAS_DURATION;
 use crate::stitch::NodeRecords;
-use crate::totals::HAS_DURATION;
 
 /// The slices of the range, of the period before it, and of each older one.
 const SLICES: [u64; 3] = [30, 10, 2];

@@ -7,8 +7,8 @@ use needle_storage::model::Record;
 use super::causes::{
     Comparison, FailureKind, Finding, Measure, Name, REQUESTS_MIN, Step, Suspect, Symptom, Timeline,
 };
-use crate::first_error::{self, without_own_ids};
-use crate::human_duration::human_duration;
+use crate::journey::first_error::{self, without_own_ids};
+use crate::output::human_duration::human_duration;
 use crate::response::{CauseKind, Verdict, WhyAnswer};
 
 /// A sentence quotes so many characters of a message.

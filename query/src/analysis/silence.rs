@@ -7,7 +7,7 @@ use needle_storage::{Coverage, ReadError};
 use super::causes::{Finding, Symptom, Timeline};
 use super::read::Source;
 use super::slices::Counter;
-use crate::bulk::BulkReader;
+use crate::journey::bulk::BulkReader;
 
 /// The finding, unless it is a silence that the store refutes.
 pub(super) fn checked(

@@ -9,7 +9,7 @@ use needle_storage::model::{UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use crate::bulk::BulkReader;
+use crate::journey::bulk::BulkReader;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// Testing a record costs one of so many parts of stitching it.

@@ -9,8 +9,9 @@ use super::Budget;
 use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
 use crate::response::{Cause, CauseComparison, CauseKind, Verdict, WhyAnswer, WhyRequest};
-use crate::test_shop::{self as shop, Fate, at_minute};
-use crate::test_store::{SECOND, TestStore};
+use crate::tests::test_shop as shop;
+use crate::tests::test_shop::{Fate, at_minute};
+use crate::tests::test_store::{SECOND, TestStore};
 
 struct Case {
     store: TestStore,

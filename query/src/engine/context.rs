@@ -14,13 +14,15 @@ use needle_storage::{
 };
 
 use super::report::Report;
+use crate::journey::{self, bulk, neighbor_clocks};
 use crate::language::Query;
 use crate::limits::BULK_GRAPH_BYTES_MAX;
-use crate::prefer_ids::prefer_ids;
-use crate::query_ids::add_carried_words;
-use crate::reader::Visit;
+use crate::rollups::reader::Visit;
+use crate::search::prefer_ids::prefer_ids;
+use crate::search::query_ids::add_carried_words;
+use crate::search::{self, warnings};
+use crate::services::graph;
 use crate::stitch::{OffsetObservation, RecordVisitor};
-use crate::{bulk, graph, journey, neighbor_clocks, search, warnings};
 
 /// What one query reads from: a consistent view of the tenant's records.
 #[derive(Clone)]

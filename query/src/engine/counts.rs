@@ -10,13 +10,13 @@ use needle_storage::{Coverage, DerivedRow, FieldComparison, RecordPlace, RecordS
 
 use super::context::QueryContext;
 use super::selection::{Selection, derived_row};
-use crate::compare::ComparePlan;
 use crate::error::QueryError;
-use crate::field_rollups;
 use crate::language::Query;
-use crate::patterns::{PatternsPlan, Sample, rollup};
-use crate::reader::Reader;
 use crate::response::{CompareAnswer, CompareRequest, PatternsAnswer, PatternsRequest};
+use crate::rollups::reader::Reader;
+use crate::search::compare::ComparePlan;
+use crate::search::field_rollups;
+use crate::search::patterns::{PatternsPlan, Sample, rollup};
 
 pub(super) fn patterns(
     context: &QueryContext,

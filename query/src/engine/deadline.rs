@@ -14,9 +14,9 @@ use super::context::QueryContext;
 use super::forecast::Forecast;
 use super::now;
 use super::report::Answer;
-use crate::completeness::timed_out;
 use crate::error::QueryError;
 use crate::language::Query;
+use crate::output::completeness::timed_out;
 use crate::response::CompletenessState;
 
 const SECOND_NS: u64 = 1_000_000_000;

@@ -8,12 +8,12 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, CoveredTime};
 use proptest::prelude::*;
 
-use crate::name_tests::log;
 use crate::response::{
     AggregateRequest, CompletenessState, GraphRequest, Order, PatternsRequest, SearchRequest,
     ServicesRequest,
 };
-use crate::test_store::{Row, SECOND, START, TestStore, texts};
+use crate::tests::name_tests::log;
+use crate::tests::test_store::{Row, SECOND, START, TestStore, texts};
 use crate::{Query, QueryEngine};
 
 fn at(second: u64) -> UnixNanos {

@@ -5,13 +5,13 @@ use needle_storage::model::Tenant;
 use super::deadline::AskedRange;
 use super::{QueryEngine, now};
 use crate::error::QueryError;
-use crate::graph::{self, GraphScope};
-use crate::id_prefix::Finder;
-use crate::latency;
-use crate::query_ids::{QueryId, ids_of};
 use crate::response::{
     IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, TimeSpentAnswer, TimeSpentRequest,
 };
+use crate::search::id_prefix::Finder;
+use crate::search::latency;
+use crate::search::query_ids::{QueryId, ids_of};
+use crate::services::graph::{self, GraphScope};
 use crate::stitch::StitchOptions;
 
 impl QueryEngine {

@@ -5,13 +5,13 @@ use needle_storage::model::{RecordId, Tenant};
 
 use super::context::QueryContext;
 use super::{QueryEngine, now};
-use crate::completeness::completeness;
 use crate::error::QueryError;
-use crate::field_rollups;
 use crate::language::{KnownKeys, Query};
-use crate::reader::Reader;
+use crate::output::completeness::completeness;
 use crate::response::{Completeness, FieldsRequest};
-use crate::span_metrics::{self, SpanMetrics};
+use crate::rollups::reader::Reader;
+use crate::search::field_rollups;
+use crate::services::span_metrics::{self, SpanMetrics};
 
 impl QueryEngine {
     /// The keys of the attributes of a tenant. With `may_grow`, a query that is translated with

@@ -10,10 +10,10 @@ use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::context::QueryContext;
 use super::now;
-use crate::bulk::{self, BulkJourney, Detail};
-use crate::journey_search::summary_without_error;
-use crate::prefer_ids::prefer_ids;
+use crate::journey::bulk::{self, BulkJourney, Detail};
+use crate::journey::list::summary_without_error;
 use crate::response::{Journey, JourneySummary, Node};
+use crate::search::prefer_ids::prefer_ids;
 use crate::stitch::{NodeRecords, is_arriving};
 
 impl JourneySource for QueryContext {

@@ -12,14 +12,16 @@ use needle_storage::predicate::IdKind;
 use super::context::QueryContext;
 use super::visible::note_filter;
 use super::{QueryEngine, now};
-use crate::cursor::{self, CursorTree, JourneySnapshot};
 use crate::error::QueryError;
+use crate::journey::cache::{CacheKey, CachedJourney};
 use crate::journey::{JourneyOutline, JourneyPage};
-use crate::journey_cache::{CacheKey, CachedJourney};
+use crate::journey::{list, neighbor_clocks, slowest};
+use crate::language::ids;
 use crate::limits::JOURNEY_WHOLE_MAX;
+use crate::response::cursor::{self, CursorTree, JourneySnapshot};
 use crate::response::{Journey, JourneyRequest, JourneysAnswer, Order, SearchRequest};
+use crate::search;
 use crate::stitch::StitchOptions;
-use crate::{ids, journey_search, neighbor_clocks, search, slowest};
 
 impl QueryEngine {
     /// A page of the journey of an id, or `None` if no record carries the id.
@@ -90,7 +92,7 @@ impl QueryEngine {
             let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
-            Ok(journey_search::find(context, &wanted, now())?)
+            Ok(list::find(context, &wanted, now())?)
         })
         .await
     }

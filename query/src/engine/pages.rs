@@ -5,9 +5,9 @@ use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::{DerivedRow, Search};
 
 use super::selection::Selection;
-use crate::completeness::completeness;
-use crate::cursor::{self, RowPosition};
 use crate::error::QueryError;
+use crate::output::completeness::completeness;
+use crate::response::cursor::{self, RowPosition};
 use crate::response::{Order, SearchAnswer, SearchRequest};
 use crate::search;
 

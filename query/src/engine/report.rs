@@ -7,12 +7,12 @@ use needle_storage::{Coverage, ReadError};
 use parking_lot::Mutex;
 
 use crate::error::QueryError;
+use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer, FieldValuesAnswer,
     FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer,
     SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
 };
-use crate::table::Table;
 
 /// The report of one query. Its clones share it.
 #[derive(Clone, Default)]

@@ -7,8 +7,8 @@ use needle_storage::predicate::Predicate;
 use super::context::QueryContext;
 use crate::error::QueryError;
 use crate::language::Query;
-use crate::reader::Reader;
-use crate::requests;
+use crate::rollups::reader::Reader;
+use crate::services::requests;
 
 /// How far around the time range a relation knows requests.
 const RELATION_MARGIN_NS: i64 = 3_600_000_000_000;

@@ -15,9 +15,9 @@ use needle_storage::{
 };
 
 use super::context::QueryContext;
+use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
-use crate::sql::query_error;
 
 /// The records of a query in a time range.
 #[derive(Clone)]

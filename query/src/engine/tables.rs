@@ -11,13 +11,13 @@ use needle_storage::model::Tenant;
 use super::QueryEngine;
 use super::context::QueryContext;
 use super::deadline::AskedRange;
-use crate::completeness::completeness;
+use super::sql::query_error;
 use crate::error::{QueryError, in_order};
-use crate::reader::Reader;
-use crate::requests;
+use crate::output::completeness::completeness;
+use crate::output::table::Table;
 use crate::response::AggregateRequest;
-use crate::sql::query_error;
-use crate::table::Table;
+use crate::rollups::reader::Reader;
+use crate::services::requests;
 
 const APPROXIMATE_NOTE: &str = "the percentiles are approximate: their error is at most 0.4 %";
 

@@ -15,8 +15,8 @@ use super::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::limits::TAIL_BACKFILL_MAX;
-use crate::prefer_ids::prefer_ids;
 use crate::response::{CompletenessState, SearchRequest, TailEvent};
+use crate::search::prefer_ids::prefer_ids;
 use crate::tail::{self, TailDispatcher, TailRequest};
 
 /// The dispatcher of each tenant and filter that has open tails.

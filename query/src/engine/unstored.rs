@@ -11,8 +11,8 @@ use needle_storage::{DerivedRow, Snapshot};
 use super::context::QueryContext;
 use super::selection::Selection;
 use crate::error::QueryError;
+use crate::journey::neighbor_clocks::OffsetCache;
 use crate::language::Query;
-use crate::neighbor_clocks::OffsetCache;
 
 /// The steps of a query that ends in records, for records that are in no store.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use needle_storage::model::{Signal, Tenant};
 
 use super::QueryEngine;
 use crate::error::QueryError;
-use crate::usage::{self, SignalUsage, Usage};
+use crate::search::usage::{self, SignalUsage, Usage};
 
 impl QueryEngine {
     /// The space that the services and the patterns of a tenant take. With `lists_all`, the answer

@@ -17,8 +17,8 @@ use needle_storage::model::Tenant;
 use super::QueryEngine;
 use crate::error::QueryError;
 use crate::language::Query;
+use crate::output::table::Cell;
 use crate::response::{AggregateRequest, Completeness, CompletenessState, Scope, SearchRequest};
-use crate::table::Cell;
 
 impl Scope {
     /// The same time range with another query.

@@ -4,8 +4,8 @@ use needle_storage::predicate::{IdKind, IdTest};
 
 use super::fields::{self, Target};
 use super::habits::{self, Kind};
+use super::ids;
 use super::token::{Operator, SearchText};
-use crate::ids;
 
 /// A text in a query that is an id, or that is one if records carry it.
 #[derive(Clone, Debug)]

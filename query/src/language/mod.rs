@@ -7,6 +7,7 @@ mod error;
 mod fields;
 mod foreign;
 mod habits;
+pub(crate) mod ids;
 mod letter_variants;
 mod lexer;
 mod logql;

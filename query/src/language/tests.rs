@@ -147,7 +147,7 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
 
 #[test]
 fn a_pipe_has_column_names() {
-    let store = crate::test_store::TestStore::of(&[]);
+    let store = crate::tests::test_store::TestStore::of(&[]);
     let columns = |query: &str| {
         let request = crate::AggregateRequest {
             query: super::Query::parse(query).unwrap(),

@@ -8,9 +8,9 @@ use regex::{Regex, RegexBuilder};
 
 use super::error::{LanguageError, nearest, shown, suggestion};
 use super::fields::{self, KINDS, STATUSES, Target};
+use super::ids;
 use super::letter_variants::in_both_spellings;
 use super::token::{Operator, SearchText};
-use crate::ids;
 use crate::limits::REGEX_BYTES_MAX;
 
 pub(crate) const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "fatal"];

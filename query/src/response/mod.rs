@@ -1,5 +1,6 @@
 //! Requests and responses as plain structs. The web crate defines their JSON format.
 
+pub(crate) mod cursor;
 mod explore;
 mod fields;
 mod journey;
@@ -21,7 +22,7 @@ pub use self::services::*;
 pub use self::tail::*;
 pub use self::views::*;
 pub use self::why::*;
-pub use crate::completeness::{Completeness, CompletenessState};
+pub use crate::output::completeness::{Completeness, CompletenessState};
 
 /// The order of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

@@ -8,12 +8,12 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, ReadError};
 use serde::Serialize;
 
+use super::reader::Reader;
 use super::scope::{Dimensions, ENVIRONMENT_KEYS, Scope, Scopes};
 use super::{StoredSlot, StoredTable};
 use crate::limits::{
     ROLLUP_BYTES_FREE, ROLLUP_CELL_RECORDS_MIN, ROLLUP_CELLS_FREE, ROLLUP_RECORD_BYTES_MAX,
 };
-use crate::reader::Reader;
 
 const MINUTE_NS: u64 = 60_000_000_000;
 /// The possible widths of a slot. Each divides the next, and the usual buckets of a chart.

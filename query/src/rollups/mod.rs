@@ -10,8 +10,12 @@
 //! (<https://postcard.jamesmunns.com/wire-format>).
 
 mod build;
+pub(crate) mod durations;
 mod read;
+pub(crate) mod reader;
 mod scope;
+pub(crate) mod sketch;
+pub(crate) mod totals;
 
 use serde::{Deserialize, Serialize};
 

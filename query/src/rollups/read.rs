@@ -8,9 +8,9 @@ use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError, Rollup, Snapshot, TimeBuckets};
 use serde::Deserialize;
 
+use super::reader::{Reader, Visit};
 use super::scope::Scope;
 use super::{StoredSlot, StoredTable};
-use crate::reader::{Reader, Visit};
 
 /// What a query wants of a table.
 #[derive(Clone, Copy)]

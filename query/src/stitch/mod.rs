@@ -63,6 +63,7 @@
 mod collect;
 mod infer;
 mod matching;
+pub(crate) mod peer_names;
 mod report;
 mod tree;
 

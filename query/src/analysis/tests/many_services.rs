@@ -7,7 +7,7 @@ use needle_test_support::random::Random;
 
 use super::{Case, named};
 use crate::response::{CauseKind, Verdict};
-use crate::test_shop::at_minute;
+use crate::tests::test_shop::at_minute;
 
 /// Collects the spans of requests.
 #[derive(Default)]

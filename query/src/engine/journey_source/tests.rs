@@ -11,15 +11,15 @@ use needle_test_support::campaign;
 
 use super::*;
 use crate::Query;
-use crate::bulk::{nodes_of, opening_id};
-use crate::completeness::completeness;
 use crate::journey::SearchReader as _;
-use crate::neighbor_clocks;
+use crate::journey::bulk::{nodes_of, opening_id};
+use crate::journey::neighbor_clocks;
+use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::stitch::StitchOptions;
 use crate::stitch::tests::builder::{Shop, at, checkout, trace};
-use crate::test_requests::requests;
-use crate::test_store::{TestStore, texts};
+use crate::tests::test_requests::requests;
+use crate::tests::test_store::{TestStore, texts};
 
 fn context(store: &TestStore, is_cancelled: bool) -> QueryContext {
     let snapshot = Arc::new(store.store.snapshot(&Tenant::default()));

@@ -2,7 +2,7 @@ use needle_storage::model::TraceId;
 
 use super::*;
 use crate::response::CompletenessState;
-use crate::test_store::{Row, TestStore};
+use crate::tests::test_store::{Row, TestStore};
 
 fn span(trace: u8, second: u64) -> Row {
     Row {

@@ -7,7 +7,7 @@ use needle_storage::model::{Record, RecordId, Tenant, Value};
 use prometheus_client::registry::Registry;
 
 use crate::response::*;
-use crate::test_store::{Row, TestStore};
+use crate::tests::test_store::{Row, TestStore};
 use crate::{Query, QueryEngine, QueryError, QuerySettings};
 
 const TOOK: &str = "| parse 'took <ms> ms'";

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use needle_storage::model::{Severity, Tenant, Value};
 use proptest::prelude::*;
 
-use crate::test_store::{Row, SECOND, START, TestStore, any_row, texts};
+use crate::tests::test_store::{Row, SECOND, START, TestStore, any_row, texts};
 use crate::{AggregateRequest, Query, Table};
 
 /// Functions with their fields, the fields to group by, and the width of a bucket in seconds.

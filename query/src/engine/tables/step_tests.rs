@@ -5,8 +5,8 @@ use needle_storage::model::{
     Value,
 };
 
-use crate::table::Cell;
-use crate::test_store::{SECOND, TestStore};
+use crate::output::table::Cell;
+use crate::tests::test_store::{SECOND, TestStore};
 use crate::{AggregateRequest, HistogramRequest, Query, QueryError, SearchRequest, Table};
 
 /// 2026-10-24T00:00:00Z, the day before the clocks of Berlin go back.

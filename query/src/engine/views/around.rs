@@ -7,11 +7,11 @@ use needle_storage::model::{Attributes, Record, RecordId, Tenant};
 use needle_storage::predicate::Predicate;
 
 use super::field_values::first_text;
-use crate::completeness::completeness;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::language::{Query, listed};
+use crate::output::completeness::completeness;
 use crate::response::{ContextAnswer, ContextRequest, RecordSource};
 
 const FILE: &[&str] = &["log.file.path", "log.file.name"];

@@ -16,18 +16,18 @@ use twox_hash::XxHash3_64;
 
 use super::continued::ErrorRecords;
 use super::field_values::first_text;
-use crate::completeness::completeness;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
 use crate::error::QueryError;
-use crate::histogram::{self, at_most};
 use crate::language::{listed, regex_text};
 use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
-use crate::patterns::templates::templates;
-use crate::plain_text::journey_id;
+use crate::output::completeness::completeness;
+use crate::output::plain_text::journey_id;
 use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
+use crate::search::histogram::{self, at_most};
+use crate::search::patterns::templates::templates;
 
 impl QueryEngine {
     /// The `limit` most frequent groups among the errors of a scope, with so many buckets of time.

@@ -3,12 +3,12 @@
 use needle_storage::model::{Attributes, Record, RecordId, Tenant, Value};
 use needle_storage::predicate::Predicate;
 
-use crate::completeness::completeness;
 use crate::engine::context::QueryContext;
 use crate::engine::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::{Query, quoted_text};
 use crate::limits::COLUMNS_MAX;
+use crate::output::completeness::completeness;
 use crate::response::{JourneysAnswer, SearchAnswer};
 
 impl QueryEngine {

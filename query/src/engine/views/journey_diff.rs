@@ -108,7 +108,7 @@ impl QueryEngine {
         scope: Scope,
         this: &Journey,
     ) -> Result<Option<String>, QueryError> {
-        let (root, own) = (crate::journey_search::summary_without_error(this).root, ids_of(this));
+        let (root, own) = (crate::journey::list::summary_without_error(this).root, ids_of(this));
         let mut journeys = self.journeys(tenant, scope.search(CANDIDATES)).await?.journeys;
         journeys.retain(|it| {
             it.errors == 0 && it.root == root && it.ids.iter().all(|id| !own.contains(id))

@@ -5,7 +5,7 @@ use crate::response::{
     ContextRequest, ErrorsAnswer, JourneyRequest, Scope, ServiceChange, ServiceSummary,
 };
 use crate::stitch::tests::builder::{Shop, at};
-use crate::test_store::TestStore;
+use crate::tests::test_store::TestStore;
 
 const MINUTE_MS: i64 = 60_000;
 

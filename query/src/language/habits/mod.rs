@@ -68,7 +68,8 @@ fn copied_parentheses(items: &[Item]) -> impl Iterator<Item = &Item> {
             return false;
         };
         let own = &items[*at].span;
-        (own.end == span.start || own.start == span.end) && crate::ids::is_certain_id(text)
+        (own.end == span.start || own.start == span.end)
+            && crate::language::ids::is_certain_id(text)
     };
     unmatched.into_iter().chain(opened).filter(touches_id).map(|(at, _)| &items[at])
 }

@@ -25,7 +25,7 @@ use super::fields::LINE;
 use super::foreign::{KnownKeys, SampleTimes, Translated, duration_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
-use crate::table::{Cell, Table};
+use crate::output::table::{Cell, Table};
 
 /// The width of the buckets of a query without a range.
 const PLAIN_STEP_NS: i64 = 60_000_000_000;

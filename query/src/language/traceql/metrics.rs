@@ -9,7 +9,7 @@ use super::tree::{Field, Function, Metrics, Test};
 use crate::language::foreign::{
     Filter, KnownKeys, SampleTimes, Translated, name_text, negated, unsupported,
 };
-use crate::table::{Cell, Table};
+use crate::output::table::{Cell, Table};
 
 /// What Tempo calls the group of the spans without an attribute.
 const ABSENT: &str = "nil";

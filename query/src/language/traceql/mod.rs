@@ -19,7 +19,7 @@ use super::error::LanguageError;
 use super::foreign::{Filter, KnownKeys, SampleTimes, Translated, name_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
-use crate::table::{Cell, Table};
+use crate::output::table::{Cell, Table};
 
 /// The buckets of a metrics query that was typed into needle.
 const PASTED_BUCKETS: (&str, i64) = ("every 1m", 60_000_000_000);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use needle_storage::model::{Attributes, UnixNanos, Value};
 
 use super::durations::duration_in;
-use crate::peer_names::authority_of;
+use crate::stitch::peer_names::authority_of;
 
 const MILLISECOND_NS: i64 = 1_000_000;
 const SECOND_NS: i64 = 1_000_000_000;

@@ -30,7 +30,7 @@ use super::record_bits::RecordBits;
 use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
 use super::weak_ids::{Weakness, uses_of};
-use crate::ids;
+use crate::language::ids;
 use crate::limits::{CLOSE_IDS_MAX, CLOSE_RECORDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
 use crate::response::{Hub, LinkedJourney};
 

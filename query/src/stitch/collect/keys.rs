@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use super::access_line::access_keys;
 use super::durations::{DURATION_KEYS, DURATION_WITH_UNIT};
-use crate::peer_names::URL_KEYS;
+use crate::stitch::peer_names::URL_KEYS;
 
 /// Attributes of a calling span that name its callee, in current and older semantic conventions.
 pub(crate) const PEER_KEYS: [&str; 12] = [

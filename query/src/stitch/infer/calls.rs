@@ -8,9 +8,9 @@ use std::collections::{BTreeSet, HashMap};
 use needle_storage::model::{SpanKind, StatusCode, TraceId, UnixNanos};
 
 use super::peer_resolver::{PeerMatch, PeerResolver, peers_in};
-use crate::peer_names::{host_of, is_public};
 use crate::stitch::collect::{AccessLine, DATABASE_KEYS, LogHeader};
 use crate::stitch::matching::{CallWindow, Interval};
+use crate::stitch::peer_names::{host_of, is_public};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode};
 
 /// A client or producer span, or a span without a kind that may be one.

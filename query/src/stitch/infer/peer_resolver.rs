@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use needle_storage::model::{Attributes, Value};
 
-use crate::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
 use crate::stitch::collect::{ADDRESS_KEYS, AccessLine, LogHeader, PEER_KEYS, RecordSource, Role};
+use crate::stitch::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
 use crate::stitch::tree::{NodeKind, Tree};
 
 /// The service that the attributes of a call point to.

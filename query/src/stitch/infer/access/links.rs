@@ -6,8 +6,8 @@
 
 use super::parties::{Party, Side};
 use crate::limits::{CLOCK_ERROR_MAX_NS, UNNAMED_CLOCK_ERROR_MAX_NS};
-use crate::peer_names::host_of;
 use crate::stitch::collect::{AccessLine, Role};
+use crate::stitch::peer_names::host_of;
 
 /// The parent names the child's service.
 const NAMED: f64 = 10.0;

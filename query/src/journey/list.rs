@@ -1,0 +1,230 @@
+//! Finds journeys that contain a matching record. Each journey is listed once, on the page of its
+//! newest match.
+//!
+//! Matches are read in *windows*, newest first. Matches with the same opening id have the same
+//! journey, so a window has only the newest of them. [`bulk`] tells which of its matches share a
+//! journey, and whether that journey has a newer one.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use needle_sql::steps::Seeds;
+use needle_storage::model::{Record, RecordId, UnixNanos};
+use needle_storage::predicate::Predicate;
+use needle_storage::{Coverage, ReadError, Search};
+
+use super::bulk::{self, BulkReader, Detail, opening_id};
+use super::{first_error, title};
+use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
+use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS};
+use crate::output::completeness::completeness;
+use crate::response::cursor;
+use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
+use crate::stitch::StitchOptions;
+
+/// A position in the order of records.
+type Place = (UnixNanos, RecordId);
+
+/// The journeys of the records that `wanted` finds, newest first: at most `wanted.limit`, starting
+/// after `wanted.after`.
+pub(crate) fn find(
+    read: &(impl SearchReader + BulkReader),
+    wanted: &Search,
+    now: UnixNanos,
+) -> Result<JourneysAnswer, ReadError> {
+    let limit = wanted.limit.min(JOURNEYS_LIMIT_MAX);
+    let (mut matches, mut listed) = (Matches::new(wanted), Vec::new());
+    let mut window_size = limit;
+    while listed.len() < limit && !matches.is_at_end() {
+        window_size = (2 * window_size).min(JOURNEYS_SCAN_RECORDS);
+        let window = matches.next_window(read, window_size)?;
+        let newest = newest_of_journeys(read, wanted, &window)?;
+        listed.extend(window.into_iter().filter(|found| newest.contains(&found.place)));
+    }
+    let has_more = listed.len() > limit || !matches.is_at_end();
+    listed.truncate(limit);
+    let last = listed.last().filter(|_| has_more);
+    let ids = listed.iter().map(|found| found.opening_id.as_str());
+    let mut page = page_of(read, ids, now, matches.coverage)?;
+    let without_id = last.map_or(matches.without_id, |last| last.newer_without_id);
+    if without_id > 0 {
+        page.completeness.reasons.push(format!(
+            "{without_id} matching records have no id, so they belong to no journey"
+        ));
+    }
+    page.next_cursor = last.map(|last| cursor::of_record(Order::Descending, last.place));
+    Ok(page)
+}
+
+/// The newest match with an opening id, from the cursor on.
+struct Match {
+    place: Place,
+    opening_id: String,
+    /// The matches between the cursor and this one that have no id.
+    newer_without_id: usize,
+}
+
+/// Reads the matches of a search, newest first.
+struct Matches {
+    rest: Search,
+    /// Matches that are read, but in no window yet.
+    unused: VecDeque<Record>,
+    has_unread: bool,
+    opening_ids: HashSet<String>,
+    without_id: usize,
+    coverage: Coverage,
+}
+
+impl Matches {
+    fn new(wanted: &Search) -> Matches {
+        Matches {
+            rest: Search { limit: JOURNEYS_SCAN_RECORDS, ascending: false, ..wanted.clone() },
+            unused: VecDeque::new(),
+            has_unread: true,
+            opening_ids: HashSet::new(),
+            without_id: 0,
+            coverage: Coverage::default(),
+        }
+    }
+
+    fn is_at_end(&self) -> bool {
+        self.unused.is_empty() && !self.has_unread
+    }
+
+    /// At most `size` matches with new opening ids. It reads only if none is left from the last
+    /// read, because a page may need no more.
+    fn next_window(
+        &mut self,
+        read: &impl SearchReader,
+        size: usize,
+    ) -> Result<Vec<Match>, ReadError> {
+        if self.unused.is_empty() {
+            let found = read.search(&self.rest)?;
+            self.has_unread = found.more && !found.records.is_empty();
+            self.rest.after = found.records.last().map(place_of);
+            self.coverage.include(found.coverage);
+            self.unused = found.records.into();
+        }
+        let mut window = Vec::new();
+        while window.len() < size
+            && let Some(record) = self.unused.pop_front()
+        {
+            match opening_id(&record) {
+                None => self.without_id += 1,
+                Some(id) if self.opening_ids.insert(id.clone()) => window.push(Match {
+                    place: place_of(&record),
+                    opening_id: id,
+                    newer_without_id: self.without_id,
+                }),
+                Some(_) => {}
+            }
+        }
+        Ok(window)
+    }
+}
+
+fn place_of(record: &Record) -> Place {
+    (record.common().time, record.common().record_id)
+}
+
+/// The place of the newest match in each journey of a window.
+///
+/// A shard that cannot be read may hide a newer match, and then the journey is listed. Stitching
+/// it reports the shard.
+fn newest_of_journeys(
+    read: &impl BulkReader,
+    wanted: &Search,
+    window: &[Match],
+) -> Result<HashSet<Place>, ReadError> {
+    let Some(first) = window.first() else { return Ok(HashSet::new()) };
+    let places = || window.iter().map(|found| found.place);
+    let (newest, newer) = seed_journeys(read, &among(places()), first.place)?;
+    if newer.is_empty() {
+        return Ok(newest);
+    }
+    let mut seeds = among(places().chain(newer));
+    seeds.predicate = Predicate::And(vec![wanted.predicate.clone(), seeds.predicate]);
+    (seeds.start, seeds.end) = (wanted.start, wanted.end);
+    Ok(seed_journeys(read, &seeds, first.place)?.0)
+}
+
+fn among(places: impl Iterator<Item = Place>) -> Seeds {
+    let records = places.map(|(time, record_id)| (record_id, time)).collect();
+    Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None }
+}
+
+/// The newest seed of each journey of some seeds, and all their records after a place.
+fn seed_journeys(
+    read: &impl BulkReader,
+    seeds: &Seeds,
+    after: Place,
+) -> Result<(HashSet<Place>, Vec<Place>), ReadError> {
+    let (mut newest, mut newer) = (HashSet::new(), Vec::new());
+    bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
+        for journey in journeys {
+            let members = journey.members.iter().map(|it| (it.is_seed, (it.time, it.record_id)));
+            newest.extend(members.clone().filter(|it| it.0).map(|it| it.1).max());
+            newer.extend(members.map(|it| it.1).filter(|place| *place > after));
+        }
+        Ok(())
+    })?;
+    Ok((newest, newer))
+}
+
+/// A page with the journeys of some ids, without a cursor. `coverage` is that of finding the ids.
+pub(crate) fn page_of<'a>(
+    read: &impl SearchReader,
+    ids: impl Iterator<Item = &'a str>,
+    now: UnixNanos,
+    mut coverage: Coverage,
+) -> Result<JourneysAnswer, ReadError> {
+    let options = StitchOptions { inferred: true, corrected: false, now };
+    let (mut journeys, mut limits) = (Vec::new(), Vec::new());
+    for id in ids {
+        let Some(JourneyOutline { journey, failures, cut, .. }) =
+            journey::outline(read, id, options, 0)?
+        else {
+            continue;
+        };
+        coverage.add_failures(failures);
+        limits.extend(cut.into_iter().next());
+        let mut summary = summary_without_error(&journey);
+        summary.ids = ids_of(&journey);
+        if summary.errors > 0 {
+            summary.first_error = first_error::of(read, &summary)?;
+        }
+        if summary.spans == 0 {
+            summary.title = title::of(read, &journey, &summary)?;
+        }
+        journeys.push(summary);
+    }
+    let note = limits.first().map(|first| {
+        format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
+    });
+    let (notes, completeness) = (note.into_iter().collect(), completeness(&coverage));
+    Ok(JourneysAnswer { journeys, next_cursor: None, notes, completeness })
+}
+
+/// One line of a list without the first error, which needs another search.
+pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
+    let root =
+        journey.nodes.iter().find(|node| node.depth == 0 && node.is_span).or(journey.nodes.first());
+    let total = |count: fn(&crate::response::JourneyService) -> usize| {
+        journey.services.iter().map(count).sum()
+    };
+    JourneySummary {
+        id: journey.id.clone(),
+        start: journey.start,
+        duration_ns: journey.end.since(journey.start),
+        root: root.map_or_else(String::new, |node| {
+            format!("{} {}", node.service, node.name).trim().to_owned()
+        }),
+        services: journey.services.iter().map(|service| service.name.clone()).collect(),
+        spans: total(|service| service.spans),
+        logs: total(|service| service.logs),
+        errors: total(|service| service.errors),
+        first_error: None,
+        title: None,
+        ids: Vec::new(),
+    }
+}

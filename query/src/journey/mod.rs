@@ -1,0 +1,559 @@
+//! One journey, page by page, whatever its size.
+//!
+//! A large journey is stitched from the outlines of its records: what tells where they belong,
+//! without what they say. Only the records of the requested page are read completely.
+
+pub(crate) mod bulk;
+pub(crate) mod cache;
+pub(crate) mod first_error;
+pub(crate) mod list;
+pub(crate) mod neighbor_clocks;
+mod records;
+pub(crate) mod slowest;
+mod title;
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::hash::Hasher as _;
+use std::ops::Range;
+use std::sync::Arc;
+
+use needle_storage::model::{CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
+use needle_storage::{
+    Coverage, ExcludedRecords, FoundRecords, HeaderProjection, ReadError, RecordPlace, Search,
+    Snapshot,
+};
+use twox_hash::XxHash3_64;
+
+use crate::error::QueryError;
+use crate::limits::{PAGE_LOGS_MAX, PAGE_NODES_DEFAULT};
+use crate::response::cursor::{self, CursorTree, JourneySnapshot, NodePosition};
+use crate::response::{CompletenessState, Journey, JourneyRequest, NodeLog};
+use crate::stitch::{
+    CollectedRecords, LOG_KEYS, LogBodies, LogHeader, NodeRecords, RecordVisitor, SPAN_KEYS,
+    SpanBody, StitchOptions, StitchedJourney, collect_records, explain_failure, stitch,
+};
+
+/// What journeys are read from.
+pub(crate) trait JourneyReader {
+    /// Gives every record that carries one of the terms and is not known; of more than `whole_max`
+    /// some as outlines.
+    fn by_ids(
+        &self,
+        terms: &[IdTerm],
+        known: &ExcludedRecords<'_>,
+        whole_max: usize,
+        take: &mut RecordVisitor<'_>,
+    ) -> Result<Coverage, ReadError>;
+    /// The whole records at some places.
+    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError>;
+}
+
+/// What a search for journeys reads from.
+pub(crate) trait SearchReader: JourneyReader {
+    /// Matching records in order.
+    fn search(&self, search: &Search) -> Result<FoundRecords, ReadError>;
+}
+
+/// Reads outlines from a snapshot.
+pub(crate) fn read_outlines(
+    snapshot: &Snapshot,
+    terms: &[IdTerm],
+    known: &ExcludedRecords<'_>,
+    whole_max: usize,
+    cancelled: &dyn Fn() -> bool,
+    take: &mut RecordVisitor<'_>,
+) -> Result<Coverage, ReadError> {
+    snapshot.outline_by_ids(terms, known, projection(whole_max), cancelled, take)
+}
+
+/// What an outline contains.
+pub(crate) fn projection(whole_max: usize) -> HeaderProjection<'static> {
+    HeaderProjection { log_attributes: &LOG_KEYS, span_attributes: &SPAN_KEYS, whole_max }
+}
+
+/// A stitched journey, and what its records say as far as that is known.
+pub(crate) struct JourneyOutline {
+    /// Its nodes have no logs yet, and no spans that were not read.
+    pub(crate) journey: Journey,
+    /// The records of each node.
+    records: Vec<NodeRecords>,
+    log_bodies: LogBodies,
+    /// What was searched for, how many records were found, and what could not be read.
+    terms: Vec<IdTerm>,
+    records_found: u64,
+    pub(crate) failures: Vec<String>,
+    /// Limits that were reached, in words.
+    pub(crate) cut: Vec<String>,
+}
+
+/// The journey of an id, stitched from the outlines of its records. `None` when nothing carries the
+/// id.
+pub(crate) fn outline(
+    read: &impl JourneyReader,
+    id: &str,
+    options: StitchOptions,
+    whole_max: usize,
+) -> Result<Option<JourneyOutline>, ReadError> {
+    let mut collected = read_collected(read, id, whole_max)?;
+    let stitched = stitch(id, &mut collected, options, Arc::default());
+    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
+}
+
+/// The ids that identify a journey. Hubs do not, because they belong to many journeys.
+pub(crate) fn ids_of(journey: &Journey) -> Vec<CanonicalId> {
+    let hubs: HashSet<CanonicalId> =
+        journey.hubs.iter().filter_map(|hub| CanonicalId::of(&hub.id)).collect();
+    let traces = journey.trace_ids.iter().map(|trace_id| CanonicalId::of_trace(*trace_id));
+    let requests = journey
+        .request_ids
+        .iter()
+        .filter_map(|id| CanonicalId::of(id))
+        .filter(|id| !hubs.contains(id));
+    let mut ids: Vec<CanonicalId> = traces.chain(requests).collect();
+    // A journey that was opened by the id of a hub is identified by it.
+    ids.extend(CanonicalId::of(&journey.id).filter(|id| !ids.contains(id)));
+    ids
+}
+
+/// The outlines of all records that an id leads to.
+pub(crate) fn read_collected(
+    read: &impl JourneyReader,
+    id: &str,
+    whole_max: usize,
+) -> Result<CollectedRecords, ReadError> {
+    let mut collected =
+        collect_records(id, |terms, known, take| read.by_ids(terms, known, whole_max, take))?;
+    read_copies(read, &mut collected)?;
+    Ok(collected)
+}
+
+impl JourneyOutline {
+    /// Of lines that were stitched, and what is known of their records as a whole.
+    pub(crate) fn of(
+        StitchedJourney { journey, records, .. }: StitchedJourney,
+        CollectedRecords { log_bodies, terms, records_found, failures, cut, .. }: CollectedRecords,
+    ) -> JourneyOutline {
+        JourneyOutline { journey, records, log_bodies, terms, records_found, failures, cut }
+    }
+
+    /// Whether a later snapshot has the same records of this journey before `until`. No record is
+    /// added there, so their number tells: it falls with each deletion and expiry, whichever node
+    /// did that and whether or not a tombstone is left.
+    pub(crate) fn is_intact_in(&self, snapshot: &Snapshot, until: RecordId) -> bool {
+        let (records, coverage) = snapshot.count_with(&self.terms, until);
+        records == self.records_found && coverage.failures == self.failures
+    }
+
+    /// A hash of the tree and of the records on its nodes, the same on every machine.
+    pub(crate) fn digest(&self) -> u64 {
+        let mut hasher = XxHash3_64::new();
+        for (node, records) in self.journey.nodes.iter().zip(&self.records) {
+            let span = records.span_of(node);
+            let sizes = [node.node_id.len(), node.depth, records.logs.len()].map(|it| it as u64);
+            let own = [node.start.0, span.map_or(u64::MAX, |record_id| record_id.0)];
+            let logs = records.logs.iter().map(|log| log.record_id.0);
+            for number in sizes.into_iter().chain(own).chain(logs) {
+                hasher.write(&number.to_le_bytes());
+            }
+            hasher.write(node.node_id.as_bytes());
+        }
+        hasher.finish()
+    }
+
+    /// All of it on one page, without a copy.
+    pub(crate) fn into_page(self, read: &impl JourneyReader) -> Result<Journey, ReadError> {
+        let JourneyOutline { journey, records, mut log_bodies, .. } = self;
+        filled(read, journey, records, |record_id| log_bodies.remove(&record_id))
+    }
+
+    /// What is said of the journey as a whole, without its nodes.
+    fn head(&self) -> Journey {
+        let Journey {
+            id,
+            trace_ids,
+            request_ids,
+            hubs,
+            start,
+            end,
+            services,
+            nodes: _,
+            nodes_total,
+            gaps,
+            pauses,
+            groups,
+            linked,
+            clock,
+            completeness,
+            missing_parents,
+            next_cursor: _,
+        } = &self.journey;
+        Journey {
+            id: id.clone(),
+            trace_ids: trace_ids.clone(),
+            request_ids: request_ids.clone(),
+            hubs: hubs.clone(),
+            start: *start,
+            end: *end,
+            services: services.clone(),
+            nodes: Vec::new(),
+            nodes_total: *nodes_total,
+            gaps: gaps.clone(),
+            pauses: pauses.clone(),
+            groups: groups.clone(),
+            linked: linked.clone(),
+            clock: clock.clone(),
+            completeness: completeness.clone(),
+            missing_parents: *missing_parents,
+            next_cursor: None,
+        }
+    }
+}
+
+/// Reads the whole of spans that share an id: whether they are copies is told by all that they say.
+pub(crate) fn read_copies(
+    read: &impl JourneyReader,
+    collected: &mut CollectedRecords,
+) -> Result<(), ReadError> {
+    let mut by_id: HashMap<(Option<TraceId>, SpanId), usize, ahash::RandomState> =
+        HashMap::default();
+    let mut copies: BTreeSet<usize> = BTreeSet::new();
+    for (index, span) in collected.spans.iter().enumerate() {
+        if let Some(span_id) = span.span_id {
+            let first = *by_id.entry((span.trace_id, span_id)).or_insert(index);
+            copies.extend([first, index].into_iter().filter(|_| first != index));
+        }
+    }
+    let outlines = copies.iter().filter_map(|index| match collected.spans[*index].body {
+        SpanBody::OnDisk(place) => Some(place),
+        SpanBody::Loaded(_) => None,
+    });
+    let mut found = LoadedRecords::read(read, outlines)?;
+    for index in copies {
+        let span = &mut collected.spans[index];
+        if let Some(Record::Span(whole)) = found.records.remove(&span.record_id) {
+            span.body = SpanBody::Loaded(whole);
+        }
+    }
+    for failure in found.coverage.failures {
+        if !collected.failures.contains(&failure) {
+            collected.failures.push(failure);
+        }
+    }
+    Ok(())
+}
+
+/// Whole records, by their numbers.
+struct LoadedRecords {
+    records: HashMap<RecordId, Record, ahash::RandomState>,
+    coverage: Coverage,
+}
+
+impl LoadedRecords {
+    fn read(
+        read: &impl JourneyReader,
+        places: impl Iterator<Item = RecordPlace>,
+    ) -> Result<LoadedRecords, ReadError> {
+        let wanted: Vec<RecordPlace> = places.collect();
+        let (records, coverage) =
+            if wanted.is_empty() { Default::default() } else { read.records_at(&wanted)? };
+        Ok(LoadedRecords {
+            records: records
+                .into_iter()
+                .map(|record| (record.common().record_id, record))
+                .collect(),
+            coverage,
+        })
+    }
+}
+
+/// Which part of a journey is requested.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct JourneyPage {
+    from: NodePosition,
+    /// The tree that `from` is a position in.
+    pub(crate) tree: CursorTree,
+    nodes: usize,
+    logs: usize,
+}
+
+impl JourneyPage {
+    pub(crate) fn of(request: &JourneyRequest) -> Result<JourneyPage, QueryError> {
+        if request.limit == Some(0) {
+            return Err(QueryError::Parameter(
+                "limit is 0: ask for at least 1, or leave it out".to_owned(),
+            ));
+        }
+        let (from, tree) =
+            request.cursor.as_deref().map(cursor::to_node).transpose()?.unwrap_or_default();
+        Ok(JourneyPage {
+            from,
+            tree,
+            nodes: request.limit.unwrap_or(PAGE_NODES_DEFAULT),
+            logs: PAGE_LOGS_MAX,
+        })
+    }
+
+    /// Whether the page begins at the first node.
+    pub(crate) fn is_first(&self) -> bool {
+        self.from == NodePosition::default()
+    }
+
+    /// Whether this page is not all of a journey.
+    pub(crate) fn leaves_some(&self, outlined: &JourneyOutline) -> bool {
+        let (nodes, end) = self.range(&outlined.records);
+        nodes.start > 0 || self.from.log > 0 || end.node < outlined.records.len()
+    }
+
+    /// This page of a journey, its records as a whole. It ends after so many nodes, or before the
+    /// node whose logs are too many for one page; a node that has more than a page of them by
+    /// itself goes on where the next page begins.
+    pub(crate) fn of_cached(
+        &self,
+        read: &impl JourneyReader,
+        outlined: &JourneyOutline,
+        snapshot: JourneySnapshot,
+    ) -> Result<Journey, ReadError> {
+        let JourneyOutline { journey, records, log_bodies, .. } = outlined;
+        let (range, end) = self.range(records);
+        let mut journey = Journey {
+            nodes: journey.nodes[range.clone()].to_vec(),
+            next_cursor: (end.node < records.len()).then(|| cursor::of_node(end, snapshot)),
+            ..outlined.head()
+        };
+        if self.tree == CursorTree::Unknown {
+            journey.completeness.state = CompletenessState::Partial;
+            journey.completeness.reasons.push(
+                "the cursor is from an older version of needle, so this page may repeat or skip \
+                 nodes: load the journey again"
+                    .to_owned(),
+            );
+        }
+        let mut records = records[range].to_vec();
+        if end.log > 0
+            && let Some(last) = records.last_mut()
+        {
+            last.logs.truncate(end.log);
+        }
+        if let Some(first) = records.first_mut() {
+            first.logs.drain(..self.from.log.min(first.logs.len()));
+        }
+        filled(read, journey, records, |record_id| log_bodies.get(&record_id).cloned())
+    }
+
+    /// The nodes of this page, and where the next one begins.
+    fn range(&self, records: &[NodeRecords]) -> (Range<usize>, NodePosition) {
+        let first = self.from.node.min(records.len());
+        let last = first.saturating_add(self.nodes).min(records.len());
+        let mut logs = 0;
+        for (node, NodeRecords { logs: on_node, .. }) in (first..last).zip(&records[first..last]) {
+            let from = if node == first { self.from.log.min(on_node.len()) } else { 0 };
+            let more = on_node.len() - from;
+            if logs > 0 && logs + more > self.logs {
+                return (first..node, NodePosition { node, log: 0 });
+            }
+            if more > self.logs {
+                return (first..node + 1, NodePosition { node, log: from + self.logs });
+            }
+            logs += more;
+        }
+        (first..last, NodePosition { node: last, log: 0 })
+    }
+}
+
+/// Puts the whole records of a page into its nodes.
+fn filled(
+    read: &impl JourneyReader,
+    mut journey: Journey,
+    records: Vec<NodeRecords>,
+    mut text: impl FnMut(RecordId) -> Option<Log>,
+) -> Result<Journey, ReadError> {
+    let logs = records.iter().flat_map(|records| &records.logs);
+    let spans = records.iter().filter_map(|records| records.span_at.map(|(_, place)| place));
+    let mut found = LoadedRecords::read(read, spans.chain(logs.filter_map(|log| log.place)))?;
+    let mut missing = 0;
+    for (node, NodeRecords { span_at, logs, .. }) in journey.nodes.iter_mut().zip(records) {
+        if let Some((record_id, _)) = span_at {
+            match found.records.remove(&record_id) {
+                Some(Record::Span(span)) => node.span = Some(span),
+                _ => missing += 1,
+            }
+        }
+        let whole = |log: &LogHeader| {
+            let record = text(log.record_id).map(Record::Log);
+            let record = record.or_else(|| found.records.remove(&log.record_id))?;
+            Some(NodeLog { record, inferred: log.placement.inference() })
+        };
+        node.logs = logs.iter().filter_map(whole).collect();
+        missing += logs.len() - node.logs.len();
+        explain_failure(node);
+    }
+    if missing > 0 {
+        let failures = found.coverage.failures.join("; ");
+        journey
+            .completeness
+            .reasons
+            .push(format!("what {missing} records of this page say could not be read: {failures}"));
+        journey.completeness.state = CompletenessState::Partial;
+    }
+    Ok(journey)
+}
+
+#[cfg(test)]
+impl JourneyOutline {
+    /// All of it on one page.
+    pub(crate) fn whole(self, read: &impl JourneyReader) -> Journey {
+        self.into_page(read).expect("memory does not fail")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::UnixNanos;
+
+    use super::*;
+    use crate::stitch::tests::builder::{Shop, checkout, options, trace};
+
+    const SNAPSHOT: JourneySnapshot =
+        JourneySnapshot { until: RecordId(1), now: UnixNanos(2), digest: 3 };
+
+    /// All pages, each from a journey that was stitched again.
+    fn pages(shop: &Shop, nodes: Option<usize>) -> Vec<Journey> {
+        let id = trace(1).to_string();
+        let mut request = JourneyRequest {
+            id: id.clone(),
+            inferred: true,
+            corrected: false,
+            limit: nodes,
+            cursor: None,
+        };
+        let mut pages = Vec::new();
+        loop {
+            let outlined = outline(shop, &id, options(), 2)
+                .expect("memory does not fail")
+                .expect("the id is carried");
+            let page = JourneyPage::of(&request)
+                .expect("our own cursor")
+                .of_cached(shop, &outlined, SNAPSHOT)
+                .expect("memory does not fail");
+            request.cursor = page.next_cursor.clone();
+            pages.push(page);
+            if request.cursor.is_none() {
+                return pages;
+            }
+        }
+    }
+
+    #[test]
+    fn pages_of_a_journey_are_the_whole_in_tree_order() {
+        let whole = checkout().stitched();
+        let pages = pages(&checkout(), Some(3));
+        assert!(pages.len() > 1 && pages.iter().all(|page| page.nodes_total == whole.nodes.len()));
+        let nodes: Vec<_> = pages.into_iter().flat_map(|page| page.nodes).collect();
+        assert_eq!(format!("{nodes:?}"), format!("{:?}", whole.nodes));
+    }
+
+    #[test]
+    fn a_page_may_lie_behind_the_end_and_needs_a_size() {
+        let mut request = JourneyRequest {
+            id: String::new(),
+            inferred: true,
+            corrected: false,
+            limit: None,
+            cursor: Some("n999".to_owned()),
+        };
+        let behind = outline(&checkout(), &trace(1).to_string(), options(), 2)
+            .expect("memory does not fail")
+            .expect("the id is carried");
+        let page = JourneyPage::of(&request)
+            .expect("a cursor")
+            .of_cached(&checkout(), &behind, SNAPSHOT)
+            .expect("memory does not fail");
+        assert!(page.nodes.is_empty() && page.next_cursor.is_none());
+        request.limit = Some(0);
+        assert!(JourneyPage::of(&request).is_err());
+    }
+
+    #[test]
+    fn a_node_with_very_many_logs_goes_on_on_the_next_page() {
+        let mut shop = checkout();
+        let (many, few) = (PAGE_LOGS_MAX * 2 + 5, PAGE_LOGS_MAX - 5);
+        for (span, logs) in [(1, 3), (2, many), (3, few), (4, 6)] {
+            for n in 0..logs {
+                shop.log("web", n as i64 % 50, "").of_trace(1).on_span(span);
+            }
+        }
+        let whole = shop.stitched();
+        let expected: Vec<(Arc<str>, RecordId)> = placed_logs(&whole).collect();
+        let pages = pages(&shop, None);
+        assert!(
+            pages.iter().all(|page| page.nodes.iter().map(|node| node.logs.len()).sum::<usize>()
+                <= PAGE_LOGS_MAX)
+        );
+        assert!(pages.len() >= 4, "{many} logs take three pages, and the others at least one more");
+        assert!(pages.iter().flat_map(placed_logs).eq(expected), "every log once, in order");
+        let mut nodes: Vec<&str> =
+            pages.iter().flat_map(|page| page.nodes.iter().map(|node| &*node.node_id)).collect();
+        nodes.dedup();
+        assert!(
+            nodes.into_iter().eq(whole.nodes.iter().map(|node| &*node.node_id)),
+            "every node, the long one on several pages"
+        );
+    }
+
+    /// A store whose shards can no longer be read when the page is.
+    struct Blind(Shop);
+
+    impl JourneyReader for Blind {
+        fn by_ids(
+            &self,
+            terms: &[IdTerm],
+            known: &ExcludedRecords<'_>,
+            whole_max: usize,
+            take: &mut RecordVisitor<'_>,
+        ) -> Result<Coverage, ReadError> {
+            self.0.by_ids(terms, known, whole_max, take)
+        }
+
+        fn records_at(
+            &self,
+            _places: &[RecordPlace],
+        ) -> Result<(Vec<Record>, Coverage), ReadError> {
+            Ok((
+                Vec::new(),
+                Coverage {
+                    shards_searched: 0,
+                    failures: vec!["shard a: checksum".to_owned()],
+                    covered: None,
+                },
+            ))
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_read_any_more_is_said() {
+        let stitched = |read: &Blind, whole_max| {
+            let outlined = outline(read, &trace(1).to_string(), options(), whole_max)
+                .expect("memory does not fail");
+            outlined.expect("the id is carried").whole(read).completeness
+        };
+        let blind = Blind(checkout());
+        assert_eq!(
+            stitched(&blind, usize::MAX).state,
+            CompletenessState::Complete,
+            "all was read as a whole"
+        );
+        let partial = stitched(&blind, 0);
+        assert_eq!(partial.state, CompletenessState::Partial);
+        assert!(
+            partial.reasons.iter().any(|reason| reason.contains("shard a: checksum")),
+            "{:?}",
+            partial.reasons
+        );
+    }
+
+    fn placed_logs(journey: &Journey) -> impl Iterator<Item = (Arc<str>, RecordId)> {
+        journey.nodes.iter().flat_map(|node| {
+            node.logs.iter().map(|log| (node.node_id.clone(), log.record.common().record_id))
+        })
+    }
+}

@@ -1,0 +1,42 @@
+//! Names a journey that has no spans, by its logs.
+
+use needle_storage::ReadError;
+use needle_storage::model::Record;
+use needle_storage::predicate::Predicate;
+
+use super::first_error::{self, without_own_ids};
+use crate::journey::SearchReader;
+use crate::output::plain_text::one_line;
+use crate::response::{Journey, JourneySummary};
+
+/// The first logs, among which one may name the request.
+const LOGS_MAX: usize = 20;
+const TITLE_BYTES_MAX: usize = 120;
+
+const METHOD: [&str; 4] = ["http.request.method", "http.method", "method", "req.method"];
+const PATH: [&str; 6] = ["http.route", "url.path", "http.target", "path", "req.url", "url"];
+
+/// The method and the path in a log of the first service, or else the first message.
+pub(crate) fn of(
+    read: &impl SearchReader,
+    journey: &Journey,
+    summary: &JourneySummary,
+) -> Result<Option<String>, ReadError> {
+    let logs = read.search(&summary.search(Predicate::All, LOGS_MAX))?.records;
+    let root = journey.nodes.first().map(|root| &*root.service);
+    let request = logs.iter().filter(|log| Some(&*log.common().service) == root).find_map(request);
+    let message = || {
+        let text = logs.iter().find_map(|log| Some((log, first_error::text(log)?)))?;
+        without_own_ids(text.0, &text.1).lines().next().map(str::to_owned)
+    };
+    Ok(request.or_else(message).map(|title| one_line(&title, TITLE_BYTES_MAX)))
+}
+
+fn request(log: &Record) -> Option<String> {
+    let attributes = &log.common().attributes;
+    let first = |keys: &[&str]| {
+        let found = keys.iter().find_map(|key| attributes.iter().find(|(name, _)| name == key));
+        found.map(|(_, value)| value.text())
+    };
+    Some(format!("{} {}", first(&METHOD)?, first(&PATH)?))
+}

@@ -1,0 +1,188 @@
+//! Counts how long records took over time: the numbers of a heat map. Logs count if they state a
+//! duration.
+//!
+//! Durations fall into bands, two for each power of two, so that a band's end is 1.4 times its
+//! beginning.
+
+use std::collections::BTreeMap;
+
+use needle_storage::model::{RecordsView, Severity, Signal, StatusCode, UnixNanos, column};
+use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
+use needle_storage::{ColumnScan, Coverage, TimeBuckets};
+
+use super::histogram;
+use crate::error::QueryError;
+use crate::output::completeness::completeness;
+use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
+
+const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::STATUS_CODE, column::SEVERITY_NUMBER];
+static HAS_DURATION: Predicate =
+    Predicate::Field { field: Field::Duration, test: FieldTest::Exists };
+const BANDS_PER_POWER: f64 = 2.0;
+
+/// Which records are read, and how their times are divided.
+pub(crate) struct Plan {
+    pub(crate) predicate: Predicate,
+    start: Option<UnixNanos>,
+    end: Option<UnixNanos>,
+    buckets: Option<TimeBuckets>,
+}
+
+impl Plan {
+    pub(crate) fn of(
+        request: &LatencyRequest,
+        predicate: Predicate,
+        bounds: Option<(UnixNanos, UnixNanos)>,
+    ) -> Result<Plan, QueryError> {
+        let LatencyRequest { start, end, buckets, .. } = request;
+        let predicate = Predicate::And(vec![HAS_DURATION.clone(), predicate]);
+        let divided = HistogramRequest {
+            start: *start,
+            end: *end,
+            buckets: *buckets,
+            ..HistogramRequest::default()
+        };
+        Ok(Plan {
+            predicate,
+            start: *start,
+            end: *end,
+            buckets: histogram::buckets(&divided, bounds)?,
+        })
+    }
+
+    pub(crate) fn look(&self) -> ColumnScan<'_> {
+        ColumnScan {
+            predicate: &self.predicate,
+            start: self.start,
+            end: self.end,
+            columns: &COLUMNS,
+            attributes: &[],
+            also: Some(&HAS_DURATION),
+        }
+    }
+
+    pub(crate) fn tally(&self) -> Tally {
+        Tally { buckets: self.buckets.unwrap_or(TimeBuckets::ONE), bands: BTreeMap::new() }
+    }
+
+    pub(crate) fn answer(&self, tally: Tally, coverage: &Coverage) -> LatencyAnswer {
+        let completeness = completeness(coverage);
+        let Some(TimeBuckets { first, width_ns, count }) = self.buckets else {
+            return LatencyAnswer { completeness, ..LatencyAnswer::default() };
+        };
+        LatencyAnswer {
+            start: Some(first),
+            interval_ns: width_ns,
+            buckets: count,
+            bands: tally.bands(),
+            notes: Vec::new(),
+            completeness,
+        }
+    }
+}
+
+/// Counts records by time and duration.
+pub(crate) struct Tally {
+    buckets: TimeBuckets,
+    /// Records and failed ones by bucket of time.
+    bands: BTreeMap<i32, [Vec<u64>; 2]>,
+}
+
+impl Tally {
+    pub(crate) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let TimeBuckets { first, width_ns, count } = self.buckets;
+        let durations = DurationReader::new(view);
+        for row in rows.iter().map(|row| *row as usize) {
+            let bucket = (view.time(row).0.saturating_sub(first.0) / width_ns.max(1)) as usize;
+            let band = band_of(durations.get(row).unwrap_or(0));
+            let [counts, errors] =
+                self.bands.entry(band).or_insert_with(|| [vec![0; count], vec![0; count]]);
+            let bucket = bucket.min(count - 1);
+            counts[bucket] += 1;
+            errors[bucket] += u64::from(match view.signal {
+                Signal::Spans => view.status(row) == Some(StatusCode::ERROR),
+                Signal::Logs => view.severity(row) >= Severity::ERROR,
+            });
+        }
+    }
+
+    fn bands(mut self) -> Vec<LatencyBand> {
+        let (Some(first), Some(last)) =
+            (self.bands.keys().next().copied(), self.bands.keys().next_back().copied())
+        else {
+            return Vec::new();
+        };
+        let empty = || [vec![0; self.buckets.count], vec![0; self.buckets.count]];
+        (first..=last)
+            .map(|band| {
+                let [counts, errors] = self.bands.remove(&band).unwrap_or_else(empty);
+                LatencyBand {
+                    from_ns: beginning_of(band),
+                    to_ns: beginning_of(band + 1),
+                    counts,
+                    errors,
+                }
+            })
+            .collect()
+    }
+}
+
+/// Durations below a microsecond share the first band.
+fn band_of(duration_ns: i64) -> i32 {
+    let micros = duration_ns.max(0) as f64 / 1e3;
+    if micros < 1.0 { -1 } else { (micros.log2() * BANDS_PER_POWER).floor() as i32 }
+}
+
+fn beginning_of(band: i32) -> i64 {
+    if band < 0 { 0 } else { ((f64::from(band) / BANDS_PER_POWER).exp2() * 1e3).ceil() as i64 }
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::{SpanRow, SpansBuilder};
+
+    use super::*;
+
+    #[test]
+    fn every_duration_lies_in_its_band() {
+        for duration_ns in [0, 999, 1_500, 2_000, 1_000_000, 1_400_000, 3_000_000_000, i64::MAX / 4]
+        {
+            let band = band_of(duration_ns);
+            let (from, to) = (beginning_of(band), beginning_of(band + 1));
+            assert!(from <= duration_ns && duration_ns < to, "{duration_ns} in {from}..{to}");
+        }
+    }
+
+    #[test]
+    fn spans_are_counted_by_time_and_duration_without_gaps() {
+        let mut spans = SpansBuilder::with_capacity(3);
+        for (start, duration_ns, status_code) in
+            [(5, 1_000_000, 0), (15, 1_000_000, 2), (25, 4_000_000, 0)]
+        {
+            let start = UnixNanos(start);
+            spans.append(&SpanRow {
+                start,
+                end: start.saturating_add_signed(duration_ns),
+                status_code,
+                ..SpanRow::default()
+            });
+        }
+        let request = LatencyRequest {
+            start: Some(UnixNanos(0)),
+            end: Some(UnixNanos(30)),
+            buckets: Some(3),
+            ..LatencyRequest::default()
+        };
+        let plan = Plan::of(&request, Predicate::All, None).expect("a plan");
+        let mut tally = plan.tally();
+        tally.add(&RecordsView::new(Signal::Spans, &spans.finish()), &[0, 1, 2]);
+        let answer = plan.answer(tally, &Coverage::default());
+        assert_eq!((answer.interval_ns, answer.buckets), (10, 3));
+        assert_eq!(
+            (&*answer.bands[0].counts, &*answer.bands[0].errors),
+            (&[1, 1, 0][..], &[0, 1, 0][..])
+        );
+        assert_eq!(answer.bands.last().map(|band| &*band.counts), Some(&[0, 0, 1][..]));
+        assert!(answer.bands.windows(2).all(|pair| pair[0].to_ns == pair[1].from_ns));
+    }
+}

@@ -1,0 +1,260 @@
+//! Adds warnings to responses of queries that may not mean what the user intended: a field that no
+//! record has, or a word that was intended as an operator. Warnings do not change the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use needle_storage::FieldCounts;
+use needle_storage::model::Within;
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
+
+use crate::language::{LEVELS, NAMES, has_other_meaning, nearest};
+
+/// The warnings for a query whose result `is_empty` or not. `known` returns the existing fields:
+/// first only those that are cheap to read, and all of them before a field is reported as missing.
+pub(crate) fn of(
+    predicate: &Predicate,
+    is_empty: bool,
+    known: impl Fn(Known) -> Option<FieldCounts>,
+) -> Vec<String> {
+    let mut notes = BTreeSet::new();
+    let mut named = Vec::new();
+    for_each_test(predicate, &mut |leaf| {
+        if let Predicate::Field { field, .. } = leaf
+            && name(field).is_some_and(|name| !has_other_meaning(&name))
+        {
+            named.push(field);
+        }
+        if is_empty {
+            notes.extend(about_nothing(leaf));
+        }
+    });
+    for extent in [Known::Newest(1), Known::Newest(32), Known::Noted, Known::All] {
+        if !named.is_empty()
+            && let Some(known) = known(extent)
+        {
+            let present: Vec<_> = named
+                .iter()
+                .filter(|field| !is_absent(field, &known))
+                .map(|field| name(field))
+                .collect();
+            named.retain(|field| !present.contains(&name(field)));
+            if extent == Known::All {
+                notes.extend(named.iter().filter_map(|field| absent(field, &known)));
+            }
+        }
+    }
+    notes.into_iter().collect()
+}
+
+/// Which of the existing fields are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Known {
+    /// The fields that are listed in batches, and in so many of the newest shards.
+    Newest(usize),
+    /// The fields that are listed in batches and shards.
+    Noted,
+    /// All fields, even if the records have to be read.
+    All,
+}
+
+/// Calls `visit` for every condition that contains no other conditions.
+fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predicate)) {
+    match predicate {
+        _ if crate::services::requests::is_resolved(predicate) => {}
+        Predicate::And(inner) | Predicate::Or(inner) => {
+            inner.iter().for_each(|inner| for_each_test(inner, visit));
+        }
+        Predicate::Not(inner) => for_each_test(inner, visit),
+        leaf => visit(leaf),
+    }
+}
+
+/// The attribute keys of a field. `event.name` is the alternative of another field and does not
+/// count.
+fn keys(field: &Field) -> Option<&[String]> {
+    match field {
+        Field::Any(keys)
+        | Field::Anywhere(keys)
+        | Field::Attribute(keys)
+        | Field::Resource(keys)
+        | Field::Within(_, keys) => Some(keys.as_slice()).filter(|keys| keys[0] != "event.name"),
+        _ => None,
+    }
+}
+
+/// The name of a field as it is written in a query.
+fn name(field: &Field) -> Option<String> {
+    let key = &keys(field)?[0];
+    Some(match field {
+        Field::Within(Within::Scope, _) => format!("scope.{key}"),
+        Field::Within(Within::Events, _) => format!("event.{key}"),
+        Field::Within(Within::Links, _) => format!("link.{key}"),
+        _ => key.clone(),
+    })
+}
+
+fn is_absent(field: &Field, known: &FieldCounts) -> bool {
+    let keys = keys(field).unwrap_or_default();
+    let is_in = |known: &BTreeMap<String, _>| keys.iter().any(|key| known.contains_key(key));
+    let is_within = |within: &Within| known.may_hold_within(*within, keys, true);
+    let is_known = match field {
+        Field::Attribute(_) => is_in(&known.attributes),
+        Field::Resource(_) => is_in(&known.resource),
+        Field::Within(within, _) => is_within(within),
+        Field::Any(_) => is_in(&known.attributes) || is_in(&known.resource),
+        _ => {
+            is_in(&known.attributes) || is_in(&known.resource) || Within::ALL.iter().any(is_within)
+        }
+    };
+    !known.more && !is_known
+}
+
+fn absent(field: &Field, known: &FieldCounts) -> Option<String> {
+    let name = name(field)?;
+    let is_placed = matches!(field, Field::Attribute(_) | Field::Resource(_));
+    if is_placed && !is_absent(&Field::Anywhere(keys(field)?.to_vec()), known) {
+        let place = if matches!(field, Field::Resource(_)) { "resource" } else { "record" };
+        return Some(format!(
+            "no {place} has `{name}`, but it exists elsewhere: use {name}:... to search everywhere"
+        ));
+    }
+    let all = [&known.attributes, &known.resource, &known.scope, &known.events, &known.links];
+    let candidates: Vec<&str> = NAMES
+        .into_iter()
+        .chain(["exception"])
+        .chain(all.into_iter().flat_map(|known| known.keys()).map(String::as_str))
+        .filter(|candidate| *candidate != name)
+        .collect();
+    let is_operand = |part: &str| candidates.contains(&part) || part.parse::<f64>().is_ok();
+    Some(match nearest(&name, &candidates) {
+        _ if name.split(['+', '-', '*', '/', '%']).all(|part| part != name && is_operand(part)) => {
+            format!("no record has the field `{name}`: to compute, put blanks around the operator")
+        }
+        Some(meant) => format!("no record has the field `{name}`; did you mean `{meant}`?"),
+        None => format!(
+            "no record has the field `{name}`: to search for the whole text, put it in quotes"
+        ),
+    })
+}
+
+/// A possible reason why nothing was found.
+fn about_nothing(leaf: &Predicate) -> Option<String> {
+    match leaf {
+        Predicate::Text(TextTest::Word(word)) if ["and", "or", "not"].contains(&word.as_str()) => {
+            Some(format!(
+                "`{word}` is searched for as a word: write {} in capitals to combine conditions",
+                word.to_uppercase()
+            ))
+        }
+        Predicate::Field {
+            field: Field::Severity,
+            test:
+                FieldTest::Compare(
+                    Comparison::Equal,
+                    Literal { text, severity: None, number: None, .. },
+                ),
+        } => nearest(text, &LEVELS)
+            .map(|level| format!("`{text}` is not a level; did you mean {level}?")),
+        Predicate::Field {
+            field,
+            test:
+                FieldTest::Compare(order, Literal { text, number: None, duration_ns: Some(_), .. }),
+        } if *order != Comparison::Equal => {
+            let name = &keys(field).filter(|keys| !has_other_meaning(&keys[0]))?[0];
+            Some(format!(
+                "`{name}` has no unit in its name, so its numbers are not compared with {text}: \
+                 use a number without a unit"
+            ))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::parse;
+
+    fn warnings(query: &str, is_empty: bool) -> Vec<String> {
+        let key = |name: &str| (name.to_owned(), BTreeMap::from([('s', 1)]));
+        let known = FieldCounts {
+            attributes: [
+                key("user.id"),
+                key("regionName"),
+                ("tags".to_owned(), BTreeMap::from([('a', 1)])),
+            ]
+            .into(),
+            resource: [key("host.name")].into(),
+            events: [key("exception.type")].into(),
+            ..FieldCounts::default()
+        };
+        of(&parse(query).expect("a query"), is_empty, |_| Some(known.clone()))
+    }
+
+    #[test]
+    fn an_unknown_field_is_reported_with_a_suggestion() {
+        for (query, note) in [
+            ("servce:web", "no record has the field `servce`; did you mean `service`?"),
+            ("-levl:error", "no record has the field `levl`; did you mean `level`?"),
+            ("regionname:eu", "no record has the field `regionname`; did you mean `regionName`?"),
+            (
+                "attr.host.name:a",
+                "no record has `host.name`, but it exists elsewhere: use host.name:... to search \
+                 everywhere",
+            ),
+            ("has:exeption", "no record has the field `exeption`; did you mean `exception`?"),
+            (
+                "event.excepton.type:a",
+                "no record has the field `event.excepton.type`: to search for the whole text, put \
+                 it in quotes",
+            ),
+            (
+                "localhost:8080",
+                "no record has the field `localhost`: to search for the whole text, put it in \
+                 quotes",
+            ),
+        ] {
+            assert_eq!(warnings(query, false), [note], "{query}");
+        }
+        for query in [
+            "exception.type:x",
+            "event.exception.type:x",
+            "exception:*",
+            "tags.name:x",
+            "name:x",
+            "ts:5",
+            "user.id:7",
+            "host:a",
+            "service:web level:error (kind:log OR duration>1s)",
+            "event:x",
+            "timeout",
+        ] {
+            assert_eq!(warnings(query, true), Vec::<String>::new(), "{query}");
+        }
+    }
+
+    #[test]
+    fn an_empty_result_has_a_hint_at_the_likely_mistake() {
+        for (query, part) in [
+            ("a or b", "OR in capitals"),
+            ("level:erorr", "did you mean error?"),
+            ("user.id>5s", "no unit in its name"),
+        ] {
+            assert!(
+                warnings(query, true).iter().any(|note| note.contains(part)),
+                "{query}: {:?}",
+                warnings(query, true)
+            );
+            assert_eq!(warnings(query, false), Vec::<String>::new(), "{query}");
+        }
+    }
+
+    #[test]
+    fn no_field_is_reported_as_missing_if_the_list_of_fields_is_incomplete() {
+        let known = FieldCounts { more: true, ..FieldCounts::default() };
+        assert_eq!(
+            of(&parse("servce:web").expect("a query"), true, |_| Some(known.clone())),
+            Vec::<String>::new()
+        );
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads the name of the called peer from the attributes of a span.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
+use serde::{Deserialize, Serialize};
+
+use crate::stitch::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
+
+/// Attributes that name a peer, most specific first, including old names of the semantic
+/// conventions. The host is used from a URL.
+const NAME_KEYS: [&str; 14] = [
+    "service.peer.name",
+    "peer.service",
+    "server.address",
+    "net.peer.name",
+    "http.host",
+    URL_KEYS[0],
+    URL_KEYS[1],
+    "rpc.service",
+    "messaging.destination.name",
+    "peer.hostname",
+    "network.peer.address",
+    "net.peer.ip",
+    "db.namespace",
+    "db.name",
+];
+/// Attributes with the type of the peer. They also name it if no other attribute does.
+const SYSTEM_KEYS: [&str; 3] = ["db.system.name", "db.system", "messaging.system"];
+
+/// All attributes that are read.
+pub(super) const KEYS: [&str; NAME_KEYS.len() + SYSTEM_KEYS.len()] = {
+    let mut keys = [""; NAME_KEYS.len() + SYSTEM_KEYS.len()];
+    let mut at = 0;
+    while at < keys.len() {
+        keys[at] =
+            if at < NAME_KEYS.len() { NAME_KEYS[at] } else { SYSTEM_KEYS[at - NAME_KEYS.len()] };
+        at += 1;
+    }
+    keys
+};
+
+/// A called peer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Peer {
+    /// The name in lower case.
+    pub(super) name: String,
+    /// The type of the peer: `postgresql`, `kafka`.
+    pub(super) system: Option<String>,
+}
+
+/// The name and the type of a peer, as a span has them.
+type PeerTexts<'a> = [Option<Cow<'a, str>>; 2];
+
+/// Reads the peers of the spans in one view.
+pub(super) struct PeerReader<'v, 'a> {
+    view: &'v RecordsView<'a>,
+    /// Each with the position of its key in [`KEYS`], ascending.
+    columns: Vec<(usize, AttributeColumn<'a>)>,
+    numbers: HashMap<PeerTexts<'a>, Option<u32>, ahash::RandomState>,
+}
+
+impl<'v, 'a> PeerReader<'v, 'a> {
+    pub(super) fn new(view: &'v RecordsView<'a>) -> Self {
+        let column_of = |key| view.attribute_columns().iter().find(|column| column.key == key);
+        let columns =
+            KEYS.into_iter().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
+        PeerReader { view, columns: columns.collect(), numbers: HashMap::default() }
+    }
+
+    /// The number of the peer that the span of a row names.
+    pub(super) fn number(
+        &mut self,
+        row: usize,
+        number_of: impl FnOnce(&Peer) -> u32,
+    ) -> Option<u32> {
+        let (mut texts, mut best) = (PeerTexts::default(), [KEYS.len(); 2]);
+        let mut offer = |at: usize, value: ColumnValue<'a>| {
+            let part = usize::from(at >= NAME_KEYS.len());
+            if at < best[part]
+                && let Some(text) = text_of(KEYS[at], value)
+            {
+                (texts[part], best[part]) = (Some(text), at);
+            }
+        };
+        for (at, column) in &self.columns {
+            column.get(row).into_iter().for_each(|value| offer(*at, value));
+        }
+        for (key, value) in self.view.other_attributes(row) {
+            KEYS.iter().position(|known| *known == key).into_iter().for_each(|at| offer(at, value));
+        }
+        *self
+            .numbers
+            .entry(texts)
+            .or_insert_with_key(|texts| Peer::of(texts).as_ref().map(number_of))
+    }
+}
+
+/// The part of a value that names a peer.
+fn text_of<'a>(key: &str, value: ColumnValue<'a>) -> Option<Cow<'a, str>> {
+    match value {
+        ColumnValue::Text(_, "") => None,
+        _ if !URL_KEYS.contains(&key) => Some(value.text()),
+        ColumnValue::Text(_, url) => Some(host_of(authority_of(url)?).into()),
+        _ => None,
+    }
+}
+
+impl Peer {
+    fn of(texts: &PeerTexts<'_>) -> Option<Peer> {
+        let [name, system] = texts.each_ref().map(|text| Some(text.as_ref()?.to_lowercase()));
+        let name = name.filter(|name| !name.is_empty());
+        Some(Peer { name: name.or_else(|| system.clone())?, system })
+    }
+
+    /// Whether the peer name means this service, which is in lower case. A database that is named
+    /// after a service (`orders-db`) is not that service.
+    pub(super) fn means(&self, service: &str) -> bool {
+        let similarity = name_similarity(&self.name, service);
+        if self.system.is_some() { similarity == 1.0 } else { similarity > 0.0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_database_named_after_a_service_is_not_the_service() {
+        let peer = |name: &str, system: Option<&str>| Peer {
+            name: name.to_owned(),
+            system: system.map(str::to_owned),
+        };
+        assert!(peer("orders.shop.svc", None).means("orders"));
+        assert!(peer("orders-api", None).means("orders"));
+        assert!(!peer("orders-db", Some("postgresql")).means("orders"));
+        assert!(peer("orders", Some("kafka")).means("orders"));
+        assert!(!peer("10.0.0.7", None).means("orders"));
+    }
+}

@@ -1,0 +1,169 @@
+//! Where the time of many journeys goes: the self time of every operation, added up over a sample
+//! of them. The steps add up to the durations of the journeys.
+
+use std::collections::{HashMap, HashSet};
+
+use needle_storage::model::{CanonicalId, column};
+use needle_storage::{ColumnScan, Coverage, ReadError};
+
+use super::inferred::{JourneySample, add_ids};
+use super::{GraphReader, GraphScope};
+use crate::journey::{self, JourneyOutline, ids_of};
+use crate::output::completeness::completeness;
+use crate::response::{InferredFrom, Journey, TimeSpentAnswer, TimeSpentStep};
+use crate::stitch::StitchOptions;
+
+const COLUMNS: [&str; 2] = [column::TRACE_ID, column::REQUEST_ID];
+/// The step, without a service, for the time in which no node ran: a message waited in a queue.
+const BETWEEN_STEPS: &str = "between steps";
+
+/// The steps of the journeys that contain a match, the most self time first.
+pub(crate) fn answer(
+    read: &impl GraphReader,
+    wanted: &GraphScope,
+    limit: Option<usize>,
+    options: StitchOptions,
+) -> Result<TimeSpentAnswer, ReadError> {
+    let mut sample = JourneySample::new();
+    let coverage = read_ids(read, wanted, &mut sample)?;
+    let limit = limit.unwrap_or(usize::MAX).min(sample.chosen.len()).min(wanted.journeys_max());
+    let journeys =
+        InferredFrom { ids: limit as u64, of: sample.seen.len() as u64, more: sample.more };
+    // Self times are by the corrected clocks, so the durations must be, too.
+    let options = StitchOptions { corrected: true, ..options };
+    let (mut steps, mut total_ns) = (Steps::default(), 0);
+    let mut stitched: HashSet<CanonicalId> = HashSet::new();
+    for id in sample.chosen.into_values().take(limit) {
+        if CanonicalId::of(&id).is_some_and(|id| stitched.contains(&id)) {
+            continue;
+        }
+        let Some(JourneyOutline { journey, .. }) = journey::outline(read, &id, options, 0)? else {
+            continue;
+        };
+        stitched.extend(ids_of(&journey));
+        total_ns = steps.add(&journey).saturating_add(total_ns);
+    }
+    Ok(TimeSpentAnswer {
+        steps: steps.into_answer(),
+        journeys,
+        total_ns,
+        notes: Vec::new(),
+        completeness: completeness(&coverage),
+    })
+}
+
+fn read_ids(
+    read: &impl GraphReader,
+    wanted: &GraphScope,
+    sample: &mut JourneySample,
+) -> Result<Coverage, ReadError> {
+    let look = ColumnScan {
+        predicate: &wanted.predicate,
+        start: wanted.start,
+        end: wanted.end,
+        columns: &COLUMNS,
+        attributes: &[],
+        also: None,
+    };
+    read.scan(&look, &mut |view, rows| add_ids(sample, view, rows.iter().map(|row| *row as usize)))
+}
+
+/// Steps by service, operation and whether the service only logs.
+#[derive(Default)]
+struct Steps(HashMap<(String, String, bool), TimeSpentStep, ahash::RandomState>);
+
+impl Steps {
+    /// Adds the steps of a journey, and returns the sum of their times: the journey's duration.
+    fn add(&mut self, journey: &Journey) -> i64 {
+        let mut met: HashSet<(&str, &str, bool)> = HashSet::new();
+        let nodes = journey.nodes.iter().filter(|node| !node.missing);
+        let busy_ns = nodes.clone().map(|node| node.self_time_ns).fold(0, i64::saturating_add);
+        let idle_ns = journey.end.since(journey.start).saturating_sub(busy_ns).max(0);
+        let steps = nodes.map(|node| {
+            let key = (&*node.service, &*node.name, !node.is_span);
+            (key, node.self_time_ns, node.exclusive_time_ns)
+        });
+        let idle = (idle_ns > 0).then_some((("", BETWEEN_STEPS, true), idle_ns, 0));
+        for (key, self_time_ns, exclusive_time_ns) in steps.chain(idle) {
+            let (service, name, inferred) = key;
+            let step = self.0.entry((service.to_owned(), name.to_owned(), inferred)).or_default();
+            step.calls += 1;
+            step.journeys += u64::from(met.insert(key));
+            step.self_time_ns = step.self_time_ns.saturating_add(self_time_ns);
+            step.exclusive_time_ns = step.exclusive_time_ns.saturating_add(exclusive_time_ns);
+        }
+        busy_ns + idle_ns
+    }
+
+    fn into_answer(self) -> Vec<TimeSpentStep> {
+        let named = |((service, name, inferred), step): (_, TimeSpentStep)| TimeSpentStep {
+            service,
+            name,
+            inferred,
+            ..step
+        };
+        let mut steps: Vec<TimeSpentStep> = self.0.into_iter().map(named).collect();
+        steps.sort_by(|one, other| {
+            let by_name = || (&one.service, &one.name).cmp(&(&other.service, &other.name));
+            other.self_time_ns.cmp(&one.self_time_ns).then_with(by_name)
+        });
+        steps
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::SpanKind;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::stitch::tests::builder::{Shop, options, stitched_as};
+    use crate::stitch::tests::properties::records;
+
+    fn times_ms(shop: &Shop) -> Vec<(String, i64)> {
+        let mut steps = Steps::default();
+        steps.add(&shop.stitched());
+        let steps = steps.into_answer().into_iter();
+        steps.map(|step| (step.name, step.self_time_ns / 1_000_000)).collect()
+    }
+
+    #[track_caller]
+    fn check(shop: &Shop, expected: &[(&str, i64)]) {
+        let expected: Vec<_> =
+            expected.iter().map(|(name, ms)| ((*name).to_owned(), *ms)).collect();
+        assert_eq!(times_ms(shop), expected);
+    }
+
+    #[test]
+    fn waiting_for_a_call_beside_a_span_is_no_time_of_that_span() {
+        let mut shop = Shop::default();
+        shop.span("gateway", SpanKind::SERVER, 1, 0, 0, 1_000);
+        shop.span("gateway", SpanKind::INTERNAL, 2, 1, 1, 998);
+        shop.span("gateway", SpanKind::CLIENT, 3, 1, 2, 999);
+        shop.span("shop", SpanKind::SERVER, 4, 3, 5, 995);
+        check(&shop, &[("shop 4", 990), ("gateway 3", 7), ("gateway 1", 2), ("gateway 2", 1)]);
+    }
+
+    #[test]
+    fn parallel_calls_share_their_time_and_a_queue_is_a_step() {
+        let mut shop = Shop::default();
+        shop.span("web", SpanKind::SERVER, 1, 0, 0, 100);
+        shop.span("web", SpanKind::CLIENT, 2, 1, 0, 100).span("web", SpanKind::CLIENT, 3, 1, 0, 40);
+        shop.span("mail", SpanKind::CONSUMER, 4, 1, 300, 310);
+        let busy = [("web 2", 80), ("web 3", 20), ("mail 4", 10), ("web 1", 0)];
+        check(&shop, &[&[(BETWEEN_STEPS, 200)], &busy[..]].concat());
+    }
+
+    proptest! {
+        #[test]
+        fn the_steps_add_up_to_the_whole(records in records()) {
+            let options = StitchOptions { corrected: true, ..options() };
+            let journey = stitched_as(&records, options, Vec::new());
+            let mut steps = Steps::default();
+            let total_ns = steps.add(&journey);
+            let parts_ns: i64 = steps.into_answer().iter().map(|step| step.self_time_ns).sum();
+            prop_assert_eq!(parts_ns, total_ns);
+            prop_assert_eq!(total_ns, journey.end.since(journey.start));
+        }
+    }
+}

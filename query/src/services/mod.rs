@@ -1,0 +1,294 @@
+//! Computes the numbers of each service: its records, and its requests.
+
+pub(crate) mod graph;
+pub(crate) mod requests;
+pub(crate) mod span_metrics;
+
+use std::collections::HashMap;
+
+use needle_storage::model::{
+    RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
+};
+use needle_storage::predicate::Predicate;
+use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
+
+use crate::limits::SERVICES_MAX;
+use crate::output::completeness::completeness;
+use crate::response::{
+    CompletenessState, Percentiles, RequestSummary, ServiceSummary, ServicesAnswer,
+};
+use crate::rollups::durations::{Durations, ExactBudget};
+use crate::rollups::reader::Reader;
+use crate::rollups::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
+use crate::rollups::{Cell, Question, Rest, decode};
+use requests::{RequestStats, Sent};
+
+/// The columns that are read for counts, and for times and durations besides.
+const COUNTED_COLUMNS: [&str; 3] =
+    [column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
+const MEASURED_COLUMNS: [&str; 3] = [column::TIMESTAMP, column::KIND, column::DURATION];
+
+/// The services with records that match a predicate, by name. Rates of records are over the time
+/// range, or where it is open, over that of the matching records. Percentiles of up to `exact_max`
+/// durations are exact.
+pub(crate) fn answer(
+    reader: Reader<'_>,
+    predicate: &Predicate,
+    exact_max: u64,
+) -> Result<ServicesAnswer, ReadError> {
+    let mut stats = ServiceStats::measure(&reader, predicate, exact_max)?;
+    let (first, last) = stats.times.unzip();
+    let from = reader.start.or(first).unwrap_or_default();
+    let to = reader.end.or(last).unwrap_or(from);
+    let seconds = to.since(from).max(0) as f64 / 1e9;
+
+    let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
+    let mut requests = RequestStats::new(TimeBuckets::ONE, exact_max);
+    for (name, number) in &stats.numbers {
+        requests.add_served(name, std::mem::take(&mut stats.services[*number].served));
+    }
+    requests.add_other_sources(&reader, predicate, census)?;
+    let mut requests = requests.summaries(&reader);
+
+    let mut completeness = completeness(&reader.coverage());
+    if let Some(beyond) = stats.overflow() {
+        completeness.state = CompletenessState::Partial;
+        completeness.reasons.push(beyond);
+    }
+    let summary = |(name, number): (String, usize)| {
+        let requests = requests.remove(&name).unwrap_or_default();
+        std::mem::take(&mut stats.services[number]).summary(name, seconds, requests)
+    };
+    let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
+    services.sort_by(|a, b| a.name.cmp(&b.name));
+    let notes = note_on_unmatched_requests(&services).into_iter().collect();
+    Ok(ServicesAnswer { services, seconds, notes, completeness })
+}
+
+/// A query may match records of a service, but none of those that stand for its requests.
+fn note_on_unmatched_requests(services: &[ServiceSummary]) -> Option<String> {
+    let has_none = |it: &&ServiceSummary| it.requests.source.is_some() && it.requests.count == 0;
+    services.iter().find(has_none).map(|service| {
+        format!(
+            "the query matches records of {}, but none that stands for a request: to count the \
+             requests that have such a record, write is:request | where journey(...)",
+            service.name
+        )
+    })
+}
+
+/// Counts records by service.
+#[derive(Debug, Default)]
+pub(crate) struct ServiceStats {
+    numbers: HashMap<String, usize, ahash::RandomState>,
+    services: Vec<Service>,
+    /// Records of services beyond [`SERVICES_MAX`].
+    overflow: u64,
+    /// The times of the first and of the last record.
+    times: Option<(UnixNanos, UnixNanos)>,
+    budget: ExactBudget,
+}
+
+/// The counts of one service.
+#[derive(Debug, Default)]
+pub(crate) struct Service {
+    pub(crate) spans: u64,
+    pub(crate) logs: u64,
+    pub(crate) errors: u64,
+    last_seen: UnixNanos,
+    sent: Sent,
+    /// Its server and consumer spans.
+    served: Tally,
+    /// The durations of its spans, while it has none of those.
+    durations: Durations,
+}
+
+impl ServiceStats {
+    /// Counts the matching records and their errors.
+    pub(crate) fn count(reader: &Reader<'_>, predicate: &Predicate) -> Result<Self, ReadError> {
+        let (mut stats, rest) =
+            ServiceStats::of_rollups(reader, predicate, reader.rollups()?, false)?;
+        stats.add_rest(reader, predicate, &rest, &COUNTED_COLUMNS)?;
+        Ok(stats)
+    }
+
+    /// The same with their times and durations.
+    fn measure(
+        reader: &Reader<'_>,
+        predicate: &Predicate,
+        exact_max: u64,
+    ) -> Result<Self, ReadError> {
+        let all = reader.rollups()?;
+        let (of_logs, of_spans): (Vec<_>, Vec<_>) =
+            all.iter().cloned().partition(|rollup| rollup.signal == Signal::Logs);
+        let has_many_spans = of_spans.iter().map(|rollup| rollup.rows).sum::<u64>() > exact_max;
+        let rollups = if has_many_spans { all } else { &of_logs };
+        let (mut stats, mut rest) = ServiceStats::of_rollups(reader, predicate, rollups, true)?;
+        if (1..=exact_max).contains(&stats.services.iter().map(Service::shown_durations).sum()) {
+            (stats, rest) = ServiceStats::of_rollups(reader, predicate, &of_logs, true)?;
+        }
+        stats.add_rest(reader, predicate, &rest, &[COUNTED_COLUMNS, MEASURED_COLUMNS].concat())?;
+        Ok(stats)
+    }
+
+    fn of_rollups<'s>(
+        reader: &Reader<'s>,
+        predicate: &Predicate,
+        rollups: &[Rollup],
+        with_durations: bool,
+    ) -> Result<(ServiceStats, Rest<'s>), ReadError> {
+        let (mut stats, predicates) = (ServiceStats::default(), [predicate]);
+        let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
+        let rest = question.ask(reader.snapshot, rollups, reader.cancelled, &mut |cell| {
+            let total: Total<'_> = decode(cell.payload);
+            let total = Total { sketch: if with_durations { total.sketch } else { &[] }, ..total };
+            stats.times = widened(stats.times, total.times);
+            match stats.number(&cell.scope.service) {
+                Some(number) => stats.services[number].add_cell(&cell, total, &mut stats.budget),
+                None => stats.overflow += total.rows,
+            }
+        })?;
+        Ok((stats, rest))
+    }
+
+    fn add_rest(
+        &mut self,
+        reader: &Reader<'_>,
+        predicate: &Predicate,
+        rest: &Rest<'_>,
+        columns: &[&'static str],
+    ) -> Result<(), ReadError> {
+        let scan =
+            ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+        rest.scan_columns(reader, &scan, &mut |view, rows| self.add(view, rows))
+    }
+
+    /// Counts the records of some rows.
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let names = view.services();
+        let mut known: Vec<Option<usize>> = vec![None; names.map_or(0, |names| names.texts())];
+        let mut unnamed = None;
+        for row in rows.iter().map(|row| *row as usize) {
+            let time = view.time(row);
+            self.times = widened(self.times, Some((time, time)));
+            let code = names.and_then(|names| names.code(row));
+            let number = code.map_or(&mut unnamed, |code| &mut known[code]);
+            let number = match *number {
+                Some(number) => Some(number),
+                None => {
+                    *number = self.number(view.service(row));
+                    *number
+                }
+            };
+            match number {
+                Some(number) => self.services[number].add(view, row, time, &mut self.budget),
+                None => self.overflow += 1,
+            }
+        }
+    }
+
+    /// The index of a service, or `None` if there are too many services.
+    fn number(&mut self, name: &str) -> Option<usize> {
+        if let Some(number) = self.numbers.get(name) {
+            return Some(*number);
+        }
+        let number = self.services.len();
+        (number < SERVICES_MAX).then(|| {
+            self.numbers.insert(name.to_owned(), number);
+            self.services.push(Service::default());
+            number
+        })
+    }
+
+    /// All counted services.
+    pub(crate) fn services(&self) -> impl Iterator<Item = (&str, &Service)> {
+        self.numbers.iter().map(|(name, number)| (name.as_str(), &self.services[*number]))
+    }
+
+    /// A description of the records that were not counted by service.
+    pub(crate) fn overflow(&self) -> Option<String> {
+        (self.overflow > 0).then(|| {
+            format!(
+                "{} records belong to services beyond the first {SERVICES_MAX}: use a shorter time \
+                 range",
+                self.overflow
+            )
+        })
+    }
+}
+
+impl Service {
+    fn add(
+        &mut self,
+        view: &RecordsView<'_>,
+        row: usize,
+        time: UnixNanos,
+        budget: &mut ExactBudget,
+    ) {
+        self.last_seen = self.last_seen.max(time);
+        self.sent.add(view, row);
+        if view.signal == Signal::Logs {
+            self.logs += 1;
+            self.errors += u64::from(view.severity(row).is_error());
+            return;
+        }
+        let failed = view.status(row) == Some(StatusCode::ERROR);
+        self.spans += 1;
+        self.errors += u64::from(failed);
+        let duration_ns = view.duration_ns(row);
+        if view.kind(row).is_some_and(serves_request) {
+            self.served.add(time, failed, duration_ns, budget);
+        } else if let Some(duration_ns) = duration_ns.filter(|_| !self.sent.served_spans) {
+            self.durations.add(duration_ns, budget);
+        }
+    }
+
+    fn add_cell(&mut self, cell: &Cell<'_>, total: Total<'_>, budget: &mut ExactBudget) {
+        let kind = SpanKind(cell.scope.kind);
+        self.last_seen = total.times.map_or(self.last_seen, |(_, last)| last.max(self.last_seen));
+        self.sent.add_records(cell.signal, kind, total.rows);
+        if cell.signal == Signal::Logs {
+            self.logs += total.rows;
+            self.errors += if Severity(cell.scope.severity).is_error() { total.rows } else { 0 };
+            return;
+        }
+        let failed = StatusCode(cell.scope.status) == StatusCode::ERROR;
+        self.spans += total.rows;
+        self.errors += if failed { total.rows } else { 0 };
+        if serves_request(kind) {
+            self.served.add_total(total, failed, budget);
+        } else if !self.sent.served_spans {
+            self.durations.add_sketch(total.sketch, budget);
+        }
+    }
+
+    /// The number of durations that its percentiles are of.
+    fn shown_durations(&self) -> u64 {
+        if self.sent.served_spans { self.served.durations.len() } else { self.durations.len() }
+    }
+
+    fn summary(self, name: String, seconds: f64, requests: RequestSummary) -> ServiceSummary {
+        // A rate over less than a second would not be meaningful.
+        const SECONDS_MIN: f64 = 1.0;
+        let records = self.spans + self.logs;
+        let Percentiles { p50_ns, p95_ns, p99_ns, exact } = if self.sent.served_spans {
+            requests.percentiles
+        } else {
+            self.durations.percentiles()
+        };
+        ServiceSummary {
+            name,
+            spans: self.spans,
+            logs: self.logs,
+            errors: self.errors,
+            rate: records as f64 / seconds.max(SECONDS_MIN),
+            error_ratio: self.errors as f64 / records as f64,
+            p50_ns,
+            p95_ns,
+            p99_ns,
+            exact,
+            last_seen: self.last_seen,
+            requests,
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Tests that span several modules, and the records that tests share.
+
+mod differential_tests;
+pub(crate) mod name_tests;
+pub(crate) mod test_requests;
+pub(crate) mod test_shop;
+pub(crate) mod test_store;
