@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::arguments::ServerArguments;
 use super::client::Client;
-use super::profile;
+use super::client::profile;
 use crate::exit::ExitStatus;
 
 /// Give an assistant read-only tools for a server: the Model Context Protocol on stdin and stdout

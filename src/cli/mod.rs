@@ -1,49 +1,19 @@
 //! The command line. This module defines the commands; each has a module of its own.
 
+mod admin;
 mod alerts;
+mod analysis;
 mod arguments;
-mod backup;
-mod check;
 mod client;
-mod client_tls;
-mod cluster;
-mod compare;
-mod config;
-mod delete;
-mod details;
-mod doctor;
-mod errors;
-mod export;
-mod fields;
-mod flush;
-mod folder_report;
 pub(crate) mod fuzzing;
-mod generate;
-mod grep;
-mod leading_dash;
-mod live_values;
-mod manual;
+mod help;
 mod mcp;
-mod open;
 mod output;
 mod pager;
-mod patterns;
-mod profile;
-mod repair;
 mod response_reader;
-mod rows;
+mod search;
 mod send;
-mod services;
-mod shard;
-mod sql;
-mod table;
-mod tail;
-mod time;
-mod token;
 mod trace;
-mod typed_query;
-mod usage;
-mod why;
 
 use std::process::ExitCode;
 
@@ -59,7 +29,7 @@ use clap::{CommandFactory, Parser, Subcommand};
     version = env!("NEEDLE_VERSION"),
     propagate_version = true,
     max_term_width = 100,
-    after_help = manual::topics(),
+    after_help = help::manual::topics(),
     arg_required_else_help = true
 )]
 pub(crate) struct Needle {
@@ -75,43 +45,43 @@ enum Command {
     Serve(Box<crate::serve::ServeCommand>),
     Demo(Box<crate::demo::DemoCommand>),
     #[command(alias = "search", alias = "logs")]
-    Grep(Box<grep::GrepCommand>),
-    Tail(Box<tail::TailCommand>),
+    Grep(Box<search::grep::GrepCommand>),
+    Tail(Box<search::tail::TailCommand>),
     Trace(trace::TraceCommand),
-    Open(open::OpenCommand),
-    Why(why::WhyCommand),
-    Errors(errors::ErrorsCommand),
+    Open(trace::open::OpenCommand),
+    Why(analysis::why::WhyCommand),
+    Errors(analysis::errors::ErrorsCommand),
     Alerts(Box<alerts::AlertsCommand>),
-    Services(services::ServicesCommand),
-    Top(services::top::TopCommand),
-    Fields(fields::FieldsCommand),
-    Export(Box<export::ExportCommand>),
-    Patterns(patterns::PatternsCommand),
-    Compare(compare::CompareCommand),
-    Sql(sql::SqlCommand),
+    Services(analysis::services::ServicesCommand),
+    Top(analysis::services::top::TopCommand),
+    Fields(search::fields::FieldsCommand),
+    Export(Box<search::export::ExportCommand>),
+    Patterns(analysis::patterns::PatternsCommand),
+    Compare(analysis::compare::CompareCommand),
+    Sql(search::sql::SqlCommand),
     Mcp(mcp::McpCommand),
     Send(send::SendCommand),
-    Delete(delete::DeleteCommand),
-    Flush(flush::FlushCommand),
-    Usage(usage::UsageCommand),
-    Shard(shard::ShardCommand),
-    Cluster(cluster::ClusterCommand),
-    Check(check::CheckCommand),
-    Repair(repair::RepairCommand),
-    Backup(backup::BackupCommand),
-    Restore(backup::RestoreCommand),
-    Migrate(backup::MigrateCommand),
-    Token(token::TokenCommand),
-    Doctor(Box<doctor::DoctorCommand>),
-    Config(Box<config::ConfigCommand>),
-    Profile(profile::ProfileCommand),
-    Completions(generate::CompletionsCommand),
-    Man(generate::ManCommand),
+    Delete(admin::delete::DeleteCommand),
+    Flush(admin::flush::FlushCommand),
+    Usage(admin::usage::UsageCommand),
+    Shard(admin::shard::ShardCommand),
+    Cluster(admin::cluster::ClusterCommand),
+    Check(admin::check::CheckCommand),
+    Repair(admin::repair::RepairCommand),
+    Backup(admin::backup::BackupCommand),
+    Restore(admin::backup::RestoreCommand),
+    Migrate(admin::backup::MigrateCommand),
+    Token(admin::token::TokenCommand),
+    Doctor(Box<admin::doctor::DoctorCommand>),
+    Config(Box<admin::config::ConfigCommand>),
+    Profile(client::profile::ProfileCommand),
+    Completions(help::generate::CompletionsCommand),
+    Man(help::generate::ManCommand),
     /// Print the license notices of the third-party software in this program
     #[command(alias = "licences")]
     Licenses,
     #[command(hide = true)]
-    LiveValues(live_values::LiveValuesCommand),
+    LiveValues(help::live_values::LiveValuesCommand),
 }
 
 /// The arguments of a command as clap parsed them, to find out which source set a value.
@@ -125,69 +95,70 @@ fn parse_arguments() -> anyhow::Result<Needle> {
     let arguments: Option<Vec<String>> =
         std::env::args_os().map(|argument| argument.into_string().ok()).collect();
     let Some(arguments) = arguments else { return Ok(Needle::parse()) };
-    Ok(Needle::parse_from(leading_dash::without_negations(Needle::command, arguments)?))
+    Ok(Needle::parse_from(arguments::leading_dash::without_negations(Needle::command, arguments)?))
 }
 
 /// Runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    if let Some(page) = manual::page_of(&std::env::args_os().skip(1).collect::<Vec<_>>()) {
-        return crate::exit::code(manual::print(page));
+    if let Some(page) = help::manual::page_of(&std::env::args_os().skip(1).collect::<Vec<_>>()) {
+        return crate::exit::code(help::manual::print(page));
     }
     let arguments = match parse_arguments() {
         Ok(arguments) => arguments,
         Err(error) => return crate::exit::code(Err(error)),
     };
-    profile::set_default(arguments.profile);
+    client::profile::set_default(arguments.profile);
     let outcome = match arguments.command {
         Command::Serve(command) => crate::serve::run(&command),
         Command::Demo(command) => crate::demo::run(&command),
-        Command::Grep(command) => grep::run(*command),
-        Command::Tail(command) => tail::run(*command),
+        Command::Grep(command) => search::grep::run(*command),
+        Command::Tail(command) => search::tail::run(*command),
         Command::Trace(command) => trace::run(&command),
-        Command::Open(command) => open::run(&command),
-        Command::Why(command) => why::run(&command),
-        Command::Errors(command) => errors::run(&command),
+        Command::Open(command) => trace::open::run(&command),
+        Command::Why(command) => analysis::why::run(&command),
+        Command::Errors(command) => analysis::errors::run(&command),
         Command::Alerts(command) => alerts::run(&command),
-        Command::Services(command) => services::run(&command),
-        Command::Top(command) => services::top::run(&command),
-        Command::Fields(command) => fields::run(&command),
-        Command::Export(command) => export::run(&command),
-        Command::Patterns(command) => patterns::run(&command),
-        Command::Compare(command) => compare::run(&command),
-        Command::Sql(command) => sql::run(&command),
+        Command::Services(command) => analysis::services::run(&command),
+        Command::Top(command) => analysis::services::top::run(&command),
+        Command::Fields(command) => search::fields::run(&command),
+        Command::Export(command) => search::export::run(&command),
+        Command::Patterns(command) => analysis::patterns::run(&command),
+        Command::Compare(command) => analysis::compare::run(&command),
+        Command::Sql(command) => search::sql::run(&command),
         Command::Mcp(command) => mcp::run(&command),
         Command::Send(command) => send::run(&command),
-        Command::Delete(command) => delete::run(&command),
-        Command::Flush(command) => flush::run(&command),
-        Command::Shard(command) => shard::run(&command),
-        Command::Usage(command) => usage::run(&command),
-        Command::Cluster(command) => cluster::run(&command),
-        Command::Check(command) => check::run(&command),
-        Command::Repair(command) => repair::run(&command),
-        Command::Backup(command) => backup::backup(&command),
-        Command::Restore(command) => backup::restore(&command),
-        Command::Migrate(command) => backup::migrate(&command),
-        Command::Token(command) => token::run(&command),
-        Command::Doctor(command) => doctor::run(&command),
-        Command::Config(command) => config::run(&command),
-        Command::Profile(command) => profile::run(&command),
-        Command::Completions(command) => generate::completions(&command),
-        Command::Man(command) => generate::man(&command),
-        Command::Licenses => generate::licenses(),
-        Command::LiveValues(command) => live_values::run(&command),
+        Command::Delete(command) => admin::delete::run(&command),
+        Command::Flush(command) => admin::flush::run(&command),
+        Command::Shard(command) => admin::shard::run(&command),
+        Command::Usage(command) => admin::usage::run(&command),
+        Command::Cluster(command) => admin::cluster::run(&command),
+        Command::Check(command) => admin::check::run(&command),
+        Command::Repair(command) => admin::repair::run(&command),
+        Command::Backup(command) => admin::backup::backup(&command),
+        Command::Restore(command) => admin::backup::restore(&command),
+        Command::Migrate(command) => admin::backup::migrate(&command),
+        Command::Token(command) => admin::token::run(&command),
+        Command::Doctor(command) => admin::doctor::run(&command),
+        Command::Config(command) => admin::config::run(&command),
+        Command::Profile(command) => client::profile::run(&command),
+        Command::Completions(command) => help::generate::completions(&command),
+        Command::Man(command) => help::generate::man(&command),
+        Command::Licenses => help::generate::licenses(),
+        Command::LiveValues(command) => help::live_values::run(&command),
     };
     crate::exit::code(outcome)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::arguments::leading_dash::without_negations;
     use super::*;
 
     #[test]
     fn a_dash_before_a_condition_or_a_word_is_no_flag() {
         let read = |typed: &str| {
             let arguments = ["needle"].into_iter().chain(typed.split('|')).map(str::to_owned);
-            let read = leading_dash::without_negations(Needle::command, arguments.collect());
+            let read = without_negations(Needle::command, arguments.collect());
             read.map_or_else(|error| error.to_string(), |read| read[1..].join("|"))
         };
         for (typed, arguments) in [

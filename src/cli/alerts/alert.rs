@@ -7,9 +7,9 @@ use jiff::{Timestamp, Zoned};
 use needle_query::human_duration;
 use serde::Deserialize;
 
-use crate::cli::details::{clock, labelled};
+use crate::cli::output::details::{clock, labelled};
+use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{logfmt_pairs, shown};
-use crate::cli::rows::{self, Parsed, Row};
 use crate::terminal::TextStyler;
 
 #[derive(Debug, Deserialize)]

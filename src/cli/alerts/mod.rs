@@ -11,9 +11,9 @@ use serde_json::value::RawValue;
 
 use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
 use super::client::Client;
-use super::details::wrap_columns;
+use super::output::details::wrap_columns;
+use super::output::rows;
 use super::output::{commas, plural};
-use super::rows;
 use crate::exit::ExitStatus;
 use alert::Alert;
 

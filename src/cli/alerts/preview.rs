@@ -15,7 +15,7 @@ use super::alert::{self, Alert};
 use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
 use crate::cli::client::Client;
 use crate::cli::output::plural;
-use crate::cli::rows;
+use crate::cli::output::rows;
 use crate::exit::ExitStatus;
 use crate::jobs::RuleFile;
 

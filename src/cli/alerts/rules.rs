@@ -7,9 +7,9 @@ use serde_json::value::RawValue;
 
 use crate::cli::arguments::{OutputArguments, ServerArguments};
 use crate::cli::client::Client;
-use crate::cli::details::clock;
+use crate::cli::output::details::clock;
+use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::shown;
-use crate::cli::rows::{self, Parsed, Row};
 use crate::exit::ExitStatus;
 
 /// List the rules, with the outcome of their last evaluation

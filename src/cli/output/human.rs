@@ -13,7 +13,7 @@ use regex::Regex;
 use serde_json::Value;
 
 use super::super::response_reader::{Record, plain};
-use super::super::time::human_duration;
+use crate::cli::arguments::time::human_duration;
 use crate::terminal::{TextStyler, fit, visible, width, wrapped_after};
 
 /// Marks a match among its context.

@@ -1,11 +1,15 @@
 //! Prints records in the requested format.
 
 mod csv;
+pub(crate) mod details;
 mod field_check;
 mod fields;
+pub(crate) mod folder_report;
 mod highlight;
 mod human;
 mod logfmt;
+pub(crate) mod rows;
+pub(crate) mod table;
 
 use jiff::tz::TimeZone;
 use serde_json::value::RawValue;

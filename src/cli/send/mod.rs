@@ -27,9 +27,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use needle_ingest::{Charset, LineCutter, TextNotice};
 
 use super::arguments::ServerArguments;
+use super::arguments::time::{self, human_duration};
 use super::client::{Client, Parameters};
 use super::output::{commas, plural, shown};
-use super::time::{self, human_duration};
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, note};
 pub(crate) use bodies::{LineBody, LineOptions};

@@ -6,8 +6,8 @@ use serde::Deserialize;
 
 use super::super::output::{HIT, Printer, plural, shown};
 use super::super::response_reader::Completeness;
-use super::super::rows;
-use super::super::time::human_duration;
+use crate::cli::arguments::time::human_duration;
+use crate::cli::output::rows;
 use crate::terminal::{TextStyler, width, wrapped};
 
 /// The column with the name of the step.

@@ -3,6 +3,7 @@
 mod bar;
 mod diff;
 mod fold;
+pub(crate) mod open;
 mod waterfall;
 
 use clap::{Args, ValueEnum};
@@ -11,9 +12,9 @@ use serde_json::{Map, Value};
 
 use super::arguments::{Format, OutputArguments, ServerArguments};
 use super::client::{Client, Search};
-use super::grep::journeys::{Columns, entries, entry_line};
 use super::output::{LineKind, Printer, plural, shown, verdict};
 use super::response_reader::{Completeness, Journey};
+use super::search::grep::journeys::{Columns, entries, entry_line};
 use crate::exit::ExitStatus;
 use crate::terminal;
 use waterfall::{RenderOptions, Waterfall};

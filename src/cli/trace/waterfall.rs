@@ -7,10 +7,10 @@ use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
 };
 use super::super::response_reader::{Inference, Journey, Node, Record};
-use super::super::time::human_duration;
 use super::Logs;
 use super::bar::{Kind, Scale};
 use super::fold::FoldedTime;
+use crate::cli::arguments::time::human_duration;
 use crate::terminal::{TextStyler, fit, visible, width, wrapped};
 
 const DIM: Style = Style::new().dimmed();

@@ -1,0 +1,252 @@
+//! `needle doctor`: checks this machine, the settings and the server.
+
+mod grpc;
+mod host;
+mod ports;
+mod round_trip;
+mod senders;
+
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use needle_storage::{folder_holder, formats};
+use serde::Serialize;
+
+use self::grpc::Grpc;
+use crate::address::{host_of, is_this_machine};
+use crate::cli::arguments::ServerArguments;
+use crate::cli::client::Client;
+use crate::cli::client::{profile, tls};
+use crate::cli::matches_of;
+use crate::cli::output::folder_report;
+use crate::exit::ExitStatus;
+use crate::settings::{EffectiveSetting, ServeFlags, Settings, effective};
+
+/// Check ports, disk, clock, limits and settings, and send a test record
+#[derive(Debug, Args)]
+#[command(
+    after_long_help = "Works with and without a running server. If one runs, a test record is \
+        sent over gRPC
+and one over HTTP, found and deleted again. Use the same flags and variables as for `needle serve`,
+so that the same settings are checked.
+
+With --url, NEEDLE_URL or a profile, that server is checked instead: only ports that are set, on the
+server's host, and the data folder only if a server on this machine has it open. The token needs the
+scope admin.
+
+Exit codes: 0 no problems, 1 warnings, 2 errors, 78 invalid settings."
+)]
+pub(crate) struct DoctorCommand {
+    /// Read settings from this file (TOML).
+    #[arg(long, env = "NEEDLE_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Print one JSON object.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    server: ServerArguments,
+    #[command(flatten)]
+    flags: ServeFlags,
+}
+
+/// The addresses of the server.
+pub(crate) struct Endpoints {
+    /// Whether the server was named; otherwise it is the one that these settings would start here.
+    is_named: bool,
+    /// The address of the server.
+    url: String,
+    server: ServerArguments,
+    /// The listeners, by the ports of the settings.
+    http: ServerArguments,
+    otlp_http: ServerArguments,
+    /// `None` if the server was named and this address is unknown.
+    otlp_grpc: Option<Grpc>,
+}
+
+impl Endpoints {
+    fn new(
+        named: &ServerArguments,
+        settings: &Settings,
+        listed: &[EffectiveSetting],
+    ) -> anyhow::Result<Endpoints> {
+        let is_named = named.url.is_some();
+        let is_https = |url: &String| url.starts_with("https://");
+        let tls = named.url.as_ref().is_some_and(is_https) || settings.tls()?.is_some();
+        let scheme = if tls { "https" } else { "http" };
+        let url = named.url.clone().unwrap_or_else(|| format!("{scheme}://{}", settings.http));
+        // The certificate is for the host in the URL; the settings only have listen addresses.
+        let host = named.url.as_deref().and_then(host_of);
+        let reached = |address: &str| match (&host, address.rsplit_once(':')) {
+            (Some(host), Some((_, port))) => format!("{host}:{port}"),
+            _ => address.to_owned(),
+        };
+        let server = ServerArguments { url: Some(url.clone()), ..named.clone() };
+        let at = |address: &str| ServerArguments {
+            url: Some(format!("{scheme}://{}", reached(address))),
+            ..server.clone()
+        };
+        let is_known = |key: &str| !is_named || is_set(listed, key);
+        let http = at(&settings.http);
+        // The API's port also accepts OTLP over HTTP.
+        let otlp_http =
+            if is_known("otlp_http") { at(&settings.otlp_http) } else { server.clone() };
+        let tls = if tls { Some(Arc::new(tls::tls_of_grpc(&server)?)) } else { None };
+        let otlp_grpc = is_known("otlp_grpc").then(|| Grpc {
+            address: reached(&settings.otlp_grpc),
+            tls,
+            token: server.token.clone(),
+        });
+        Ok(Endpoints { is_named, url, server, http, otlp_http, otlp_grpc })
+    }
+}
+
+/// A client with a timeout for all of its requests together; a shorter `--timeout` wins.
+fn client(server: &ServerArguments, timeout: Duration) -> anyhow::Result<Client> {
+    let timeout = server.timeout.map_or(timeout, |shorter| shorter.min(timeout));
+    Client::of_resolved(&ServerArguments { timeout: Some(timeout), ..server.clone() })
+}
+
+/// Whether a flag, a variable or the file sets this.
+fn is_set(listed: &[EffectiveSetting], key: &str) -> bool {
+    listed.iter().any(|setting| setting.key == key && setting.origin != "default")
+}
+
+/// The result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum CheckStatus {
+    /// Nothing to do.
+    Good,
+    /// The check does not apply.
+    Skipped,
+    /// It works, but may fail soon.
+    Warning,
+    /// It does not work.
+    Broken,
+}
+
+/// The fix of a check that found no problem.
+const NOTHING_TO_DO: &str = "nothing to do";
+
+/// A finding, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct CheckResult {
+    /// The name of the check.
+    check: String,
+    state: CheckStatus,
+    found: String,
+    /// What to do about it.
+    #[serde(rename = "mend")]
+    fix: String,
+}
+
+impl CheckResult {
+    pub(crate) fn good(check: &str, found: impl Into<String>) -> CheckResult {
+        CheckResult {
+            check: check.to_owned(),
+            state: CheckStatus::Good,
+            found: found.into(),
+            fix: NOTHING_TO_DO.to_owned(),
+        }
+    }
+
+    pub(crate) fn new(
+        check: &str,
+        state: CheckStatus,
+        found: impl Into<String>,
+        fix: impl Into<String>,
+    ) -> CheckResult {
+        CheckResult { check: check.to_owned(), state, found: found.into(), fix: fix.into() }
+    }
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    /// The worst result.
+    state: CheckStatus,
+    version: &'static str,
+    /// The versions of the file formats.
+    formats: Vec<(&'static str, u32)>,
+    findings: Vec<CheckResult>,
+    settings: Vec<EffectiveSetting>,
+}
+
+/// Runs all checks and prints the results.
+pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
+    let listed = effective(command.config.as_deref(), &command.flags, &matches_of("doctor"))?;
+    let settings = Settings::load(command.config.as_deref(), &command.flags)?;
+    let server = profile::resolve(&command.server)?;
+    let endpoints = Endpoints::new(&server, &settings, &listed)?;
+
+    let mut findings = vec![host::version()];
+    let (server, runs) =
+        round_trip::readiness(&client(&endpoints.server, round_trip::TIMEOUT)?, endpoints.is_named);
+    findings.push(server);
+    if runs {
+        findings.extend(senders::findings(&client(&endpoints.server, round_trip::TIMEOUT)?));
+    }
+    findings.extend(ports::findings(&settings, &endpoints, &listed)?);
+    let is_here = is_this_machine(&endpoints.url);
+    if !endpoints.is_named || (is_here && folder_holder(&settings.storage.data).is_some()) {
+        findings.extend(host::disk(&settings));
+    }
+    findings.push(host::clock());
+    if !endpoints.is_named || is_here {
+        findings.push(host::descriptors());
+        findings.extend(host::memory(&settings));
+    }
+    findings.extend(round_trip::findings(&endpoints, runs)?);
+    findings.push(set(&listed));
+
+    let state = findings.iter().map(|finding| finding.state).max().unwrap_or(CheckStatus::Good);
+    let report = Report {
+        state,
+        version: env!("CARGO_PKG_VERSION"),
+        formats: formats().to_vec(),
+        findings,
+        settings: listed,
+    };
+    folder_report::print(&report, command.json, human)?;
+    Ok(match state {
+        CheckStatus::Good | CheckStatus::Skipped => ExitStatus::Found,
+        CheckStatus::Warning => ExitStatus::Nothing,
+        CheckStatus::Broken => ExitStatus::Partial,
+    })
+}
+
+fn set(settings: &[EffectiveSetting]) -> CheckResult {
+    let own = settings.iter().filter(|setting| setting.origin != "default").count();
+    CheckResult::good(
+        "settings",
+        format!(
+            "{} settings are valid; {own} are set by the file, the environment or flags",
+            settings.len()
+        ),
+    )
+}
+
+fn human(report: &Report) -> Result<String, std::fmt::Error> {
+    let mut out = String::new();
+    let width = report.findings.iter().map(|finding| finding.check.len()).max().unwrap_or_default();
+    for CheckResult { check, state, found, fix } in &report.findings {
+        let state = match state {
+            CheckStatus::Good => "good",
+            CheckStatus::Skipped => "skipped",
+            CheckStatus::Warning => "WARNING",
+            CheckStatus::Broken => "BROKEN",
+        };
+        write!(out, "{state:<8} {check:<width$}  {found}")?;
+        if fix != NOTHING_TO_DO {
+            write!(out, "\n{:<8} {:<width$}  -> {fix}", "", "")?;
+        }
+        out.push('\n');
+    }
+    let own = report.settings.iter().filter(|setting| setting.origin != "default").cloned();
+    let own: Vec<EffectiveSetting> = own.collect();
+    writeln!(out, "\nSettings that are not the default (`needle config` prints all):")?;
+    out.push_str(&super::config::human(&own)?);
+    Ok(out)
+}

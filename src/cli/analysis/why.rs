@@ -1,0 +1,220 @@
+//! `needle why`: prints where a trouble began.
+
+use anstyle::Style;
+use anyhow::Context as _;
+use clap::Args;
+use jiff::Zoned;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::cli::arguments::time::parse_time;
+use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
+use crate::cli::client::Client;
+use crate::cli::output::details::{clock, labelled, wrap_columns};
+use crate::cli::output::rows::{self, Parsed, Row};
+use crate::cli::output::{commas, plural, shown, verdict};
+use crate::cli::response_reader::Completeness;
+use crate::exit::ExitStatus;
+use crate::terminal::TextStyler;
+
+/// Name the services in which a trouble began, with the evidence
+///
+/// It compares the requests of a time range, by default the last hour, with a time without the
+/// trouble. The exit code is 0 if there is a cause, and 1 if there is none.
+#[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  needle why
+  needle why env:production --since 15m
+  needle why --since 15m --baseline-since 3h --baseline-until 2h --json")]
+pub(crate) struct WhyCommand {
+    /// Query that selects the requests: those with a matching record.
+    query: Vec<String>,
+    #[command(flatten)]
+    selection: SelectionArguments,
+    /// Start of a time without the trouble [default: the server looks for one].
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    baseline_since: Option<String>,
+    /// End of that time [default: the start of the time range].
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    baseline_until: Option<String>,
+    /// Exit with 0 or 1 also for a partial answer.
+    #[arg(long)]
+    allow_partial: bool,
+    #[command(flatten)]
+    time: TimeArguments,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    server: ServerArguments,
+}
+
+#[derive(Debug, Deserialize)]
+struct Answer {
+    causes: Vec<Box<RawValue>>,
+    summary: String,
+    #[serde(default)]
+    notes: Vec<String>,
+    #[serde(default)]
+    completeness: Completeness,
+}
+
+#[derive(Debug, Deserialize)]
+struct Cause {
+    service: String,
+    operation: Option<String>,
+    kind: String,
+    confidence: f64,
+    summary: String,
+    began: String,
+    ended: Option<String>,
+    requests: u64,
+    has_ids: bool,
+    affected: Vec<Affected>,
+    fields: Vec<Field>,
+    query: String,
+    evidence: Vec<Evidence>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Affected {
+    service: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Field {
+    field: String,
+    value: String,
+    share: f64,
+    usual_share: f64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Evidence {
+    summary: String,
+    journeys: Vec<String>,
+}
+
+/// Runs the command.
+pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
+    let output = &command.output;
+    let now = Zoned::now().with_time_zone(output.timezone.clone());
+    let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
+    parameters
+        .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
+    for (name, flag, text) in [
+        ("baseline_start", "--baseline-since", &command.baseline_since),
+        ("baseline_end", "--baseline-until", &command.baseline_until),
+    ] {
+        let time = text.as_deref().map(|text| parse_time(text, &now).context(flag)).transpose()?;
+        parameters.extend(time.map(|time| (name, time.to_string())));
+    }
+    let answer: Answer =
+        Client::new(&command.server)?.ask_allowing_part("/api/v1/why", &parameters)?;
+    let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
+        let all = causes.iter().map(|(_, cause)| cause.lines(&now, paint, wrap_columns()));
+        all.collect::<Vec<_>>().join(&String::new())
+    };
+    rows::print(output, &rows::parse::<Cause>(&answer.causes)?, print)?;
+    if answer.causes.is_empty() {
+        output.note(&shown(&answer.summary));
+    }
+    if command.time.is_empty() {
+        output.note("looked at the last hour (--since changes that)");
+    }
+    output.notes(&answer.notes);
+    Ok(verdict(!answer.causes.is_empty(), &answer.completeness, command.allow_partial))
+}
+
+impl Row for Cause {
+    const COLUMNS: &'static [&'static str] = &[
+        "service",
+        "operation",
+        "kind",
+        "confidence",
+        "began",
+        "ended",
+        "requests",
+        "summary",
+        "query",
+    ];
+
+    fn name(&self) -> String {
+        self.service.clone()
+    }
+
+    fn values(&self) -> Vec<Vec<String>> {
+        vec![vec![
+            self.service.clone(),
+            self.operation.clone().unwrap_or_default(),
+            self.kind.clone(),
+            self.confidence.to_string(),
+            self.began.clone(),
+            self.ended.clone().unwrap_or_default(),
+            self.requests.to_string(),
+            self.summary.clone(),
+            self.query.clone(),
+        ]]
+    }
+}
+
+impl Cause {
+    /// A terminal of so many `columns` gets long lines wrapped.
+    fn lines(&self, now: &Zoned, paint: TextStyler, columns: Option<usize>) -> Vec<String> {
+        let when = match &self.ended {
+            Some(ended) => format!("from {} to {}", clock(&self.began, now), clock(ended, now)),
+            None => format!("since {}", clock(&self.began, now)),
+        };
+        let service = paint.on(Style::new().bold(), &shown(&self.service));
+        let hurt = match self.requests {
+            0 => String::new(),
+            count => format!(", {}", plural(count, if self.has_ids { "request" } else { "log" })),
+        };
+        let mut lines = vec![format!("{service}  {}  {when}{hurt}", shown(&self.kind))];
+        lines.extend(labelled(self.details(), paint, columns));
+        lines
+    }
+
+    fn details(&self) -> Vec<(&'static str, String)> {
+        let mut details = vec![("what", self.summary.clone())];
+        details.extend(self.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
+        let affected = Vec::from_iter(self.affected.iter().map(|it| it.service.as_str()));
+        details.push(("hurts", affected.join(", ")));
+        details.extend(self.fields.iter().map(|Field { field, value, share, usual_share }| {
+            let [share, usual] = [share, usual_share].map(|it| commas((it * 100.0).round() as u64));
+            ("goes with", format!("{field}={value} in {share} %, in others {usual} %"))
+        }));
+        let journeys = self.evidence.first().map(|first| first.journeys.join(" "));
+        details.push(("journeys", journeys.unwrap_or_default()));
+        details.push(("query", self.query.clone()));
+        details
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_is_wrapped_and_shows_control_characters() {
+        let cause: Cause = serde_json::from_str(
+            r#"{"service":"pay\u001bment","operation":null,"kind":"errors","confidence":0.9,
+                "summary":"payment fails in 40 % of its requests (usually 0 %).","requests":1200,
+                "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
+                "has_ids":true,"affected":[{"service":"web"},{"service":"shop"}],
+                "fields":[{"field":"pod","value":"b","share":1.0,"usual_share":0.25}],
+                "evidence":[{"summary":"first","journeys":["r-1","r-2"]},{"summary":"slow","journeys":[]}]}"#,
+        )
+        .unwrap();
+        let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
+        insta::assert_snapshot!(cause.lines(&now, TextStyler::default(), Some(50)).join("\n"), @r"
+        pay\x1bment  errors  from 2026-11-19 23:59:00 to 09:10:00, 1,200 requests
+          what       payment fails in 40 % of its requests
+                     (usually 0 %).
+          also       slow
+          hurts      web, shop
+          goes with  pod=b in 100 %, in others 25 %
+          journeys   r-1 r-2
+          query      status:error
+        ");
+    }
+}

@@ -1,0 +1,319 @@
+//! Flags that several commands share.
+
+pub(crate) mod leading_dash;
+pub(crate) mod time;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use clap::{Args, ValueEnum};
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+use needle_query::{Query, QueryError, condition_text};
+
+use super::pager;
+use crate::terminal;
+use crate::terminal::{Color, Output};
+
+/// The address of a server with default settings on this machine.
+pub(crate) const URL_DEFAULT: &str = "http://127.0.0.1:7117";
+
+/// The server, and how long to wait for it.
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Server")]
+pub(crate) struct ServerArguments {
+    /// Server from the profiles file; `needle profile` lists them.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) profile: Option<String>,
+    /// Address of the server [default: http://127.0.0.1:7117].
+    #[arg(long, env = "NEEDLE_URL", value_name = "URL")]
+    pub(crate) url: Option<String>,
+    /// Access token.
+    #[arg(long, env = "NEEDLE_TOKEN", hide_env_values = true, value_name = "TOKEN")]
+    pub(crate) token: Option<String>,
+    /// Additional CA certificate to trust (PEM).
+    #[arg(long, env = "NEEDLE_CA_FILE", value_name = "FILE")]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// Client certificate for mutual TLS (PEM).
+    #[arg(long, env = "NEEDLE_CLIENT_CERT", value_name = "FILE", requires = "client_key")]
+    pub(crate) client_cert: Option<PathBuf>,
+    /// Private key of the client certificate (PEM).
+    #[arg(long, env = "NEEDLE_CLIENT_KEY", value_name = "FILE", requires = "client_cert")]
+    pub(crate) client_key: Option<PathBuf>,
+    /// Give up after this long, for example 30s or 2m (exit code 3).
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) timeout: Option<Duration>,
+}
+
+/// How data is printed.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Output")]
+pub(crate) struct OutputArguments {
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+    pub(super) output: Format,
+    /// Same as `-o json`: one object a line.
+    #[arg(long, conflicts_with = "output")]
+    json: bool,
+    /// Fields to print, separated by commas.
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    pub(crate) fields: Vec<String>,
+    /// When to use colours.
+    #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
+    pub(crate) color: Color,
+    /// Time zone of printed times: utc, local, Europe/Berlin, +01:00.
+    #[arg(short = 'Z', long, default_value = "local", value_name = "ZONE", value_parser = parse_zone)]
+    pub(crate) timezone: TimeZone,
+    /// Allow `-o raw` on a terminal; control characters in the data take effect.
+    #[arg(long)]
+    yes: bool,
+    /// Print whole attributes, stack traces and journeys; a terminal gets them shortened.
+    #[arg(long)]
+    full: bool,
+    /// Do not start a pager. NEEDLE_PAGER and PAGER choose another one than less.
+    #[arg(long)]
+    no_pager: bool,
+    /// Print nothing; the exit code says whether something was found.
+    #[arg(short, long)]
+    pub(crate) quiet: bool,
+}
+
+impl OutputArguments {
+    /// The format asked for.
+    pub(crate) fn format(&self) -> Format {
+        if self.json { Format::Json } else { self.output }
+    }
+
+    /// Stdout with the colours that these flags ask for.
+    pub(crate) fn stdout(&self) -> anyhow::Result<Output> {
+        self.checked(Output::stdout(self.color))
+    }
+
+    /// Stdout through a pager if it is a terminal.
+    pub(crate) fn paged_stdout(&self) -> anyhow::Result<Output> {
+        let is_direct = self.no_pager || self.quiet;
+        self.checked(if is_direct { Output::stdout(self.color) } else { pager::stdout(self.color) })
+    }
+
+    /// Width to which long records are shortened: that of the terminal, none in a pipe.
+    pub(crate) fn columns(&self, output: &Output) -> Option<usize> {
+        (output.terminal && !self.full).then(terminal::columns)
+    }
+
+    /// Refuses raw text on a terminal without `--yes`, because control characters would take
+    /// effect.
+    fn checked(&self, mut output: Output) -> anyhow::Result<Output> {
+        if matches!(self.format(), Format::Raw | Format::Line) && output.terminal && !self.quiet {
+            if !self.yes {
+                bail!(
+                    "-o {} prints control characters, which this terminal would interpret: add \
+                     --yes to print them anyway",
+                    if self.format() == Format::Raw { "raw" } else { "line" }
+                );
+            }
+            output.terminal = false;
+        }
+        Ok(output)
+    }
+
+    /// Writes a note to stderr, unless quiet.
+    pub(crate) fn note(&self, text: &str) {
+        if !self.quiet {
+            terminal::note(text);
+        }
+    }
+
+    /// Prints the notes of a server, unless the command is quiet.
+    pub(crate) fn notes(&self, notes: &[String]) {
+        notes.iter().for_each(|note| self.note(&terminal::visible(note)));
+    }
+}
+
+/// A format of records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// For reading: one line per record.
+    #[default]
+    Human,
+    /// The API's JSON, one object a line.
+    #[value(alias = "ndjson", alias = "jsonl")]
+    Json,
+    /// key=value pairs.
+    Logfmt,
+    /// Comma-separated values with a header.
+    Csv,
+    /// Unchanged bodies and span names; further lines are indented. On a terminal with --yes only.
+    Raw,
+    /// The lines that the applications wrote, without envelopes. On a terminal with --yes only.
+    Line,
+}
+
+/// Time before and after `--at`.
+const AROUND_DEFAULT: Duration = Duration::from_secs(5);
+
+/// The time range to search.
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Time")]
+pub(crate) struct TimeArguments {
+    /// Start: 15m, 2d, 14:00, 2pm, "yesterday 14:00", 2026-11-20T14:00, @1763650000.
+    #[arg(short, long, visible_alias = "last", value_name = "TIME", allow_hyphen_values = true)]
+    pub(crate) since: Option<String>,
+    /// End, in the same forms.
+    #[arg(short, long, value_name = "TIME", allow_hyphen_values = true)]
+    pub(crate) until: Option<String>,
+    /// Search around this time; --around sets how far.
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["since", "until"])]
+    pub(crate) at: Option<String>,
+    /// Time before and after --at [default: 5s].
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "at")]
+    pub(crate) around: Option<Duration>,
+}
+
+/// A time range; a missing bound is open.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct TimeRange {
+    /// Inclusive.
+    pub(crate) start: Option<Timestamp>,
+    /// Exclusive.
+    pub(crate) end: Option<Timestamp>,
+}
+
+impl TimeArguments {
+    /// A range with both ends. By default it ends now, and is one hour long.
+    pub(crate) fn range_or_last_hour(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+        let mut range = self.range(now)?;
+        let end = *range.end.get_or_insert(now.timestamp());
+        let hour_before = || end.checked_sub(jiff::SignedDuration::from_hours(1));
+        range.start = Some(range.start.map_or_else(hour_before, Ok)?);
+        Ok(range)
+    }
+
+    /// Whether neither bound is given.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.since.is_none() && self.until.is_none() && self.at.is_none()
+    }
+
+    /// The range in the time zone of `now`.
+    pub(crate) fn range(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+        let point = |flag: &str, text: &Option<String>| -> anyhow::Result<Option<Timestamp>> {
+            text.as_deref()
+                .map(|text| time::parse_time(text, now).with_context(|| format!("--{flag}")))
+                .transpose()
+        };
+        if let Some(at) = point("at", &self.at)? {
+            let around = self.around.unwrap_or(AROUND_DEFAULT);
+            return Ok(TimeRange {
+                start: Some(at.checked_sub(around)?),
+                end: Some(at.checked_add(around)?),
+            });
+        }
+        let range =
+            TimeRange { start: point("since", &self.since)?, end: point("until", &self.until)? };
+        if let (Some(start), Some(end)) = (range.start, range.end)
+            && start > end
+        {
+            bail!("--until ({end}) is before --since ({start}): swap them");
+        }
+        Ok(range)
+    }
+}
+
+impl TimeRange {
+    /// As parameters of the API.
+    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        let point = |name, time: Option<Timestamp>| time.map(|time| (name, time.to_string()));
+        [point("start", self.start), point("end", self.end)].into_iter().flatten().collect()
+    }
+}
+
+/// Conditions as flags, because a shell reads `level>=warn` without quotes as a redirection.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct SelectionArguments {
+    /// Records of this service; repeat it for several services.
+    #[arg(long, value_name = "NAME")]
+    pub(super) service: Vec<String>,
+    /// Records of this level and above: debug, info, warn, error, fatal.
+    #[arg(long, value_name = "LEVEL")]
+    level: Option<String>,
+}
+
+impl SelectionArguments {
+    /// The flags as conditions.
+    pub(crate) fn conditions(&self) -> Vec<String> {
+        let services: Vec<String> =
+            self.service.iter().map(|name| condition_text("service", name)).collect();
+        let services = (!services.is_empty()).then(|| services.join(" OR "));
+        let level = self.level.iter().map(|level| format!("level>={}", level.trim()));
+        services.into_iter().chain(level).collect()
+    }
+}
+
+/// Parses a query with the parser of the server. An error has a caret below the text.
+pub(crate) fn parse_query(text: &str) -> anyhow::Result<Query> {
+    Query::parse(text).map_err(|error| match error {
+        QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
+        error => anyhow!(error),
+    })
+}
+
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+    crate::duration::parse_duration(text).map_err(|error| error.to_string())
+}
+
+fn parse_zone(text: &str) -> Result<TimeZone, String> {
+    time::parse_zone(text).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(clap::Parser)]
+    struct Flags {
+        #[command(flatten)]
+        output: OutputArguments,
+    }
+
+    #[test]
+    fn a_terminal_gets_raw_text_only_when_it_is_meant() {
+        let checked = |flags: &[&str], terminal: bool| {
+            let flags = <Flags as clap::Parser>::parse_from([&["needle"], flags].concat()).output;
+            flags
+                .checked(Output::to(Box::new(std::io::sink()), terminal, false))
+                .map(|output| output.terminal)
+        };
+        let error = checked(&["-o", "raw"], true).unwrap_err().to_string();
+        assert!(error.contains("--yes"), "{error}");
+        assert!(!checked(&["-o", "raw", "--yes"], true).unwrap(), "verbatim, as into a pipe");
+        assert!(!checked(&["-o", "raw"], false).unwrap());
+        assert!(checked(&["-o", "csv"], true).unwrap(), "made safe");
+        assert!(checked(&["-o", "raw", "-q"], true).unwrap(), "nothing is printed");
+    }
+
+    #[test]
+    fn until_may_not_precede_since() {
+        let now: Zoned = "2026-11-20T09:30:00Z[UTC]".parse().unwrap();
+        let arguments = |since: &str, until: &str| TimeArguments {
+            since: Some(since.to_owned()),
+            until: Some(until.to_owned()),
+            ..TimeArguments::default()
+        };
+        let error = arguments("15m", "30m").range(&now).unwrap_err().to_string();
+        assert!(error.contains("is before --since"), "{error}");
+        let at = TimeArguments { at: Some("09:00".to_owned()), ..TimeArguments::default() };
+        assert_eq!(
+            at.range(&now).unwrap().parameters()[0].1,
+            "2026-11-20T08:59:55Z",
+            "five seconds before"
+        );
+        let range = arguments("30m", "15m").range(&now).unwrap();
+        assert_eq!(
+            range.parameters(),
+            vec![
+                ("start", "2026-11-20T09:00:00Z".to_owned()),
+                ("end", "2026-11-20T09:15:00Z".to_owned())
+            ]
+        );
+    }
+}

@@ -1,0 +1,597 @@
+//! The client of the HTTP API.
+
+pub(crate) mod profile;
+pub(crate) mod tls;
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
+
+use super::arguments::{ServerArguments, TimeRange, URL_DEFAULT};
+use super::response_reader::{Count, IdList, Journey, SearchPage};
+use crate::exit::TimedOut;
+
+/// Records of one page.
+const PAGE_RECORDS: usize = 1000;
+/// The default of `web.search_limit_max`.
+const SORTED_RECORDS_MAX: usize = 100_000;
+/// Approximate size of a page, if records are large.
+const PAGE_BYTES: usize = 8 << 20;
+/// Timeout for connecting. `--timeout` limits the whole command.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// An address of more bytes cannot be sent, nor would the server read it: `http::Uri` holds no
+/// more.
+const ADDRESS_BYTES_MAX: usize = 65_534;
+
+/// A released server refuses these parameters by their name, and is asked again without them.
+const OPTIONAL_PARAMETERS: [&str; 2] = ["allow_partial", "approximate"];
+
+/// Parameters of a request.
+pub(crate) type Parameters = Vec<(&'static str, String)>;
+
+/// A server.
+#[derive(Clone)]
+pub(crate) struct Client {
+    agent: ureq::Agent,
+    url: String,
+    token: Option<String>,
+    deadline: Option<Instant>,
+}
+
+/// A response whose body is not read yet.
+pub(crate) type Response = ureq::http::Response<ureq::Body>;
+
+#[derive(Deserialize)]
+struct ErrorAnswer {
+    error: ErrorText,
+}
+
+/// `google.rpc.Status`, as OTLP routes answer.
+#[derive(Deserialize)]
+struct OtlpStatus {
+    message: String,
+}
+
+#[derive(Deserialize)]
+struct ErrorText {
+    message: String,
+    #[serde(default)]
+    caret: Option<String>,
+}
+
+impl Client {
+    /// A client for the server of the flags.
+    pub(crate) fn new(arguments: &ServerArguments) -> anyhow::Result<Client> {
+        Client::of_resolved(&profile::resolve(arguments)?)
+    }
+
+    /// A client for a server whose profile is already resolved.
+    pub(crate) fn of_resolved(arguments: &ServerArguments) -> anyhow::Result<Client> {
+        let url = arguments.url.as_deref().unwrap_or(URL_DEFAULT).trim_end_matches('/');
+        let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
+        let mut config = ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .user_agent(concat!("needle/", env!("CARGO_PKG_VERSION")));
+        if url.starts_with("https://") {
+            config = config.tls_config(super::client::tls::tls(arguments)?);
+        }
+        if crate::address::is_this_machine(&url) {
+            // A proxy would connect to its own loopback interface.
+            config = config.proxy(None);
+        }
+        let config = config.build();
+        let deadline = arguments.timeout.map(|timeout| Instant::now() + timeout);
+        Ok(Client { agent: config.new_agent(), url, token: arguments.token.clone(), deadline })
+    }
+
+    /// The server's address.
+    pub(crate) fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// The browser page of a journey.
+    pub(crate) fn journey_page(&self, id: &str) -> String {
+        format!("{}/journey/{}", self.url, path_segment(id))
+    }
+
+    /// `GET path`, parsed; `None` for 404. The server receives `--timeout` and stops then too.
+    pub(crate) fn get<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<Option<T>> {
+        let parameters: Parameters =
+            parameters.iter().cloned().chain(self.timeout_parameter()?).collect();
+        let response = self.open(path, &parameters, &[], None)?;
+        if response.status() == ureq::http::StatusCode::NOT_FOUND {
+            return match self.refusal(response) {
+                (Some(_), _) => Ok(None),
+                (None, error) => Err(error),
+            };
+        }
+        self.parse(path, response).map(Some)
+    }
+
+    /// `GET path`, parsed, of a route that every server has.
+    pub(crate) fn ask<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        self.get(path, parameters)?.with_context(|| {
+            format!("{} does not know {path}: is it a needle server of this version?", self.url)
+        })
+    }
+
+    /// Asks for counts or a table. At a timeout, the server answers for a part of the time range.
+    pub(crate) fn ask_allowing_part<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        let mut parameters = [parameters, &[("allow_partial", true.to_string())]].concat();
+        loop {
+            let error = match self.ask(path, &parameters) {
+                Err(error) => error,
+                answer => return answer,
+            };
+            let message = format!("{error:#}");
+            let is_refused = |(name, _): &(&str, String)| {
+                OPTIONAL_PARAMETERS.contains(name)
+                    && message.contains(&format!("unknown field `{name}`"))
+            };
+            let Some(refused) = parameters.iter().position(is_refused) else { return Err(error) };
+            parameters.remove(refused);
+        }
+    }
+
+    /// `GET path`, parsed, of a route that runs no query and takes no `timeout`.
+    pub(crate) fn fetch<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        self.parse(path, self.open(path, parameters, &[], None)?)
+    }
+
+    /// `GET path` with an unread body; `silence_max` limits the time without a single byte.
+    pub(crate) fn open(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+        headers: &[(&str, String)],
+        silence_max: Option<Duration>,
+    ) -> anyhow::Result<Response> {
+        let address = self.address(path, parameters)?;
+        let mut request = self
+            .agent
+            .get(address)
+            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
+        for (name, value) in headers
+            .iter()
+            .map(|(name, value)| (*name, value))
+            .chain(self.bearer().as_ref().map(|value| ("authorization", value)))
+        {
+            request = request.header(name, value);
+        }
+        let request = request
+            .config()
+            .timeout_global(self.remaining()?)
+            .timeout_per_read(silence_max)
+            .build();
+        request.call().map_err(|error| self.explain(error))
+    }
+
+    /// `POST path` with a body.
+    pub(crate) fn post(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+        headers: &[(&str, String)],
+        body: &[u8],
+    ) -> anyhow::Result<Response> {
+        let address = self.address(path, parameters)?;
+        let mut request = self
+            .agent
+            .post(address)
+            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
+        for (name, value) in headers
+            .iter()
+            .map(|(name, value)| (*name, value))
+            .chain(self.bearer().as_ref().map(|value| ("authorization", value)))
+        {
+            request = request.header(name, value);
+        }
+        request
+            .config()
+            .timeout_global(self.remaining()?)
+            .build()
+            .send(body)
+            .map_err(|error| self.explain(error))
+    }
+
+    /// `DELETE path`, parsed.
+    pub(crate) fn delete<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<T> {
+        let address = self.address(path, parameters)?;
+        let mut request = self
+            .agent
+            .delete(address)
+            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
+        if let Some(bearer) = self.bearer() {
+            request = request.header("authorization", bearer);
+        }
+        let request = request.config().timeout_global(self.remaining()?).build();
+        let response = request.call().map_err(|error| self.explain(error))?;
+        self.parse(path, response)
+    }
+
+    /// The JSON body of a successful response, or the error of a failed one.
+    pub(crate) fn parse<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        mut response: Response,
+    ) -> anyhow::Result<T> {
+        if !response.status().is_success() {
+            return Err(self.refusal(response).1);
+        }
+        let body = response
+            .body_mut()
+            .with_config()
+            .limit(u64::MAX)
+            .read_to_vec()
+            .map_err(|error| self.explain(error))?;
+        serde_json::from_slice(&body).with_context(|| {
+            format!("{}{path} sent an unknown response: is --url a needle server?", self.url)
+        })
+    }
+
+    /// The error message of a response if it comes from needle, and the error.
+    pub(crate) fn refusal(&self, mut response: Response) -> (Option<String>, anyhow::Error) {
+        let status = response.status();
+        if status == ureq::http::StatusCode::GATEWAY_TIMEOUT {
+            return (None, TimedOut.into());
+        }
+        let body = response
+            .body_mut()
+            .with_config()
+            .limit(1 << 20)
+            .lossy_utf8(true)
+            .read_to_string()
+            .unwrap_or_default();
+        if let Ok(ErrorAnswer { error: ErrorText { message, caret } }) = serde_json::from_str(&body)
+        {
+            let text = caret.map_or(message.clone(), |caret| format!("{message}\n{caret}"));
+            return (Some(text.clone()), anyhow!(text));
+        }
+        if let Ok(OtlpStatus { message }) = serde_json::from_str(&body)
+            && !message.is_empty()
+        {
+            return (Some(message.clone()), anyhow!(message));
+        }
+        let start: String = body.trim().chars().take(200).collect();
+        (None, anyhow!("{} answered {status}: {start}", self.url))
+    }
+
+    /// The address of a request, if its parameters are not too long.
+    fn address(&self, path: &str, parameters: &[(&'static str, String)]) -> anyhow::Result<String> {
+        let address = format!("{}{path}", self.url);
+        // Any other byte is written as % and two digits.
+        let as_it_is = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+        let written = |value: &String| {
+            value.bytes().map(|byte| if as_it_is(byte) { 1 } else { 3 }).sum::<usize>()
+        };
+        let bytes = address.len()
+            + parameters.iter().map(|(name, value)| name.len() + 2 + written(value)).sum::<usize>();
+        match parameters.iter().max_by_key(|(_, value)| value.len()) {
+            Some((name, value)) if bytes > ADDRESS_BYTES_MAX => Err(anyhow!(
+                "`{name}` has {} bytes, more than a request can have ({ADDRESS_BYTES_MAX}): \
+                    shorten or split it",
+                value.len()
+            )),
+            _ => Ok(address),
+        }
+    }
+
+    fn bearer(&self) -> Option<String> {
+        self.token.as_ref().map(|token| format!("Bearer {token}"))
+    }
+
+    /// The rest of `--timeout`.
+    fn remaining(&self) -> anyhow::Result<Option<Duration>> {
+        let Some(deadline) = self.deadline else { return Ok(None) };
+        let left = deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() { Err(TimedOut.into()) } else { Ok(Some(left)) }
+    }
+
+    /// The rest of `--timeout` as a parameter, so that the server stops too.
+    pub(crate) fn timeout_parameter(&self) -> anyhow::Result<Option<(&'static str, String)>> {
+        // The server reads whole milliseconds and refuses zero.
+        Ok(self.remaining()?.map(|left| ("timeout", format!("{}ms", left.as_millis().max(1)))))
+    }
+
+    /// Whether `--timeout` is given.
+    pub(crate) fn has_deadline(&self) -> bool {
+        self.deadline.is_some()
+    }
+
+    /// Whether `--timeout` is over.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
+    fn explain(&self, error: ureq::Error) -> anyhow::Error {
+        match error {
+            ureq::Error::Timeout(ureq::Timeout::Global) => TimedOut.into(),
+            ureq::Error::Io(error)
+                if error.kind() == io::ErrorKind::TimedOut && self.is_overdue() =>
+            {
+                TimedOut.into()
+            }
+            ureq::Error::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                anyhow!(
+                    "{} refuses connections: start `needle serve` there, or set another address \
+                        with --url or NEEDLE_URL",
+                    self.url
+                )
+            }
+            ureq::Error::HostNotFound => {
+                anyhow!("{}: unknown host: set another address with --url or NEEDLE_URL", self.url)
+            }
+            ureq::Error::BadUri(_) | ureq::Error::Http(_) => {
+                anyhow!(
+                    "{} is not a valid address: use one like http://127.0.0.1:7117 with --url or \
+                        NEEDLE_URL",
+                    self.url
+                )
+            }
+            // rustls takes the first byte of `HTTP/1.1 400` for the type of a TLS record.
+            error if error.to_string().contains("InvalidContentType") => anyhow!(
+                "{} does not use TLS: write {} with --url or NEEDLE_URL",
+                self.url,
+                self.url.replacen("https://", "http://", 1)
+            ),
+            error
+                if self.url.starts_with("https://")
+                    && error.to_string().contains("certificate") =>
+            {
+                anyhow!(
+                    "{} is not trusted ({error}): give the certificate of the authority that \
+                        vouches for it with --ca-file or NEEDLE_CA_FILE, and \
+                 a client's own, where the server wants one, with --client-cert and --client-key",
+                    self.url
+                )
+            }
+            error => anyhow::Error::new(error).context(format!("no answer from {}", self.url)),
+        }
+    }
+}
+
+/// A search.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Search {
+    /// In the query language.
+    pub(crate) query: String,
+    /// When.
+    pub(crate) range: TimeRange,
+    /// Whether the newest come first.
+    pub(crate) newest_first: bool,
+}
+
+impl Search {
+    /// Whether a step decides the order. Such records have one page.
+    pub(crate) fn is_sorted(&self) -> bool {
+        needle_query::Query::parse(&self.query).is_ok_and(|query| query.sorts())
+    }
+
+    fn parameters(&self) -> Parameters {
+        let mut parameters = vec![("q", self.query.clone())];
+        parameters.extend(self.range.parameters());
+        parameters
+    }
+}
+
+/// The records of a search, read page by page; each item is the JSON of the response.
+pub(crate) struct Pages<'a> {
+    client: &'a Client,
+    parameters: Parameters,
+    page: std::vec::IntoIter<Box<RawValue>>,
+    /// Where the next page begins; none before the first and after the last one.
+    pub(crate) cursor: Option<String>,
+    /// Whether it asks for the next page after one that has timed out.
+    pub(crate) resumes: bool,
+    /// Where a further search can begin, if a timeout has ended this one.
+    pub(crate) timeout_cursor: Option<String>,
+    started: bool,
+    page_records: usize,
+    /// For sorted records: how many are wanted on their only page.
+    sorted_records: Option<usize>,
+    /// Completeness of the pages read so far.
+    pub(crate) completeness: super::response_reader::Completeness,
+    /// Notes of the server on the query.
+    pub(crate) notes: Vec<String>,
+}
+
+impl Client {
+    /// All matching records in order. `expected` limits the size of the first page, which is
+    /// the only one after `sort`.
+    pub(crate) fn search(&self, search: &Search, expected: Option<usize>) -> Pages<'_> {
+        let mut parameters = search.parameters();
+        parameters.push(("order", if search.newest_first { "desc" } else { "asc" }.to_owned()));
+        Pages {
+            client: self,
+            parameters,
+            page: Vec::new().into_iter(),
+            cursor: None,
+            resumes: false,
+            timeout_cursor: None,
+            started: false,
+            page_records: expected.map_or(PAGE_RECORDS, |expected| expected.clamp(1, PAGE_RECORDS)),
+            sorted_records: search
+                .is_sorted()
+                .then(|| expected.unwrap_or(SORTED_RECORDS_MAX).min(SORTED_RECORDS_MAX)),
+            completeness: super::response_reader::Completeness::default(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// How many records match.
+    pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Count> {
+        self.ask_allowing_part("/api/v1/count", &search.parameters())
+    }
+
+    /// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix,
+    /// for example because it is too short.
+    pub(crate) fn ids_with_prefix(&self, prefix: &str) -> Option<Vec<String>> {
+        let list: IdList = self.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
+        Some(list.ids.into_iter().map(|found| found.id).collect())
+    }
+
+    /// The journey of an id with all its nodes, and its JSON; `None` if no record has
+    /// the id.
+    pub(crate) fn journey(
+        &self,
+        id: &str,
+        options: &[(&'static str, String)],
+    ) -> anyhow::Result<Option<(Journey, Vec<Box<RawValue>>)>> {
+        let path = format!("/api/v1/journey/{}", path_segment(id));
+        let mut pages = Vec::new();
+        let mut whole: Option<Journey> = None;
+        let mut cursor: Option<String> = None;
+        loop {
+            let mut parameters = options.to_vec();
+            parameters.extend(cursor.take().map(|cursor| ("cursor", cursor)));
+            let Some(raw) = self.get::<Box<RawValue>>(&path, &parameters)? else {
+                return if whole.is_none() {
+                    Ok(None)
+                } else {
+                    bail!("the journey of {id} was deleted while it was read: retry")
+                };
+            };
+            let mut page: Journey = serde_json::from_str(raw.get())
+                .with_context(|| format!("cannot read the journey of {id}"))?;
+            pages.push(raw);
+            cursor = page.next_cursor.take();
+            match &mut whole {
+                Some(journey) => {
+                    journey.append(page.nodes);
+                    journey.completeness.merge(page.completeness);
+                }
+                None => whole = Some(page),
+            }
+            if cursor.is_none() {
+                return Ok(whole.map(|journey| (journey, pages)));
+            }
+        }
+    }
+}
+
+impl Pages<'_> {
+    /// Whether there are more records than those read so far.
+    pub(crate) fn has_more(&self) -> bool {
+        self.page.len() > 0 || self.cursor.is_some()
+    }
+
+    /// The records of the next page; `None` after the last one. After an error, the same page can
+    /// be requested again.
+    pub(crate) fn next_page(&mut self) -> anyhow::Result<Option<Vec<Box<RawValue>>>> {
+        if self.started && self.cursor.is_none() {
+            return Ok(None);
+        }
+        self.turn()?;
+        let page: Vec<Box<RawValue>> = std::mem::take(&mut self.page).collect();
+        // Pages of large records have fewer of them, so that memory does not grow with the records.
+        let bytes = page.iter().map(|raw| raw.get().len()).sum::<usize>();
+        if bytes > 0 {
+            self.page_records =
+                page.len().saturating_mul(PAGE_BYTES).div_ceil(bytes).clamp(1, PAGE_RECORDS);
+        }
+        Ok(Some(page))
+    }
+
+    fn turn(&mut self) -> anyhow::Result<()> {
+        let mut parameters = self.parameters.clone();
+        parameters.push(("limit", self.page_records.to_string()));
+        parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
+        let mut page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
+        // A server may allow only small pages, so a large one is requested only if it is needed.
+        let wanted = self.sorted_records.filter(|wanted| *wanted > self.page_records);
+        if let Some(wanted) = wanted.filter(|_| page.records.len() == self.page_records) {
+            self.page_records = wanted;
+            return self.turn();
+        }
+        self.started = true;
+        if page.completeness.covered.is_some() && page.next_cursor.is_some() {
+            match self.resumes {
+                true => page.completeness.forget_timeout(),
+                false => self.timeout_cursor = page.next_cursor.take(),
+            }
+        }
+        self.cursor = page.next_cursor;
+        self.page = page.records.into_iter();
+        self.completeness.merge(page.completeness);
+        for note in page.notes {
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Iterator for Pages<'_> {
+    type Item = anyhow::Result<Box<RawValue>>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(record) = self.page.next() {
+                return Some(Ok(record));
+            }
+            if self.started && self.cursor.is_none() {
+                return None;
+            }
+            if let Err(error) = self.turn() {
+                self.started = true;
+                self.cursor = None;
+                return Some(Err(error));
+            }
+        }
+    }
+}
+
+/// `text` as one segment of a path.
+pub(crate) fn path_segment(text: &str) -> String {
+    let mut segment = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric()
+            || b"-_~".contains(&byte)
+            || (byte == b'.' && text != "." && text != "..")
+        {
+            segment.push(char::from(byte));
+        } else {
+            segment.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    segment
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_one_segment_of_the_path() {
+        assert_eq!(path_segment("req-7f3A_.~"), "req-7f3A_.~");
+        assert_eq!(path_segment("a/b?c=d e%{ü}"), "a%2Fb%3Fc%3Dd%20e%25%7B%C3%BC%7D");
+        assert_eq!(path_segment(".."), "%2E%2E");
+    }
+}

@@ -1,0 +1,73 @@
+//! `needle grep '... | count() by service'`: prints numbers instead of records.
+
+use anyhow::bail;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use needle_query::Query;
+
+use super::{GrepCommand, hints, range};
+use crate::cli::client::{Client, Parameters};
+use crate::cli::output::table::Table;
+use crate::exit::ExitStatus;
+
+/// Runs the command.
+pub(super) fn run(
+    command: &GrepCommand,
+    client: &Client,
+    query: &Query,
+) -> anyhow::Result<ExitStatus> {
+    refuse_flags_of_records(command)?;
+    let parameters = [range(command)?.parameters(), parameters(command, query)].concat();
+    let status =
+        print(command, query, client.ask_allowing_part("/api/v1/aggregate", &parameters)?)?;
+    hints::print_searched_time(command);
+    Ok(status)
+}
+
+/// The query, and the zone in which times are shown if its buckets begin at other times than in
+/// UTC. Released servers know no zone, and are asked without one where that gives the same answer.
+pub(super) fn parameters(command: &GrepCommand, query: &Query) -> Parameters {
+    let zone = zone_name(&command.output.timezone).filter(|_| query.depends_on_zone());
+    let zone = zone.map(|zone| ("timezone", zone));
+    [("q", query.text().to_owned())].into_iter().chain(zone).collect()
+}
+
+/// None for UTC. A zone without a name is sent as its present offset.
+fn zone_name(zone: &TimeZone) -> Option<String> {
+    let offset = || Timestamp::now().to_zoned(zone.clone()).strftime("%:z").to_string();
+    let name = zone.iana_name().map_or_else(offset, str::to_owned);
+    (!matches!(name.as_str(), "UTC" | "Etc/UTC" | "+00:00")).then_some(name)
+}
+
+/// Prints the table of a query, as a chart if the flags ask for one.
+pub(super) fn print(
+    command: &GrepCommand,
+    query: &Query,
+    table: Table,
+) -> anyhow::Result<ExitStatus> {
+    let table = if command.chart {
+        table.charted(query.time_series(), &command.output.timezone)
+    } else {
+        table
+    };
+    table.print(&command.output, command.allow_partial)
+}
+
+/// Refuses flags that only apply to records.
+pub(super) fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<()> {
+    let flags = [
+        ("--count", command.count),
+        ("--ids", command.ids),
+        ("--request", command.request),
+        ("--limit", command.limit.is_some()),
+        ("-A, -B and -C", command.context() != (0, 0)),
+    ];
+    match flags.iter().find(|(_, given)| *given) {
+        Some((flag, _)) => {
+            bail!(
+                "{flag} does not work with a pipe that makes a table: use a step such as `| limit 10` instead"
+            )
+        }
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,8 @@
+//! The commands that print or export the results of a query.
+
+pub(crate) mod export;
+pub(crate) mod fields;
+pub(crate) mod grep;
+pub(crate) mod sql;
+pub(crate) mod tail;
+mod typed_query;
