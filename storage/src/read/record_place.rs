@@ -39,7 +39,7 @@ impl RecordPlace {
 
 /// The source of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum RecordSource {
+pub(crate) enum RecordSource {
     Memory(usize),
     /// The numbers of the shard and of its segment.
     Shard(usize, u8),

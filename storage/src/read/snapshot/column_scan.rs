@@ -4,7 +4,7 @@ use crate::model::{RecordsView, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 
 use super::overlaps;
-use super::recording::Recording;
+use super::scan::recording::Recording;
 use super::scan::{RowNumbers, RowSink};
 use super::sweep::Total;
 

@@ -1,40 +1,16 @@
 //! Reads a consistent view of all accepted records, each once.
 
-mod batch;
-mod batch_read;
-mod by_id;
-mod by_sequence;
 mod column_scan;
-mod compare;
-mod coverage;
-mod derived;
-mod field_profiles;
-mod field_values;
-mod fields;
-mod hidden;
-mod histogram;
-mod known_fields;
-mod parts;
-mod peers;
-mod places;
+mod counts;
 mod progress;
-mod recording;
+mod records;
 mod rollups;
-mod row_transfer;
 mod scan;
-mod segments;
 mod shared;
-mod source;
-mod staged_filter;
 mod sweep;
-mod table;
-mod templates;
 #[cfg(test)]
 mod tests;
-mod time_bounds;
-mod top_k;
 mod unstored;
-mod usage;
 mod worker;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,35 +29,35 @@ use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
 use crate::shard::{RowRanges, ShardReader};
 
-use batch::{Batch, Selection};
-use batch_read::BatchRead;
-pub use by_id::{ExcludedRecords, HeaderProjection};
-pub use by_sequence::{MatchesByPredicate, RecordsSince};
 pub use column_scan::ColumnScan;
 use column_scan::{RowVisitor, TimeBounded};
-pub use compare::RecordSets;
-pub use coverage::{Coverage, CoveredTime};
-pub use derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
-pub use field_profiles::{FieldProfile, GroupsOfRows};
-pub use field_values::{
+pub use counts::compare::RecordSets;
+pub use counts::field_profiles::{FieldProfile, GroupsOfRows};
+pub use counts::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
-use fields::{FieldScan, Fields};
-use hidden::HiddenRows;
-use histogram::HistogramCollector;
-pub use histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
-pub use parts::SnapshotPart;
-pub(crate) use parts::first_in_rank;
-pub(crate) use peers::ScanPeers;
-pub use places::{IdScan, PlacedRowVisitor};
+use counts::fields::{FieldScan, Fields};
+use counts::histogram::HistogramCollector;
+pub use counts::histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
+pub use counts::templates::{FoundTemplates, TemplateScan};
+pub use counts::usage::StoredSize;
 pub use progress::ScanProgress;
+pub use records::by_id::{ExcludedRecords, HeaderProjection};
+pub use records::by_sequence::{MatchesByPredicate, RecordsSince};
+pub use records::derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
+pub use records::places::{IdScan, PlacedRowVisitor};
+use records::top_k::{PendingHit, TopK};
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
+use scan::batch::{Batch, Selection};
+pub use scan::coverage::{Coverage, CoveredTime};
+use scan::hidden::HiddenRows;
 use scan::{Scan, ScanOrder};
 use shared::Sharing;
-pub use templates::{FoundTemplates, TemplateScan};
-use top_k::{PendingHit, TopK};
-pub use usage::StoredSize;
+use shared::batch_read::BatchRead;
+pub use shared::parts::SnapshotPart;
+pub(crate) use shared::parts::first_in_rank;
+pub(crate) use shared::peers::ScanPeers;
 
 /// The parameters of a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -9,12 +9,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
 
-use super::batch::{Batch, Selection};
-use super::batch_read::BatchRead;
+use super::scan::batch::{Batch, Selection};
+use super::scan::segments::Candidates;
+use super::scan::source::Source;
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
-use super::segments::Candidates;
+use super::shared::batch_read::BatchRead;
 use super::shared::{Remainder, Sharing};
-use super::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
 use crate::memtable::Extent;
 use crate::model::UnixNanos;

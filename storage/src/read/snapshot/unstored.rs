@@ -8,7 +8,7 @@ use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 
 use super::Snapshot;
-use super::batch::Batch;
+use super::scan::batch::Batch;
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{MemBatch, ShardList};
 use crate::metrics::Metrics;

@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use super::fields::FieldScan;
-use super::known_fields::KnownFields;
-use super::row_transfer::RowRequest;
+use super::counts::fields::FieldScan;
+use super::counts::known_fields::KnownFields;
+use super::shared::row_transfer::RowRequest;
 use super::shared::{Request, Response, SharedScan};
 use super::{Histogram, RecordSets, Search, Snapshot, TemplateScan};
 

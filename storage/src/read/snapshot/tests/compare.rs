@@ -7,7 +7,7 @@ use super::super::{
 };
 use crate::model::{Record, UnixNanos, Value, column};
 use crate::predicate::Predicate;
-use crate::read::snapshot::field_values::VALUES_MAX;
+use crate::read::snapshot::counts::field_values::VALUES_MAX;
 
 /// By field: the number of records that have it, the number for each value, and why values were
 /// skipped.

@@ -13,14 +13,16 @@ use crate::read::templates::{
 };
 use crate::shard::{Projection, ShardMeta};
 
-use super::hidden::HiddenRows;
-use super::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
-use super::segments::Segment;
-use super::shared::{PartSources, SharedScan, Sharing};
-use super::source::Source;
-use super::sweep::Total;
-use super::{Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps};
 use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::scan::source::Source;
+use crate::read::snapshot::scan::{self, RowNumbers, RowSink, Scan, ScanError, ScanOrder};
+use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{
+    Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps,
+};
 
 /// The parameters of a count of log templates.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,6 +1,11 @@
 //! Lets the query nodes of a cluster share a scan. The node that was asked sends each other node
-//! the segments that it [owns](super::parts) and the batches that it [holds](super::batch_read),
+//! the segments that it [owns](super::shared::parts) and the batches that it [holds](super::shared::batch_read),
 //! and merges its answer like the part of a thread. It reads them itself if the other node fails.
+
+pub(crate) mod batch_read;
+pub(crate) mod parts;
+pub(crate) mod peers;
+pub(crate) mod row_transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::Receiver;
@@ -10,12 +15,12 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::batch::Batch;
-use super::parts::{SnapshotPart, owner_of};
-use super::peers::response_of;
-use super::source::Source;
+use super::scan::batch::Batch;
+use super::scan::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
 use crate::read::record_place::{RecordPlace, RecordSource};
+use parts::{SnapshotPart, owner_of};
+use peers::response_of;
 
 /// Another node gets this share of the remaining time, so that its partial answer arrives.
 const REMOTE_TIME_SHARE: f64 = 0.9;

@@ -25,38 +25,38 @@ use arrow::ipc::writer::StreamWriter;
 use bytes::Buf as _;
 use serde::{Deserialize, Serialize};
 
-use super::batch::Selection;
-use super::hidden::HiddenRows;
-use super::{Coverage, Snapshot, SnapshotPart};
 use crate::memtable::{LogBatch, MemBatch};
+use crate::read::snapshot::scan::batch::Selection;
+use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::{Coverage, Snapshot, SnapshotPart};
 
 const BEGIN: &[u8] = b"R";
 const END: u32 = u32::MAX;
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct RowRequest<'a> {
+pub(crate) struct RowRequest<'a> {
     /// With their numbers in the snapshot of the caller.
-    pub(super) batches: Cow<'a, [(usize, Arc<LogBatch>)]>,
-    pub(super) selection: Selection<'a>,
+    pub(crate) batches: Cow<'a, [(usize, Arc<LogBatch>)]>,
+    pub(crate) selection: Selection<'a>,
     /// None for all columns.
-    pub(super) columns: Option<Vec<String>>,
+    pub(crate) columns: Option<Vec<String>>,
     #[serde(rename = "tombstones")]
-    pub(super) hidden: HiddenRows,
+    pub(crate) hidden: HiddenRows,
 }
 
 /// The selected rows of one batch.
-pub(super) struct SelectedRows {
-    pub(super) batch: usize,
+pub(crate) struct SelectedRows {
+    pub(crate) batch: usize,
     /// The number of each row in the whole batch.
-    pub(super) numbers: Vec<u32>,
-    pub(super) records: RecordBatch,
+    pub(crate) numbers: Vec<u32>,
+    pub(crate) records: RecordBatch,
 }
 
 impl RowRequest<'_> {
-    pub(super) const NAME: &'static str = "rows";
+    pub(crate) const NAME: &'static str = "rows";
 
     /// The caller may be able to read what this node cannot, and otherwise reports it.
-    pub(super) fn respond(
+    pub(crate) fn respond(
         self,
         node: &Snapshot,
         cancelled: &dyn Fn() -> bool,
@@ -105,7 +105,7 @@ fn stream_of(
 }
 
 /// The rows in a response, and the versions of the unread objects. None unless it is complete.
-pub(super) fn decode(response: &[u8]) -> Option<(Vec<SelectedRows>, BTreeSet<u64>)> {
+pub(crate) fn decode(response: &[u8]) -> Option<(Vec<SelectedRows>, BTreeSet<u64>)> {
     let (mut rest, mut found) = (response.trim_ascii_start().strip_prefix(BEGIN)?, Vec::new());
     loop {
         let batch = match rest.try_get_u32_le().ok()? {

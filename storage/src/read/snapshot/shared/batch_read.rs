@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::batch::{Batch, Selection};
 use super::peers::response_of;
 use super::row_transfer::{self, RowRequest, SelectedRows};
-use super::scan::{RowNumbers, ScanError};
-use super::{Coverage, ReadError, Snapshot};
 use crate::memtable::{LogBatch, MemBatch};
 use crate::model::{RecordsView, logs_schema, spans_schema};
 use crate::predicate::RequiredColumns;
+use crate::read::snapshot::scan::batch::{Batch, Selection};
+use crate::read::snapshot::scan::{RowNumbers, ScanError};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 use crate::scan_threads::{self, ALONE_MAX};
 
 /// A predicate may select all rows, so one request is for batches of at most this size.
@@ -23,23 +23,23 @@ const REQUEST_BYTES_MAX: usize = 8 << 20;
 const REQUESTS_AT_ONCE: usize = 16;
 
 /// Rows to read of some batches.
-pub(super) struct BatchRead<'a> {
+pub(crate) struct BatchRead<'a> {
     /// The numbers of the batches.
-    pub(super) batches: Vec<usize>,
-    pub(super) selection: Selection<'a>,
+    pub(crate) batches: Vec<usize>,
+    pub(crate) selection: Selection<'a>,
     /// None for all columns.
-    pub(super) columns: Option<&'a RequiredColumns>,
+    pub(crate) columns: Option<&'a RequiredColumns>,
 }
 
 /// Receives the number of a batch, and its selected rows in their order.
-pub(super) type BatchVisitor<'a> = dyn FnMut(usize, &RecordsView<'_>, &[u32], RowNumbers<'_>) + 'a;
+pub(crate) type BatchVisitor<'a> = dyn FnMut(usize, &RecordsView<'_>, &[u32], RowNumbers<'_>) + 'a;
 
 /// The address of a node, and some of the batches that it holds.
 type HeldBatches = (String, Vec<(usize, Arc<LogBatch>)>);
 
 impl Snapshot {
     /// The numbers of the wanted batches.
-    pub(super) fn batches_where(&self, mut is_wanted: impl FnMut(&Batch) -> bool) -> Vec<usize> {
+    pub(crate) fn batches_where(&self, mut is_wanted: impl FnMut(&Batch) -> bool) -> Vec<usize> {
         (0..self.batches.len()).filter(|number| is_wanted(&self.batches[*number])).collect()
     }
 
@@ -50,7 +50,7 @@ impl Snapshot {
     }
 
     /// The records of a batch, decoded on this node; none if it has none.
-    pub(super) fn load(&self, batch: &Batch) -> Result<Option<Arc<MemBatch>>, ScanError> {
+    pub(crate) fn load(&self, batch: &Batch) -> Result<Option<Arc<MemBatch>>, ScanError> {
         match batch {
             Batch::Here(batch) => Ok(Some(batch.clone())),
             Batch::InLog(batch) => {
@@ -65,7 +65,7 @@ impl Snapshot {
 
     /// Calls `visit` for each batch with selected rows, in no order. Those that cannot be read go
     /// into the coverage.
-    pub(super) fn read_batches(
+    pub(crate) fn read_batches(
         &self,
         read: &BatchRead<'_>,
         cancelled: &dyn Fn() -> bool,

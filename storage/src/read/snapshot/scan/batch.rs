@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::hidden::HiddenRows;
-use super::{ReadError, scan};
 use crate::memtable::{LogBatch, MemBatch};
 use crate::model::{IdTerm, RecordId, Signal, UnixNanos};
 use crate::predicate::Predicate;
+use crate::read::snapshot::{ReadError, scan};
 
 /// Records of one signal that are in no shard.
 #[derive(Clone)]
-pub(super) enum Batch {
+pub(crate) enum Batch {
     Here(Arc<MemBatch>),
     InLog(Arc<LogBatch>),
 }
 
 impl Batch {
     /// Its earliest and its latest time.
-    pub(super) fn times(&self) -> (UnixNanos, UnixNanos) {
+    pub(crate) fn times(&self) -> (UnixNanos, UnixNanos) {
         match self {
             Batch::Here(batch) => (batch.time_min, batch.time_max),
             Batch::InLog(batch) => (batch.summary.time_min, batch.summary.time_max),
@@ -27,7 +27,7 @@ impl Batch {
     }
 
     /// No record has an id below the first or above the second.
-    pub(super) fn record_ids(&self) -> (RecordId, RecordId) {
+    pub(crate) fn record_ids(&self) -> (RecordId, RecordId) {
         match self {
             Batch::Here(batch) => (batch.record_first(), batch.record_last()),
             Batch::InLog(batch) => {
@@ -38,18 +38,18 @@ impl Batch {
     }
 
     /// Whether it is in one of the log objects with these versions.
-    pub(super) fn is_in(&self, versions: &BTreeSet<u64>) -> bool {
+    pub(crate) fn is_in(&self, versions: &BTreeSet<u64>) -> bool {
         matches!(self, Batch::InLog(batch) if versions.contains(&batch.object.version))
     }
 
-    pub(super) fn signal(&self) -> Signal {
+    pub(crate) fn signal(&self) -> Signal {
         match self {
             Batch::Here(batch) => batch.signal,
             Batch::InLog(batch) => batch.summary.signal,
         }
     }
 
-    pub(super) fn may_match(&self, predicate: &Predicate) -> bool {
+    pub(crate) fn may_match(&self, predicate: &Predicate) -> bool {
         let (time_min, time_max) = self.times();
         predicate.may_match_between(time_min, time_max) && !predicate.excludes_signal(self.signal())
     }
@@ -57,7 +57,7 @@ impl Batch {
 
 /// Which rows are read.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(super) enum Selection<'a> {
+pub(crate) enum Selection<'a> {
     /// Those that match and are not hidden.
     Matching(Cow<'a, Predicate>),
     /// Those that have one of the ids and are not hidden.
@@ -67,7 +67,7 @@ pub(super) enum Selection<'a> {
 }
 
 impl Selection<'_> {
-    pub(super) fn rows(
+    pub(crate) fn rows(
         &self,
         (number, batch): (usize, &MemBatch),
         hidden: &HiddenRows,
@@ -84,7 +84,7 @@ impl Selection<'_> {
     }
 
     /// The same for some batches only.
-    pub(super) fn of(&self, batches: &[(usize, Arc<LogBatch>)]) -> Selection<'_> {
+    pub(crate) fn of(&self, batches: &[(usize, Arc<LogBatch>)]) -> Selection<'_> {
         match self {
             Selection::Matching(predicate) => Selection::Matching(Cow::Borrowed(predicate)),
             Selection::WithIds(terms) => Selection::WithIds(Cow::Borrowed(terms)),

@@ -8,13 +8,13 @@ use crate::memtable::ShardList;
 use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
 
-use super::batch::{Batch, Selection};
-use super::batch_read::BatchRead;
-use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
-use super::segments::Segment;
 use super::top_k::PendingHit;
-use super::{Coverage, PLACE_COLUMNS, ReadError, Snapshot};
 use crate::read::record_place::RecordSource;
+use crate::read::snapshot::scan::batch::{Batch, Selection};
+use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use crate::read::snapshot::shared::batch_read::BatchRead;
+use crate::read::snapshot::{Coverage, PLACE_COLUMNS, ReadError, Snapshot};
 
 type RowTest<'a> = &'a dyn Fn(u32) -> bool;
 

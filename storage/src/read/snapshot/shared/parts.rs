@@ -10,21 +10,21 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
-use super::batch::Batch;
-use super::hidden::HiddenRows;
-use super::{Coverage, Snapshot, overlaps};
 use crate::memtable::{LogBatch, ShardList};
 use crate::model::UnixNanos;
+use crate::read::snapshot::scan::batch::Batch;
+use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::{Coverage, Snapshot, overlaps};
 use crate::read::table::TableScan;
 use crate::shard::ShardMeta;
 
 /// Some shards and batches of a snapshot, with everything that another node needs to read them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotPart {
-    pub(super) shards: Vec<Arc<ShardMeta>>,
-    pub(super) batches: Vec<Arc<LogBatch>>,
+    pub(crate) shards: Vec<Arc<ShardMeta>>,
+    pub(crate) batches: Vec<Arc<LogBatch>>,
     #[serde(rename = "tombstones")]
-    pub(super) hidden: HiddenRows,
+    pub(crate) hidden: HiddenRows,
 }
 
 /// The place of the owner of a segment among the addresses of some nodes.
@@ -72,7 +72,7 @@ impl Snapshot {
         parts
     }
 
-    pub(super) fn empty_part(&self) -> SnapshotPart {
+    pub(crate) fn empty_part(&self) -> SnapshotPart {
         SnapshotPart { shards: Vec::new(), batches: Vec::new(), hidden: self.hidden.clone() }
     }
 

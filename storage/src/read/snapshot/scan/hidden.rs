@@ -18,23 +18,23 @@ use crate::shard::{RowRanges, ShardError, ShardReader};
 /// The default hides nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Sent", into = "Sent")]
-pub(super) struct HiddenRows {
-    pub(super) tombstones: Arc<Tombstones>,
-    pub(super) filter: Option<RecordFilter>,
+pub(crate) struct HiddenRows {
+    pub(crate) tombstones: Arc<Tombstones>,
+    pub(crate) filter: Option<RecordFilter>,
 }
 
 impl HiddenRows {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.tombstones.is_empty() && self.filter.is_none()
     }
 
     /// Tells apart what is cached of one shard for readers with a filter; none without a filter.
-    pub(super) fn cache_variant(&self) -> Option<String> {
+    pub(crate) fn cache_variant(&self) -> Option<String> {
         Some(format!("{} {}", self.tombstones.newest(), self.filter.as_ref()?.text()))
     }
 
     /// Those of some ascending rows of a batch that are not hidden.
-    pub(super) fn visible_in_batch(&self, batch: &MemBatch, mut rows: Vec<u32>) -> Vec<u32> {
+    pub(crate) fn visible_in_batch(&self, batch: &MemBatch, mut rows: Vec<u32>) -> Vec<u32> {
         if rows.is_empty() || self.is_empty() {
             return rows;
         }
@@ -47,7 +47,7 @@ impl HiddenRows {
     }
 
     /// Those of some rows of a shard that are not hidden.
-    pub(super) fn visible_in_shard(
+    pub(crate) fn visible_in_shard(
         &self,
         shard: &ShardReader,
         rows: RowRanges,

@@ -5,19 +5,19 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::batch::Selection;
-use super::batch_read::BatchRead;
-use super::column_scan::ColumnScan;
-use super::recording::Recording;
-use super::scan::{self, RowNumbers, RowSink};
-use super::segments::Segment;
-use super::sweep::Total;
-use super::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::id_index::keys_of;
 use crate::memtable::Extent;
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::read::snapshot::column_scan::ColumnScan;
+use crate::read::snapshot::scan::batch::Selection;
+use crate::read::snapshot::scan::recording::Recording;
+use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::scan::{self, RowNumbers, RowSink};
+use crate::read::snapshot::shared::batch_read::BatchRead;
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
 use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.

@@ -12,10 +12,10 @@ use crate::predicate::{
 use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
-use super::scan::{RowNumbers, RowSink, SummarySource};
-use super::shared::{PartSources, SharedScan};
-use super::sweep::Total;
-use super::{Coverage, ReadError, Snapshot, overlaps};
+use crate::read::snapshot::scan::{RowNumbers, RowSink, SummarySource};
+use crate::read::snapshot::shared::{PartSources, SharedScan};
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, overlaps};
 
 /// The parameters of a histogram.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -124,7 +124,7 @@ impl Group {
 
 impl Histogram {
     /// The columns to read if the time of each row is needed.
-    pub(super) fn columns(&self) -> RequiredColumns {
+    pub(crate) fn columns(&self) -> RequiredColumns {
         let columns = RequiredColumns::default().with(&TIME_COLUMNS);
         let integers = self.integers.clone().map(Facet::First);
         self.by.iter().chain(&integers).fold(columns, RequiredColumns::with_facet)
@@ -139,7 +139,7 @@ impl Histogram {
 
 /// Counts the rows of a scan.
 #[derive(Clone)]
-pub(super) struct HistogramCollector<'h> {
+pub(crate) struct HistogramCollector<'h> {
     histogram: &'h Histogram,
     groups: Groups,
     /// Whether the groups of a summary have all columns that the predicate needs.
@@ -209,7 +209,7 @@ impl Groups {
 }
 
 impl<'h> HistogramCollector<'h> {
-    pub(super) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
+    pub(crate) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
         let fits_summary = RequiredColumns::of(&histogram.predicate).are_among(&SUMMARY_COLUMNS);
         HistogramCollector {
             histogram,
@@ -219,11 +219,11 @@ impl<'h> HistogramCollector<'h> {
     }
 
     /// Adds the groups of another node.
-    pub(super) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
+    pub(crate) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
         groups.iter().for_each(|it| self.groups.add(it.value.as_ref(), &it.counts, &it.integers));
     }
 
-    pub(super) fn finish(self, coverage: Coverage) -> HistogramCounts {
+    pub(crate) fn finish(self, coverage: Coverage) -> HistogramCounts {
         let Groups { numbers, mut counts, mut integers, .. } = self.groups;
         let counted = |counts: &Vec<u64>| counts.iter().any(|count| *count > 0);
         let beyond = std::mem::take(&mut counts[BEYOND as usize]);

@@ -7,35 +7,35 @@ use crate::read::record_place::RecordSource;
 
 /// Records that one thread reads. Until its directory is read, a compound shard is one segment.
 #[derive(Clone)]
-pub(super) enum Source {
+pub(crate) enum Source {
     Memory(usize, Batch),
     Segment(Segment),
 }
 
 impl Source {
     /// Its earliest and its latest time.
-    pub(super) fn bounds(&self) -> (UnixNanos, UnixNanos) {
+    pub(crate) fn bounds(&self) -> (UnixNanos, UnixNanos) {
         match self {
             Source::Memory(_, batch) => batch.times(),
             Source::Segment(Segment { meta, .. }) => (meta.time_min, meta.time_max),
         }
     }
 
-    pub(super) fn place(&self) -> RecordSource {
+    pub(crate) fn place(&self) -> RecordSource {
         match self {
             Source::Memory(at, _) => RecordSource::Memory(*at),
             Source::Segment(segment) => segment.source,
         }
     }
 
-    pub(super) fn shard(&self) -> Option<usize> {
+    pub(crate) fn shard(&self) -> Option<usize> {
         match self.place() {
             RecordSource::Memory(_) => None,
             RecordSource::Shard(shard, _) => Some(shard),
         }
     }
 
-    pub(super) fn segment(&self) -> Option<&Segment> {
+    pub(crate) fn segment(&self) -> Option<&Segment> {
         match self {
             Source::Memory(..) => None,
             Source::Segment(segment) => Some(segment),
@@ -43,11 +43,11 @@ impl Source {
     }
 
     /// The rows of a shard or a segment.
-    pub(super) fn stored_rows(&self) -> u64 {
+    pub(crate) fn stored_rows(&self) -> u64 {
         self.segment().map_or(0, |segment| segment.meta.rows)
     }
 
-    pub(super) fn is_compound(&self) -> bool {
+    pub(crate) fn is_compound(&self) -> bool {
         matches!(self, Source::Segment(segment) if segment.meta.is_compound())
     }
 }

@@ -23,13 +23,13 @@ const JUDGED_ROWS: u64 = 512;
 const SCANNED_ROWS_MAX: u64 = if cfg!(test) { 1 } else { 2_048 };
 
 /// Receives the matching rows of a view, and the numbers of all its rows.
-pub(super) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;
+pub(crate) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;
 
 type ReadRows =
     fn(&ShardReader, &RowRanges, Projection<'_>, &mut RowVisitor<'_>) -> Result<(), ShardError>;
 
 /// All filters that must match, and all that must not.
-pub(super) struct FilterSteps<'a> {
+pub(crate) struct FilterSteps<'a> {
     /// Filters with a separate step, the cheapest first.
     alone: Vec<FilterStep<'a>>,
     /// Negated filters are evaluated together, last, because they are rarely selective.
@@ -49,7 +49,7 @@ struct FilterStep<'a> {
 }
 
 impl<'a> FilterSteps<'a> {
-    pub(super) fn of(predicate: &'a Predicate) -> FilterSteps<'a> {
+    pub(crate) fn of(predicate: &'a Predicate) -> FilterSteps<'a> {
         let mut all = Vec::new();
         flatten(predicate, &mut all);
         let (last, mut first): (Vec<_>, Vec<_>) =
@@ -81,7 +81,7 @@ impl<'a> FilterSteps<'a> {
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
-    pub(super) fn read(
+    pub(crate) fn read(
         &self,
         (reader, decided): (&ShardReader, &[bool]),
         rows: RowRanges,

@@ -1,13 +1,13 @@
 //! Reads the records that have one of some ids.
 
-use super::batch::Selection;
-use super::batch_read::BatchRead;
-use super::segments::Segment;
-use super::{Coverage, FoundRecords, ReadError, Snapshot, scan};
 use crate::id_index::keys_of;
 use crate::model::{IdTerm, Record, RecordId, Signal, column};
 use crate::predicate::RequiredColumns;
 use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::read::snapshot::scan::batch::Selection;
+use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::shared::batch_read::BatchRead;
+use crate::read::snapshot::{Coverage, FoundRecords, ReadError, Snapshot, scan};
 use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Another thread reads up to so many records of a segment. The caller reads more itself, so that
@@ -27,7 +27,7 @@ pub struct HeaderProjection<'a> {
 }
 
 impl<'a> HeaderProjection<'a> {
-    pub(super) fn attributes(&self, signal: Signal) -> &'a [&'a str] {
+    pub(crate) fn attributes(&self, signal: Signal) -> &'a [&'a str] {
         match signal {
             Signal::Logs => self.log_attributes,
             Signal::Spans => self.span_attributes,

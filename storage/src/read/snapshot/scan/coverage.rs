@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::ReadError;
-use super::scan::ScanError;
+use super::ScanError;
 use crate::model::{RecordId, UnixNanos};
+use crate::read::snapshot::ReadError;
 use crate::shard::ShardMeta;
 
 /// The prefix of the error of a shard.
@@ -41,7 +41,7 @@ impl CoveredTime {
         }
     }
 
-    pub(super) fn contains(self, time: UnixNanos) -> bool {
+    pub(crate) fn contains(self, time: UnixNanos) -> bool {
         match self {
             CoveredTime::From(start) => time >= start,
             CoveredTime::Until(end) => time < end,
@@ -74,7 +74,7 @@ impl Coverage {
     }
 
     /// The result of reading a batch; none if it cannot be read.
-    pub(super) fn note_batch<T>(
+    pub(crate) fn note_batch<T>(
         &mut self,
         read: Result<T, ScanError>,
     ) -> Result<Option<T>, ReadError> {
@@ -88,7 +88,7 @@ impl Coverage {
         }
     }
 
-    pub(super) fn note(
+    pub(crate) fn note(
         &mut self,
         shard: &ShardMeta,
         read: Result<(), ScanError>,

@@ -7,14 +7,14 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::hidden::HiddenRows;
-use super::scan::{self, RowNumbers, RowSink};
-use super::{Coverage, FoundRecords, PLACE_COLUMNS, ReadError, Search, Snapshot};
 use crate::memtable::MemBatch;
 use crate::model::{
     Record, RecordId, RecordsView, UnixNanos, Value, attribute_column, column_of_set_field,
 };
 use crate::predicate::{Predicate, RequiredColumns};
+use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::scan::{self, RowNumbers, RowSink};
+use crate::read::snapshot::{Coverage, FoundRecords, PLACE_COLUMNS, ReadError, Search, Snapshot};
 
 /// Rows are collected up to this size before their records are read, because each read begins with
 /// the list of all shards. Records are counted when they have this size.
@@ -111,7 +111,7 @@ impl Snapshot {
     }
 
     /// Passes all matching derived records to a sink.
-    pub(super) fn sweep_derived(
+    pub(crate) fn sweep_derived(
         &self,
         derivation: &dyn Derivation,
         predicate: &Predicate,
@@ -136,7 +136,7 @@ impl Snapshot {
     }
 
     /// Passes the rows to `read` in chunks that are sorted by record id.
-    pub(super) fn for_each_chunk(
+    pub(crate) fn for_each_chunk(
         &self,
         derivation: &dyn Derivation,
         columns: &RequiredColumns,
@@ -168,7 +168,7 @@ impl Snapshot {
     }
 
     /// Passes some columns of the derived records of a chunk to `take`.
-    pub(super) fn derive(
+    pub(crate) fn derive(
         &self,
         rows: &[DerivedRow],
         columns: &RequiredColumns,

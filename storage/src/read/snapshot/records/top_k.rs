@@ -7,25 +7,25 @@ use parking_lot::Mutex;
 use crate::model::{RecordId, RecordsView, UnixNanos};
 use crate::read::record_place::{RecordPlace, RecordSource};
 
-use super::scan::{RowNumbers, RowSink};
-use super::shared::{PartSources, SharedScan};
-use super::sweep::Total;
-use super::{Coverage, CoveredTime, ReadError, Search, Snapshot};
+use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::shared::{PartSources, SharedScan};
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{Coverage, CoveredTime, ReadError, Search, Snapshot};
 
 /// The position of a record in the total order.
-pub(super) type OrderKey = (UnixNanos, RecordId);
+pub(crate) type OrderKey = (UnixNanos, RecordId);
 
 /// A matching record that is not read yet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PendingHit {
-    pub(super) place: OrderKey,
-    pub(super) source: RecordSource,
-    pub(super) row: u32,
+pub(crate) struct PendingHit {
+    pub(crate) place: OrderKey,
+    pub(crate) source: RecordSource,
+    pub(crate) row: u32,
 }
 
 /// The first `limit` matches, and one more to know whether there are more.
 #[derive(Clone)]
-pub(super) struct TopK<'a> {
+pub(crate) struct TopK<'a> {
     search: &'a Search,
     keep: usize,
     hits: Vec<PendingHit>,
@@ -43,7 +43,7 @@ pub(super) struct TopK<'a> {
 const SLACK: usize = 1_024;
 
 impl<'a> TopK<'a> {
-    pub(super) fn new(search: &'a Search) -> TopK<'a> {
+    pub(crate) fn new(search: &'a Search) -> TopK<'a> {
         TopK {
             search,
             keep: search.limit.saturating_add(1),
@@ -92,7 +92,7 @@ impl<'a> TopK<'a> {
     }
 
     /// Adds the hits of another node.
-    pub(super) fn add_remote(&mut self, hits: Vec<(OrderKey, RecordPlace)>, sources: &PartSources) {
+    pub(crate) fn add_remote(&mut self, hits: Vec<(OrderKey, RecordPlace)>, sources: &PartSources) {
         self.hits.extend(hits.into_iter().map(|(place, remote)| {
             let own = sources.place_of(remote);
             PendingHit { place, source: own.source(), row: own.row }
@@ -100,7 +100,7 @@ impl<'a> TopK<'a> {
     }
 
     /// The first matches in order, and whether there are more.
-    pub(super) fn finish(mut self) -> (Vec<PendingHit>, bool) {
+    pub(crate) fn finish(mut self) -> (Vec<PendingHit>, bool) {
         self.prune();
         let more = self.hits.len() > self.search.limit;
         self.hits.truncate(self.search.limit);

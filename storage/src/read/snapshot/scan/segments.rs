@@ -5,36 +5,37 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::scan::{self, ScanError};
-use super::{Coverage, ReadError, Snapshot};
+use super::ScanError;
 use crate::id_index::LookupResult;
 use crate::memtable::Extent;
 use crate::model::IdHash;
 use crate::read::record_place::RecordSource;
+use crate::read::snapshot::scan;
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 use crate::scan_threads::{self, ALONE_MAX};
 use crate::shard::{Directory, ShardError, ShardMeta, ShardReader};
 
 /// A segment, and its place in the snapshot.
 #[derive(Clone)]
-pub(super) struct Segment {
-    pub(super) source: RecordSource,
-    pub(super) meta: Arc<ShardMeta>,
+pub(crate) struct Segment {
+    pub(crate) source: RecordSource,
+    pub(crate) meta: Arc<ShardMeta>,
 }
 
 /// What the id index says of the shards that a read may need.
-pub(super) struct Candidates {
+pub(crate) struct Candidates {
     /// If each wanted record has one of some ids, the flushes that may have them.
     hits: Option<LookupResult>,
 }
 
 impl Candidates {
     /// Whether the id index has selected them.
-    pub(super) fn has_keys(&self) -> bool {
+    pub(crate) fn has_keys(&self) -> bool {
         self.hits.is_some()
     }
 
     /// The segments of one of the shards that may have a wanted record.
-    pub(super) fn within(&self, shard: usize, directory: &Directory) -> Vec<Segment> {
+    pub(crate) fn within(&self, shard: usize, directory: &Directory) -> Vec<Segment> {
         let may_hold = |meta: &ShardMeta| self.hits.as_ref().is_none_or(|it| it.may_be_in(meta));
         let numbered = directory.segments.iter().enumerate().filter(|(_, meta)| may_hold(meta));
         let segment = |(number, meta): (usize, &Arc<ShardMeta>)| Segment {
@@ -47,13 +48,13 @@ impl Candidates {
 
 impl Snapshot {
     /// The shards that may have one of the keys; without keys, all.
-    pub(super) fn candidates(&self, keys: Option<&[IdHash]>) -> Candidates {
+    pub(crate) fn candidates(&self, keys: Option<&[IdHash]>) -> Candidates {
         let keys = keys.filter(|_| !self.shards.is_empty());
         Candidates { hits: keys.map(|keys| self.id_index.find(keys)) }
     }
 
     /// The numbers of the wanted candidates, by latest time.
-    pub(super) fn shards_among(
+    pub(crate) fn shards_among(
         &self,
         candidates: &Candidates,
         is_wanted: impl Fn(&Extent) -> bool + Copy,
@@ -68,7 +69,7 @@ impl Snapshot {
 
     /// The segments of the wanted candidates. A directory that cannot be read goes into the
     /// coverage.
-    pub(super) fn segments(
+    pub(crate) fn segments(
         &self,
         candidates: &Candidates,
         is_wanted: impl Fn(&Extent) -> bool + Copy,
@@ -88,14 +89,14 @@ impl Snapshot {
     }
 
     /// The segment of a shard that is not compound.
-    pub(super) fn only_segment(&self, shard: usize) -> Segment {
+    pub(crate) fn only_segment(&self, shard: usize) -> Segment {
         Segment { source: RecordSource::Shard(shard, 0), meta: self.shards[shard].clone() }
     }
 
     /// Calls `visit` with each of some shards in order, and with its directory if it is compound.
     /// Directories are read side by side. A shard whose directory cannot be read goes into the
     /// coverage instead.
-    pub(super) fn for_each_directory(
+    pub(crate) fn for_each_directory(
         &self,
         shards: &[usize],
         cancelled: &dyn Fn() -> bool,
@@ -131,7 +132,7 @@ impl Snapshot {
     }
 
     /// The segment that a place names. A directory that cannot be read goes into the coverage.
-    pub(super) fn segment_at(
+    pub(crate) fn segment_at(
         &self,
         (shard, number): (usize, u8),
         coverage: &mut Coverage,
@@ -148,7 +149,7 @@ impl Snapshot {
 
     /// Calls `read` for some segments side by side, and `take` with its small results in order.
     /// Both get the place of the segment in the list. Failures go into the coverage.
-    pub(super) fn read_segments<T: Send>(
+    pub(crate) fn read_segments<T: Send>(
         &self,
         segments: &[Segment],
         cancelled: &dyn Fn() -> bool,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde::{Deserialize, Serialize};
 
-use super::Coverage;
+use crate::read::snapshot::Coverage;
 
 /// The number of selected records, and of those in the baseline.
 pub type SelectedAndBaseline = [u64; 2];
@@ -80,7 +80,7 @@ pub enum SkipReason {
 }
 
 /// A field with more values than this is skipped: it is a measurement, or nearly unique.
-pub(super) const VALUES_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
+pub(crate) const VALUES_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
 /// A field whose values take more bytes is skipped, too.
 const VALUES_BYTES_MAX: usize = 64 << 10;
 /// The limit for the values of all fields together; a field that exceeds it is skipped.
@@ -91,7 +91,7 @@ const FIELDS_MAX: usize = 2_000;
 /// A comparison that is being added up.
 #[derive(Clone, Debug, Default)]
 pub struct ValueCounts {
-    pub(super) compared: FieldComparison,
+    pub(crate) compared: FieldComparison,
     /// The number of different values in all fields.
     pub(super) all_values: usize,
 }
@@ -160,12 +160,12 @@ impl ValueCounts {
         Some(self.compared.fields.entry(place).or_default())
     }
 
-    pub(super) fn add(&mut self, place: ComparedPlace, value: &str, side: usize, count: u64) {
+    pub(crate) fn add(&mut self, place: ComparedPlace, value: &str, side: usize, count: u64) {
         self.add_all(place, [(value, count)].into_iter(), side);
     }
 
     /// Adds values of one field, each with its number of records.
-    pub(super) fn add_all(
+    pub(crate) fn add_all(
         &mut self,
         place: ComparedPlace,
         values: impl Iterator<Item = (impl AsRef<str>, u64)>,

@@ -1,5 +1,13 @@
 //! Finds matching rows in one batch in memory or one shard.
 
+pub(crate) mod batch;
+pub(crate) mod coverage;
+pub(crate) mod hidden;
+pub(crate) mod recording;
+pub(crate) mod segments;
+pub(crate) mod source;
+mod staged_filter;
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -13,17 +21,17 @@ use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
 use super::ReadError;
-use super::hidden::HiddenRows;
-use super::staged_filter::FilterSteps;
+use hidden::HiddenRows;
+use staged_filter::FilterSteps;
 
 /// Why a shard could not be scanned.
-pub(super) enum ScanError {
+pub(crate) enum ScanError {
     Cancelled,
     Unreadable(String),
 }
 
 /// What is known of a shard without reading its rows.
-pub(super) struct SummarySource<'a> {
+pub(crate) struct SummarySource<'a> {
     pub(super) signal: Signal,
     pub(super) load: &'a dyn Fn() -> Option<Arc<ShardSummary>>,
     /// Whether no row has this field. It opens the shard.
@@ -31,7 +39,7 @@ pub(super) struct SummarySource<'a> {
 }
 
 /// Receives matching rows.
-pub(super) trait RowSink {
+pub(crate) trait RowSink {
     /// Learns where the next rows are stored.
     fn begin(&mut self, _source: RecordSource) {}
     /// Whether rows between two times are needed. The answer may depend on earlier rows.
@@ -69,7 +77,7 @@ pub(super) trait RowSink {
 
 /// Maps the rows of a view to the rows of their batch or shard.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum RowNumbers<'a> {
+pub(crate) enum RowNumbers<'a> {
     /// The same as in the view.
     Same,
     /// These.

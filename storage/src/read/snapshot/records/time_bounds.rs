@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::batch::Batch;
-use super::{Search, Snapshot};
 use crate::memtable::ShardList;
 use crate::model::UnixNanos;
 use crate::predicate::Predicate;
+use crate::read::snapshot::scan::batch::Batch;
+use crate::read::snapshot::{Search, Snapshot};
 use crate::shard::ShardMeta;
 
 type Bounds = (UnixNanos, UnixNanos);

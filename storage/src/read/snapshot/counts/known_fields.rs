@@ -6,16 +6,16 @@
 use std::sync::Arc;
 
 use super::fields::Fields;
-use super::hidden::HiddenRows;
-use super::scan::{self, Scan, ScanError, ScanOrder};
-use super::shared::{SharedScan, Sharing};
-use super::source::Source;
-use super::{Coverage, ReadError, Snapshot};
 use crate::id_index::keys_of;
 use crate::memtable::ShardList;
 use crate::model::IdTerm;
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::scan::source::Source;
+use crate::read::snapshot::scan::{self, Scan, ScanError, ScanOrder};
+use crate::read::snapshot::shared::{SharedScan, Sharing};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 impl Snapshot {
     /// The fields of all records and the types of their values, from the metadata of batches in
@@ -130,7 +130,7 @@ impl Snapshot {
 
 /// The scan of [`Snapshot::known_fields`].
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(super) struct KnownFields;
+pub(crate) struct KnownFields;
 
 impl SharedScan for KnownFields {
     const NAME: &'static str = "known-fields";

@@ -7,20 +7,20 @@ use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::Predicate;
 use crate::shard::{ShardMeta, ShardReader};
 
-use super::scan::{RowNumbers, RowSink};
-use super::shared::SharedScan;
-use super::sweep::Total;
-use super::{Coverage, ReadError, Snapshot, overlaps};
+use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::shared::SharedScan;
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, overlaps};
 
 /// Counts the fields of records between two times.
 #[derive(Clone)]
-pub(super) struct Fields {
-    pub(super) start: Option<UnixNanos>,
-    pub(super) end: Option<UnixNanos>,
-    pub(super) counts: FieldCounts,
+pub(crate) struct Fields {
+    pub(crate) start: Option<UnixNanos>,
+    pub(crate) end: Option<UnixNanos>,
+    pub(crate) counts: FieldCounts,
     /// Whether fields of scopes, events and links are counted even if their columns must be read
     /// for that.
-    pub(super) of_parts: bool,
+    pub(crate) of_parts: bool,
 }
 
 impl Total for Fields {
@@ -93,10 +93,10 @@ impl RowSink for Fields {
 
 /// The parameters of [`Snapshot::fields`].
 #[derive(Serialize, Deserialize)]
-pub(super) struct FieldScan {
-    pub(super) predicate: Predicate,
-    pub(super) start: Option<UnixNanos>,
-    pub(super) end: Option<UnixNanos>,
+pub(crate) struct FieldScan {
+    pub(crate) predicate: Predicate,
+    pub(crate) start: Option<UnixNanos>,
+    pub(crate) end: Option<UnixNanos>,
 }
 
 impl SharedScan for FieldScan {

@@ -2,11 +2,11 @@
 
 use super::compare::{ComparisonCollector, RecordSets};
 use super::field_values::FieldComparison;
-use super::scan::{RowNumbers, RowSink};
-use super::{Coverage, ReadError, Snapshot};
 use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// What [`Snapshot::fields`] and [`Snapshot::compare`] find for a group, as the selected records.
 pub type FieldProfile = (FieldCounts, FieldComparison);

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Field, Schema, SchemaRef};
 
-use super::recording::Recording;
-use super::scan::{RowNumbers, RowSink, Scan, ScanOrder};
-use super::sweep::{Sources, Total};
-use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::RequiredColumns;
+use crate::read::snapshot::scan::recording::Recording;
+use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use crate::read::snapshot::sweep::{Sources, Total};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
 use crate::settings::SEGMENT_ROWS_MAX;
 

@@ -3,14 +3,14 @@
 
 use arrow::array::RecordBatch;
 
-use super::overlaps;
-use super::scan::{RowNumbers, RowSink};
+use super::{RowNumbers, RowSink};
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::read::record_place::RecordSource;
+use crate::read::snapshot::overlaps;
 
 /// The calls that a sink of the rows between two times would have got.
 #[derive(Clone)]
-pub(super) struct Recording {
+pub(crate) struct Recording {
     start: Option<UnixNanos>,
     end: Option<UnixNanos>,
     /// Whether the sink reads the time of each row.
@@ -18,7 +18,7 @@ pub(super) struct Recording {
     /// Whether it only counts the rows within its time range.
     only_counts: bool,
     calls: Vec<Call>,
-    pub(super) bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 #[derive(Clone)]
@@ -37,7 +37,7 @@ struct Rows {
 }
 
 impl Recording {
-    pub(super) fn new(
+    pub(crate) fn new(
         (start, end): (Option<UnixNanos>, Option<UnixNanos>),
         needs_time: bool,
     ) -> Recording {
@@ -45,11 +45,11 @@ impl Recording {
     }
 
     /// The same for a sink that may need no column at all.
-    pub(super) fn counting(self, only_counts: bool) -> Recording {
+    pub(crate) fn counting(self, only_counts: bool) -> Recording {
         Recording { only_counts, ..self }
     }
 
-    pub(super) fn replay(self, sink: &mut dyn RowSink) {
+    pub(crate) fn replay(self, sink: &mut dyn RowSink) {
         for call in self.calls {
             match call {
                 Call::Begin(source) => sink.begin(source),

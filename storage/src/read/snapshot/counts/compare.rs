@@ -21,10 +21,10 @@ use crate::predicate::{
 use super::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
 };
-use super::scan::{RowNumbers, RowSink};
-use super::shared::{PartSources, SharedScan, Sharing};
-use super::sweep::Total;
-use super::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
+use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
+use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
 
 /// Two sets of records to compare.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ impl Snapshot {
 
 /// A [`ComparedPlace`] as another node sends it.
 #[derive(Serialize, Deserialize)]
-pub(super) enum RemotePlace {
+pub(crate) enum RemotePlace {
     Signal,
     Column(String),
     Attribute(String),
@@ -120,7 +120,7 @@ impl SharedScan for RecordSets {
 
 /// Counts the rows of a scan.
 #[derive(Clone)]
-pub(super) struct ComparisonCollector<'c> {
+pub(crate) struct ComparisonCollector<'c> {
     comparison: &'c RecordSets,
     /// Whether the set of a record depends on its time. Then the time of each row is read.
     needs_time: bool,
@@ -133,7 +133,7 @@ pub(super) struct ComparisonCollector<'c> {
 }
 
 impl<'c> ComparisonCollector<'c> {
-    pub(super) fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
+    pub(crate) fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
         ComparisonCollector {
             comparison,
             needs_time,
@@ -144,7 +144,7 @@ impl<'c> ComparisonCollector<'c> {
         }
     }
 
-    pub(super) fn finish(mut self) -> FieldComparison {
+    pub(crate) fn finish(mut self) -> FieldComparison {
         self.add_resources();
         self.counts.finish()
     }
@@ -181,7 +181,7 @@ impl<'c> ComparisonCollector<'c> {
     }
 
     /// Counts the rows within the time range, for each set that they are in.
-    pub(super) fn count(&mut self, view: &RecordsView<'_>, rows: Vec<u32>) {
+    pub(crate) fn count(&mut self, view: &RecordsView<'_>, rows: Vec<u32>) {
         self.id_lengths = view
             .array(column::REQUEST_ID)
             .map_or(0, |ids| lengths_in(ids.as_string()) & !length_bit(0));

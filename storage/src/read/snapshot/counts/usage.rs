@@ -1,10 +1,10 @@
 //! Tells how much space shards take, and reads what is in them.
 
-use super::column_scan::{RowVisitor, TimeBounded};
-use super::{Coverage, ReadError, Snapshot};
 use crate::model::Signal;
 use crate::model::field_stats::field_columns;
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::column_scan::{RowVisitor, TimeBounded};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// The size of some shards, with their indexes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

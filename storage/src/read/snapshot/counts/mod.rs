@@ -1,0 +1,10 @@
+//! Counts records, fields and values, without converting rows to records.
+
+pub(crate) mod compare;
+pub(crate) mod field_profiles;
+pub(crate) mod field_values;
+pub(crate) mod fields;
+pub(crate) mod histogram;
+pub(crate) mod known_fields;
+pub(crate) mod templates;
+pub(crate) mod usage;
