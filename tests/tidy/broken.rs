@@ -162,7 +162,7 @@ fn a_long_function_is_found() {
     assert_violations(
         long_functions,
         &[("query/src/a.rs", &function(FUNCTION_CODE_LINES_MAX + 1))],
-        &["query/src/a.rs:2: fn long has 71 lines"],
+        &["query/src/a.rs:2: fn long has 101 lines"],
     );
     assert_violations(
         long_functions,

@@ -35,7 +35,8 @@ const ONE_VERSION: [&str; 7] =
     ["arrow", "parquet", "tonic", "prost", "axum", "hyper", "object_store"];
 
 const FILE_CODE_LINES_MAX: usize = 800;
-const FUNCTION_CODE_LINES_MAX: usize = 70;
+/// The default of Clippy's `too_many_lines`.
+const FUNCTION_CODE_LINES_MAX: usize = 100;
 const LINE_COLUMNS_MAX: usize = 100;
 
 const RULES: [fn(&Repository) -> Vec<String>; 18] = [
