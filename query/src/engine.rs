@@ -62,6 +62,7 @@ use metrics::Metrics;
 use report::Answer;
 use tails::TailDispatchers;
 pub use unstored::{StepRows, StepRunner};
+pub use views::service_change::compared_services;
 use visible::VisibleRecords;
 
 /// Settings of the query engine.

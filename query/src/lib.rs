@@ -20,7 +20,7 @@ mod tests;
 pub use alerts::*;
 pub use engine::summarizer::summarize;
 pub use engine::trace_view::TraceView;
-pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, now};
+pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, compared_services, now};
 pub use error::QueryError;
 pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{
@@ -40,7 +40,6 @@ pub use needle_storage::{
     ClusterReport, DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError,
     MetadataStore, NodeReport, Retention, StoredSize, model,
 };
-pub use output::completeness::TIMED_OUT;
 pub use output::human_duration::human_duration;
 pub use output::plain_text::{
     cell_text, journey_id, one_line, record_line, record_message, time_text,
@@ -49,5 +48,4 @@ pub use output::table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;
 pub use search::query_ids::{QueryId, certain_ids};
-pub use search::usage::{PatternUsage, SignalUsage, Usage};
 pub use services::span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};

@@ -1,11 +1,84 @@
-//! The parts of API responses that the command line reads.
+//! Reads the answers of the API. Their types are those of `needle_api`, except for records and the
+//! nodes of journeys, which the command line also prints as they came.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use jiff::{SignedDuration, Timestamp};
-use serde::Deserialize;
+use needle_api::time::Rfc3339Time;
+use needle_api::{
+    ClockOffset, Completeness, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup, lenient,
+};
+use needle_storage::model::UnixNanos;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
+
+/// An answer of the server, as it was read and as it came.
+#[derive(Debug)]
+pub(crate) struct Received<T> {
+    answer: T,
+    /// The whole answer as it came.
+    pub(crate) json: Box<RawValue>,
+    /// The members of its main field as they came, if that is a list. `-o json` prints them with
+    /// the fields that this program does not know.
+    pub(crate) rows: Vec<Box<RawValue>>,
+}
+
+/// The type of an answer.
+pub(crate) trait Answer: DeserializeOwned {
+    /// The field without which a response is not this answer. Any other may be missing.
+    const MAIN_FIELD: &str;
+}
+
+macro_rules! main_fields {
+    ($($answer:ty: $field:literal,)*) => {$(
+        impl Answer for $answer {
+            const MAIN_FIELD: &str = $field;
+        }
+    )*};
+}
+
+main_fields! {
+    needle_api::alert::AlertHistoryAnswer: "alerts",
+    needle_api::alert::AlertsAnswer: "alerts",
+    needle_api::ClusterAnswer: "nodes",
+    needle_api::CompareAnswer: "fields",
+    needle_api::CountAnswer: "count",
+    needle_api::DeleteAnswer: "deleted",
+    needle_api::ErrorsAnswer: "groups",
+    needle_api::FieldValuesAnswer: "values",
+    needle_api::FieldsAnswer: "fields",
+    needle_api::GraphAnswer: "edges",
+    needle_api::IdsAnswer: "ids",
+    needle_api::JourneyDiff: "steps",
+    needle_api::PatternsAnswer: "patterns",
+    needle_api::ServicesAnswer: "services",
+    needle_api::UsageAnswer: "tenants",
+    needle_api::WhyAnswer: "causes",
+}
+
+impl<'de, T: Answer> Deserialize<'de> for Received<T> {
+    fn deserialize<D: Deserializer<'de>>(response: D) -> Result<Received<T>, D::Error> {
+        let json = Box::<RawValue>::deserialize(response)?;
+        let fields =
+            BTreeMap::<String, &RawValue>::deserialize(&*json).map_err(D::Error::custom)?;
+        let main =
+            fields.get(T::MAIN_FIELD).ok_or_else(|| D::Error::missing_field(T::MAIN_FIELD))?;
+        let rows = serde_json::from_str(main.get()).unwrap_or_default();
+        let answer = lenient(&*json).map_err(D::Error::custom)?;
+        Ok(Received { answer, json, rows })
+    }
+}
+
+impl<T> Deref for Received<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.answer
+    }
+}
 
 /// A page of `GET /api/v1/search`. Records stay as they came, so that `-o json` prints fields this
 /// program does not know.
@@ -15,131 +88,16 @@ pub(crate) struct SearchPage {
     pub(crate) next_cursor: Option<String>,
     #[serde(default)]
     pub(crate) notes: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) completeness: Completeness,
-}
-
-/// An answer of `GET /api/v1/count`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Count {
-    pub(crate) count: u64,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-}
-
-/// An answer of `DELETE /api/v1/records`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Deleted {
-    pub(crate) deleted: u64,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-}
-
-/// An answer of `GET /api/v1/ids`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct IdList {
-    pub(crate) ids: Vec<FoundId>,
 }
 
 /// The answer of `/api/v1/query`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct QueryDescription {
-    pub(crate) ids: Vec<FoundId>,
+    pub(crate) ids: Vec<serde::de::IgnoredAny>,
     pub(crate) translated: Option<String>,
-}
-
-/// An id that begins with the requested prefix, or that a query asks for.
-#[derive(Debug, Deserialize)]
-pub(crate) struct FoundId {
-    pub(crate) id: String,
-}
-
-/// What is missing from an answer.
-#[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
-#[serde(default)]
-pub(crate) struct Completeness {
-    pub(crate) state: State,
-    pub(crate) missing_parents: u64,
-    pub(crate) reasons: Vec<String>,
-    /// Present if the query has timed out. The reasons name the time.
-    pub(crate) covered: Option<serde_json::Value>,
-}
-
-/// Whether an answer is complete.
-#[derive(Debug, Clone, Copy, Default, Deserialize, PartialEq, Eq)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum State {
-    #[default]
-    Complete,
-    Arriving,
-    #[serde(other)]
-    Partial,
-}
-
-impl Completeness {
-    /// Whether something is known to be missing.
-    pub(crate) fn is_partial(&self) -> bool {
-        self.state == State::Partial
-    }
-
-    /// Removes the timeout of a page whose next page is read.
-    pub(crate) fn forget_timeout(&mut self) {
-        self.covered = None;
-        self.reasons.retain(|reason| !reason.starts_with(needle_query::TIMED_OUT));
-        if self.reasons.is_empty() {
-            self.state = State::Complete;
-        }
-    }
-
-    /// Merges the completeness of a further page.
-    pub(crate) fn merge(&mut self, page: Completeness) {
-        let rank = |state| match state {
-            State::Complete => 0,
-            State::Arriving => 1,
-            State::Partial => 2,
-        };
-        if rank(page.state) > rank(self.state) {
-            self.state = page.state;
-        }
-        self.missing_parents = self.missing_parents.max(page.missing_parents);
-        self.covered = self.covered.take().or(page.covered);
-        for reason in page.reasons {
-            if !self.reasons.contains(&reason) {
-                self.reasons.push(reason);
-            }
-        }
-    }
-
-    /// In words.
-    pub(crate) fn words(&self) -> String {
-        let state = match self.state {
-            State::Complete if !self.reasons.is_empty() => return self.reasons.join("; "),
-            State::Complete => "complete",
-            State::Arriving => "arriving",
-            State::Partial => "partial",
-        };
-        let mut words = vec![state.to_owned()];
-        if self.missing_parents > 0 && !self.reasons.iter().any(|reason| reason.contains("parent"))
-        {
-            words.push(format!(
-                "{} missing parent{}",
-                self.missing_parents,
-                if self.missing_parents == 1 { "" } else { "s" }
-            ));
-        }
-        words.extend(self.reasons.iter().cloned());
-        if self.state == State::Arriving && words.len() == 1 {
-            words.push("records may still arrive".to_owned());
-        }
-        if words.len() == 1 {
-            words.remove(0)
-        } else {
-            format!("{}: {}", words[0], words[1..].join("; "))
-        }
-    }
 }
 
 /// A log record or a span.
@@ -165,6 +123,7 @@ pub(crate) struct Record {
     pub(crate) resource: BTreeMap<String, Value>,
     pub(crate) record_id: Option<Value>,
     /// In a journey: why the record belongs to its node.
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) inferred: Option<Inference>,
 }
 
@@ -229,6 +188,11 @@ pub(crate) fn oldest_first(records: &mut [(Box<RawValue>, Record)]) {
     records.chunk_by_mut(|one, other| one.1.key() == other.1.key()).for_each(<[_]>::reverse);
 }
 
+/// A time of an answer.
+pub(crate) fn timestamp(time: UnixNanos) -> Timestamp {
+    Rfc3339Time(time).into()
+}
+
 /// A JSON value as plain text: strings without quotes, all else as JSON.
 pub(crate) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -242,83 +206,28 @@ pub(crate) struct Journey {
     pub(crate) trace_ids: Vec<String>,
     #[serde(default)]
     pub(crate) request_ids: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) hubs: Vec<Hub>,
     pub(crate) start: Timestamp,
     #[serde(default)]
     pub(crate) duration_ns: i64,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) services: Vec<JourneyService>,
     #[serde(default)]
     pub(crate) nodes: Vec<Node>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) gaps: Vec<Gap>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) pauses: Vec<Pause>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) groups: Vec<SiblingGroup>,
     #[serde(default)]
     pub(crate) linked: Vec<Linked>,
-    #[serde(default)]
-    pub(crate) clock: Vec<Clock>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
+    pub(crate) clock: Vec<ClockOffset>,
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) completeness: Completeness,
     pub(crate) next_cursor: Option<String>,
-}
-
-/// An id that was not followed because too many records share it.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Hub {
-    pub(crate) id: String,
-    #[serde(default)]
-    pub(crate) reason: String,
-}
-
-/// A service's part in a journey.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct JourneyService {
-    pub(crate) name: String,
-    #[serde(default)]
-    pub(crate) spans: u64,
-    #[serde(default)]
-    pub(crate) logs: u64,
-    #[serde(default)]
-    pub(crate) errors: u64,
-    #[serde(default)]
-    pub(crate) self_time_ns: i64,
-    #[serde(default)]
-    pub(crate) inferred: bool,
-}
-
-/// A time within a span without any record.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Gap {
-    pub(crate) node_id: String,
-    pub(crate) start: Timestamp,
-    #[serde(default)]
-    pub(crate) duration_ns: i64,
-}
-
-/// A long time in which no service recorded anything.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Pause {
-    pub(crate) start: Timestamp,
-    #[serde(default)]
-    pub(crate) duration_ns: i64,
-}
-
-/// Spans of one service and name below one parent.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct SiblingGroup {
-    pub(crate) service: String,
-    pub(crate) name: String,
-    pub(crate) count: u64,
-    #[serde(default)]
-    pub(crate) errors: u64,
-    #[serde(default)]
-    pub(crate) total_ns: i64,
-    #[serde(default)]
-    pub(crate) slowest_ns: i64,
 }
 
 /// A node of the tree.
@@ -344,7 +253,7 @@ pub(crate) struct Node {
     pub(crate) failure: Option<Failure>,
     #[serde(default)]
     pub(crate) critical: bool,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) inferred: Option<Inference>,
     #[serde(default)]
     pub(crate) missing: bool,
@@ -396,199 +305,10 @@ pub(crate) struct Failure {
     pub(crate) message: Option<String>,
 }
 
-/// The reason for the place of a node in the tree.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Inference {
-    #[serde(default)]
-    pub(crate) reason: String,
-    #[serde(default)]
-    pub(crate) confidence: f64,
-    /// Other possible parents, if the parent is not certain.
-    #[serde(default)]
-    pub(crate) candidates: Vec<String>,
-}
-
-impl Inference {
-    pub(crate) fn is_decided(&self) -> bool {
-        self.candidates.is_empty()
-    }
-}
-
 /// A journey that a span link leads to.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Linked {
     pub(crate) trace_id: String,
-}
-
-/// The estimated error of a clock.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Clock {
-    pub(crate) service: String,
-    #[serde(default)]
-    pub(crate) instance: Option<String>,
-    #[serde(default)]
-    pub(crate) offset_ns: i64,
-    #[serde(default)]
-    pub(crate) confidence: f64,
-}
-
-/// An answer of `GET /api/v1/services`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Services {
-    pub(crate) services: Vec<Box<RawValue>>,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-}
-
-/// An answer of `GET /api/v1/fields`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Fields {
-    pub(crate) fields: Vec<Box<RawValue>>,
-    #[serde(default)]
-    pub(crate) more: bool,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-}
-
-/// An answer of `GET /api/v1/fields/{name}/values`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct FieldValues {
-    pub(crate) values: Vec<Box<RawValue>>,
-    #[serde(default)]
-    pub(crate) other: u64,
-    pub(crate) exact: bool,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-}
-
-/// An answer of `GET /api/v1/patterns`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Patterns {
-    pub(crate) patterns: Vec<Box<RawValue>>,
-    pub(crate) total: u64,
-    pub(crate) new_total: Option<u64>,
-    #[serde(default)]
-    pub(crate) beyond: u64,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-}
-
-/// An answer of `GET /api/v1/compare`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Compared {
-    pub(crate) fields: Vec<Box<RawValue>>,
-    pub(crate) total: u64,
-    pub(crate) selected_total: u64,
-    pub(crate) baseline_total: u64,
-    pub(crate) skipped: Vec<Skipped>,
-    #[serde(default)]
-    pub(crate) more: bool,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-}
-
-/// A field that was not compared.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Skipped {
-    pub(crate) field: String,
-    pub(crate) reason: String,
-}
-
-/// One service seen.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Service {
-    pub(crate) name: String,
-    pub(crate) spans: u64,
-    pub(crate) logs: u64,
-    pub(crate) errors: u64,
-    pub(crate) rate: Option<f64>,
-    pub(crate) error_ratio: Option<f64>,
-    pub(crate) p50_ns: Option<i64>,
-    pub(crate) p95_ns: Option<i64>,
-    pub(crate) p99_ns: Option<i64>,
-    #[serde(default = "yes")]
-    pub(crate) percentiles_exact: bool,
-    pub(crate) last_seen: Option<String>,
-    pub(crate) requests_from: Option<String>,
-    pub(crate) requests: u64,
-    pub(crate) failed_requests: u64,
-    pub(crate) request_rate: Option<f64>,
-    pub(crate) failed_share: Option<f64>,
-    pub(crate) request_p50_ns: Option<i64>,
-    pub(crate) request_p95_ns: Option<i64>,
-    pub(crate) request_p99_ns: Option<i64>,
-    #[serde(default = "yes")]
-    pub(crate) request_percentiles_exact: bool,
-}
-
-/// An answer of `GET /api/v1/services/graph`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Graph {
-    pub(crate) nodes: Vec<GraphNode>,
-    pub(crate) edges: Vec<Box<RawValue>>,
-    #[serde(default)]
-    pub(crate) missing_parents: u64,
-    #[serde(default)]
-    pub(crate) inferred_from: InferredFrom,
-    #[serde(default)]
-    pub(crate) completeness: Completeness,
-    #[serde(default)]
-    pub(crate) notes: Vec<String>,
-}
-
-/// A service or another peer.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct GraphNode {
-    pub(crate) service: String,
-    pub(crate) inferred: bool,
-    pub(crate) external: bool,
-    pub(crate) system: Option<String>,
-}
-
-/// Calls from one to another.
-#[derive(Debug, Deserialize)]
-pub(crate) struct GraphEdge {
-    pub(crate) caller: String,
-    pub(crate) callee: String,
-    pub(crate) calls: u64,
-    #[serde(default)]
-    pub(crate) errors: u64,
-    pub(crate) p50_ns: Option<i64>,
-    pub(crate) p95_ns: Option<i64>,
-    pub(crate) p99_ns: Option<i64>,
-    #[serde(default = "yes")]
-    pub(crate) percentiles_exact: bool,
-    #[serde(default)]
-    pub(crate) kind: String,
-    #[serde(default)]
-    pub(crate) inferred: bool,
-    pub(crate) confidence: Option<f64>,
-}
-
-/// The journeys that were searched for inferred calls.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct InferredFrom {
-    pub(crate) ids: u64,
-    pub(crate) of: u64,
-    pub(crate) more: bool,
-}
-
-/// The default of values that are exact.
-fn yes() -> bool {
-    true
 }
 
 /// An answer of `POST /api/v1/logs`.
@@ -616,4 +336,44 @@ pub(crate) struct Rejected {
     pub(crate) line: u64,
     #[serde(default)]
     pub(crate) reason: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_api::CountAnswer;
+
+    use super::*;
+
+    #[test]
+    fn the_saved_answers_of_2e06faa_are_read() {
+        let saved = include_str!("../../tests/compat/2e06faa/folder.jsonl").lines();
+        let saved = saved.map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let mut records = 0;
+        for call in saved.filter(|call| call["status"] == 200) {
+            let body = call["body"].to_string();
+            if call["body"]["count"].is_u64() {
+                let count: Received<CountAnswer> = serde_json::from_str(&body).unwrap();
+                assert_eq!(count.count, call["body"]["count"]);
+                assert!(!count.completeness.is_partial());
+            } else if call["body"]["records"].is_array() {
+                let page: SearchPage = serde_json::from_str(&body).unwrap();
+                for raw in page.records {
+                    let record: Record = serde_json::from_str(raw.get()).unwrap();
+                    assert!(!record.text().is_empty(), "{raw}");
+                    records += 1;
+                }
+            }
+        }
+        assert!(records > 0);
+    }
+
+    #[test]
+    fn rows_stay_as_they_came_and_the_main_field_is_required() {
+        let row = r#"{"name": "cart", "requests_from": "oracle", "new": 1.10}"#;
+        let answer: Received<needle_api::ServicesAnswer> =
+            serde_json::from_str(&format!(r#"{{"services": [{row}]}}"#)).unwrap();
+        assert_eq!((answer.services[0].name.as_str(), answer.rows[0].get()), ("cart", row));
+        let other = serde_json::from_str::<Received<CountAnswer>>(r#"{"status": "ok"}"#);
+        assert!(other.unwrap_err().to_string().contains("missing field `count`"));
+    }
 }

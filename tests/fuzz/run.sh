@@ -9,7 +9,7 @@ cargo="${CARGO:-cargo}"
 
 # Only our crates are built again: with counters for the branches that are taken, and with checks for numbers that overflow.
 set -- build --release --example guided --workspace --features needle-fuzz/guided
-for package in needle needle-ingest needle-query needle-sql needle-storage needle-web needle-fuzz; do
+for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web needle-fuzz; do
     set -- "$@" --config "profile.release.package.$package.overflow-checks=true"
 done
 RUSTC_WORKSPACE_WRAPPER="$PWD/tests/fuzz/instrument.sh" $cargo "$@"

@@ -15,15 +15,16 @@ use std::path::Path;
 use source::{RustFile, Text, is_test_file};
 
 /// Which crates each crate may use: `web -> query -> sql -> storage <- ingest`. The program joins
-/// them.
-const CRATE_DEPENDENCIES: [(&str, &[&str]); 6] = [
-    ("src", &["ingest", "query", "storage", "web"]),
+/// them. Those that make, send or read answers also use `api`.
+const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
+    ("src", &["api", "ingest", "query", "storage", "web"]),
     ("ingest", &["storage"]),
-    // Before `query`, whose folder contains it.
+    // Before `query`, whose folder contains them.
+    ("api", &["storage"]),
     ("sql", &["storage"]),
-    ("query", &["sql", "storage"]),
+    ("query", &["api", "sql", "storage"]),
     ("storage", &[]),
-    ("web", &["query"]),
+    ("web", &["api", "query"]),
 ];
 
 /// Libraries that only one crate of the workspace may use.
@@ -520,7 +521,10 @@ fn is_crate(name: &str) -> bool {
 }
 
 fn folder_of(crate_name: &str) -> String {
-    if crate_name == "sql" { "query/sql/".to_owned() } else { format!("{crate_name}/") }
+    match crate_name {
+        "api" | "sql" => format!("query/{crate_name}/"),
+        _ => format!("{crate_name}/"),
+    }
 }
 
 fn manifest_of(crate_name: &str) -> String {

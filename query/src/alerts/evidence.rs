@@ -143,7 +143,7 @@ fn in_short(cause: &Cause) -> AlertCause {
     }
     AlertCause {
         service: one_line(&cause.service, CAUSE_BYTES_MAX),
-        kind: cause.kind.name().to_owned(),
+        kind: needle_api::name_of(cause.kind),
         summary: one_line(&summary, CAUSE_BYTES_MAX),
         began: cause.began,
     }

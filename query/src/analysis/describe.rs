@@ -45,6 +45,7 @@ pub(super) fn cause(
     }
     let ends: Option<Vec<u32>> = findings.iter().map(|finding| finding.rise.ended).collect();
     let strong = findings.iter().filter(|it| !it.is_hint && it.score >= STRONG_SHARE * first.score);
+    let baseline = timeline.period_of(&first.rise.baseline);
     Cause {
         service: text(suspect.service),
         operation: Some(first.operation)
@@ -56,7 +57,8 @@ pub(super) fn cause(
         summary,
         began: timeline.time(strong.fold(first.rise.began, |began, it| began.min(it.rise.began))),
         ended: ends.and_then(|ends| ends.into_iter().max()).map(|last| timeline.time(last)),
-        baseline: timeline.period_of(&first.rise.baseline),
+        baseline_start: baseline.start,
+        baseline_end: baseline.end,
         requests: hurt.values().map(|(weight, _)| weight).sum::<f64>().round() as u64,
         has_ids: seen.any(|point| timeline.requests[point.request as usize].has_id()),
         trend: trend(timeline, &hurt),

@@ -102,7 +102,9 @@ fn with_verdict(
     answer.requests_total =
         all.map(|request| f64::from(request.weight)).sum::<f64>().round() as u64;
     answer.baseline_requests = first.map_or(0, |first| first.baseline.len() as u64);
-    answer.baseline = first.map(|first| timeline.period_of(&first.baseline));
+    let baseline = first.map(|first| timeline.period_of(&first.baseline));
+    answer.baseline_start = baseline.as_ref().map(|period| period.start);
+    answer.baseline_end = baseline.map(|period| period.end);
     answer.verdict = match first {
         _ if !answer.causes.is_empty() => Verdict::Causes,
         Some(_) if judged.len() as u32 >= REQUESTS_MIN => Verdict::Quiet,
@@ -116,6 +118,7 @@ fn with_verdict(
         answer.notes.extend(sentences::lasting_errors(timeline, first));
         answer.notes.extend(sentences::rare_errors(timeline, first));
     }
-    answer.range = range;
+    answer.start = range.start;
+    answer.end = range.end;
     answer
 }

@@ -172,7 +172,7 @@ pub(super) fn verdict(answer: &WhyAnswer, unit: &str) -> String {
         (Verdict::TooLittleData, _) if baseline_requests > 0 || requests == 0 => {
             format!("Too little data to judge: the time range has {requests} {unit}.")
         }
-        (Verdict::TooLittleData, _) => {
+        (Verdict::TooLittleData | Verdict::Unknown, _) => {
             format!("Too little data to judge: {requests} {unit} have no baseline to compare with.")
         }
     }

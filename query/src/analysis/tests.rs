@@ -401,7 +401,7 @@ fn without_earlier_records_the_baseline_is_the_first_part_of_the_range() {
     let case = Case::of(failing("cart", 500, |it| it.minute > 40.0));
     let answer = case.ask(WhyRequest::default(), WHY_RECORDS_MAX);
     assert_eq!(named(&answer), [("cart", CauseKind::Errors)]);
-    assert!(answer.causes[0].baseline.end < at_minute(40.0), "{answer:#?}");
+    assert!(answer.causes[0].baseline_end < at_minute(40.0), "{answer:#?}");
     assert_eq!(Case::at_rate(0.05, |_| {}).why().verdict, Verdict::TooLittleData);
 }
 

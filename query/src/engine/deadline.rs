@@ -158,7 +158,8 @@ impl QueryContext {
 fn marked<T: Answer>(mut answer: T, later_start: Option<UnixNanos>) -> T {
     if let Some(covered) = later_start.map(CoveredTime::From) {
         let (_, completeness) = answer.remarks();
-        (completeness.state, completeness.covered) = (CompletenessState::Partial, Some(covered));
+        completeness.state = CompletenessState::Partial;
+        completeness.covered = Some(covered.into());
         completeness.reasons.push(timed_out(covered));
     }
     answer

@@ -40,7 +40,7 @@ fn a_search_names_the_time_that_it_has_covered_and_has_only_its_records() {
     ] {
         let answer = search(order, 2);
         assert!(answer.records.iter().map(|it| it.common().time).eq([at(second)]));
-        assert_eq!(answer.completeness.covered, Some(covered));
+        assert_eq!(answer.completeness.covered, Some(covered.into()));
         assert!(answer.next_cursor.is_some());
         assert_eq!(answer.completeness.state, CompletenessState::Partial);
         assert!(answer.completeness.reasons[0].contains("2026-03-01T03:00:0"));
@@ -138,7 +138,7 @@ fn a_count_and_patterns_have_the_newest_records_and_are_complete_if_no_others_ar
         let answer = store.runtime.block_on(engine.count(&tenant, request)).unwrap();
         (answer.count, answer.completeness.covered, answer.completeness.shards_searched)
     };
-    let covered = Some(CoveredTime::From(at(7).saturating_add_signed(1)));
+    let covered = Some(CoveredTime::From(at(7).saturating_add_signed(1)).into());
     assert_eq!(count(None), (2, covered, 1));
     assert_eq!(count(Some(at(8))), (1, None, 3));
     let patterns = store.runtime.block_on(engine.patterns(&tenant, PatternsRequest::default()));
@@ -149,7 +149,7 @@ fn a_count_and_patterns_have_the_newest_records_and_are_complete_if_no_others_ar
 fn services_the_graph_and_tables_are_right_for_the_newest_records() {
     let (store, tenant) = (store(), Tenant::default());
     let engine = store.engine().with_timeout(Duration::ZERO);
-    let covered = Some(CoveredTime::From(at(8)));
+    let covered = Some(CoveredTime::From(at(8)).into());
     let services = store.runtime.block_on(engine.services(&tenant, ServicesRequest::default()));
     let services = services.unwrap();
     assert_eq!((services.services[0].logs, services.completeness.covered), (1, covered));

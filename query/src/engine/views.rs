@@ -8,7 +8,7 @@ mod field_values;
 mod ids_in_text;
 mod journey_diff;
 mod releases;
-mod service_change;
+pub(super) mod service_change;
 #[cfg(test)]
 mod tests;
 
@@ -18,7 +18,7 @@ use super::QueryEngine;
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::output::table::Cell;
-use crate::response::{AggregateRequest, Completeness, CompletenessState, Scope, SearchRequest};
+use crate::response::{AggregateRequest, Scope, SearchRequest};
 
 impl Scope {
     /// The same time range with another query.
@@ -62,21 +62,5 @@ impl QueryEngine {
         let table = self.aggregate(tenant, scope.table(&format!("{name}(duration)"))?).await?;
         let value = table.rows().next().and_then(|row| row.first().and_then(Cell::number));
         Ok(value)
-    }
-}
-
-impl Completeness {
-    /// Adds what another query has not searched.
-    pub fn include(&mut self, other: Completeness) {
-        if other.state == CompletenessState::Partial {
-            self.state = other.state;
-            self.shards_failed = self.shards_failed.max(other.shards_failed);
-            for reason in other.reasons {
-                if !self.reasons.contains(&reason) {
-                    self.reasons.push(reason);
-                }
-            }
-        }
-        self.shards_searched = self.shards_searched.max(other.shards_searched);
     }
 }

@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use needle_storage::ReadError;
 use needle_storage::model::{Attributes, Record, UnixNanos};
 
+use super::records::first_records;
 use crate::journey::SearchReader;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
@@ -21,7 +22,7 @@ pub(crate) fn of(
     journey: &JourneySummary,
 ) -> Result<Option<JourneyError>, ReadError> {
     let is_error = Query::parse("status:error OR level>=error").expect("a constant query").filter;
-    Ok(first(&read.search(&journey.search(is_error, FIRST_ERROR_RECORDS))?.records))
+    Ok(first(&read.search(&first_records(journey, is_error, FIRST_ERROR_RECORDS))?.records))
 }
 
 fn first(errors: &[Record]) -> Option<JourneyError> {

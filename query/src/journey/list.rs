@@ -225,6 +225,7 @@ pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
         errors: total(|service| service.errors),
         first_error: None,
         title: None,
+        fields: None,
         ids: Vec::new(),
     }
 }

@@ -8,7 +8,7 @@ pub(crate) mod cache;
 pub(crate) mod first_error;
 pub(crate) mod list;
 pub(crate) mod neighbor_clocks;
-mod records;
+pub(crate) mod records;
 pub(crate) mod slowest;
 mod title;
 

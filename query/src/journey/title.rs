@@ -5,6 +5,7 @@ use needle_storage::model::Record;
 use needle_storage::predicate::Predicate;
 
 use super::first_error::{self, without_own_ids};
+use super::records::first_records;
 use crate::journey::SearchReader;
 use crate::output::plain_text::one_line;
 use crate::response::{Journey, JourneySummary};
@@ -22,7 +23,7 @@ pub(crate) fn of(
     journey: &Journey,
     summary: &JourneySummary,
 ) -> Result<Option<String>, ReadError> {
-    let logs = read.search(&summary.search(Predicate::All, LOGS_MAX))?.records;
+    let logs = read.search(&first_records(summary, Predicate::All, LOGS_MAX))?.records;
     let root = journey.nodes.first().map(|root| &*root.service);
     let request = logs.iter().filter(|log| Some(&*log.common().service) == root).find_map(request);
     let message = || {

@@ -1,36 +1,7 @@
 //! Says which data an answer has searched, and what is missing.
 
+use needle_api::{Completeness, CompletenessState, TIMED_OUT};
 use needle_storage::{Coverage, CoveredTime};
-
-/// The beginning of the reason of an answer that has covered only a part of its time range.
-pub const TIMED_OUT: &str = "timed out, so only the time";
-
-/// Which data was searched, and what is missing.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Completeness {
-    /// Whether the response is complete.
-    pub state: CompletenessState,
-    /// The reasons why it is not, as text.
-    pub reasons: Vec<String>,
-    /// Number of shards that were read, or skipped because of their index, time range or ids.
-    pub shards_searched: usize,
-    /// Number of shards that could not be read.
-    pub shards_failed: usize,
-    /// If the query has timed out, the time for which the response is complete.
-    pub covered: Option<CoveredTime>,
-}
-
-/// Whether a response is complete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum CompletenessState {
-    /// All stored records were searched.
-    #[default]
-    Complete,
-    /// More records of this journey may still arrive.
-    Arriving,
-    /// Some data could not be searched.
-    Partial,
-}
 
 /// Which data was searched and which could not be read.
 pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
@@ -43,7 +14,7 @@ pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
         reasons,
         shards_searched: coverage.shards_searched,
         shards_failed: coverage.shards_failed(),
-        covered: coverage.covered,
+        covered: coverage.covered.map(Into::into),
     }
 }
 

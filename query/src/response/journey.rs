@@ -2,26 +2,9 @@
 
 use std::sync::Arc;
 
-use needle_storage::model::{
-    CanonicalId, Record, Span, SpanId, SpanKind, StatusCode, TraceId, UnixNanos,
-};
+use needle_storage::model::{Record, Span, SpanId, SpanKind, StatusCode, TraceId, UnixNanos};
 
-use super::{Completeness, JourneyError};
-
-/// Parameters for a journey.
-#[derive(Clone, Debug)]
-pub struct JourneyRequest {
-    /// Any id of the journey, in any format.
-    pub id: String,
-    /// Whether to infer the positions of services that only log and of spans with a lost context.
-    pub inferred: bool,
-    /// Whether to correct times by the estimated clock offsets.
-    pub corrected: bool,
-    /// Maximum number of nodes on a page; all by default.
-    pub limit: Option<usize>,
-    /// The cursor of the previous page.
-    pub cursor: Option<String>,
-}
+use super::{ClockOffset, Completeness, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup};
 
 /// All records that are connected to an id, as a tree.
 #[derive(Clone, Debug)]
@@ -61,79 +44,6 @@ pub struct Journey {
     pub missing_parents: usize,
     /// The cursor for the next page, or `None` on the last one.
     pub next_cursor: Option<String>,
-}
-
-/// An id that was not followed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hub {
-    /// The id as it was sent.
-    pub id: String,
-    /// The reason, as text.
-    pub reason: String,
-}
-
-/// The part of a service in a journey.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct JourneyService {
-    /// `service.name`.
-    pub name: String,
-    /// Number of spans.
-    pub spans: usize,
-    /// Number of logs.
-    pub logs: usize,
-    /// Number of spans with status error, plus logs of severity error and above.
-    pub errors: usize,
-    /// The self times of its nodes together, in nanoseconds. For a service
-    /// that only logs, it is estimated from the times of its lines.
-    pub self_time_ns: i64,
-    /// The exclusive times of its nodes together, in nanoseconds.
-    pub exclusive_time_ns: i64,
-    /// Whether the service sent no span, so that its position in the tree is inferred.
-    pub inferred: bool,
-}
-
-/// A period within a span without a child span or a log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Gap {
-    /// The id of the span's node.
-    pub node_id: String,
-    /// Start of the gap.
-    pub start: UnixNanos,
-    /// Length of the gap in nanoseconds.
-    pub duration_ns: i64,
-}
-
-/// A long period in which no service of the journey recorded anything. For example, the request
-/// waited in a queue, or a periodic task used the same id again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pause {
-    /// End of the last record before the pause.
-    pub start: UnixNanos,
-    /// Length of the pause in nanoseconds.
-    pub duration_ns: i64,
-}
-
-/// Spans with the same parent, service and name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SiblingGroup {
-    /// The id of the parent node, or `None` for roots.
-    pub parent_node_id: Option<String>,
-    /// The service.
-    pub service: String,
-    /// The name of the operation.
-    pub name: String,
-    /// The kind of the spans.
-    pub kind: SpanKind,
-    /// Number of spans.
-    pub count: usize,
-    /// Number of failed spans.
-    pub errors: usize,
-    /// Sum of their durations in nanoseconds.
-    pub total_ns: i64,
-    /// The id of the node with the longest duration.
-    pub slowest_node_id: String,
-    /// The longest duration in nanoseconds.
-    pub slowest_ns: i64,
 }
 
 /// A node of the tree: a span, a service that only logs, or a missing parent.
@@ -248,30 +158,6 @@ pub struct RecordedException {
     pub stacktrace: Option<String>,
 }
 
-/// Why a record is at its position, if that is inferred.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Inference {
-    /// The reason, as text.
-    pub reason: String,
-    /// The probability that the position is correct, from 0 to 1.
-    pub confidence: f64,
-    /// The ids of the nodes that are equally likely parents, most likely first. The node is then
-    /// below their common ancestor. Empty if the parent is certain enough.
-    pub candidates: Vec<String>,
-}
-
-impl Inference {
-    pub(crate) fn of(reason: String, confidence: f64) -> Inference {
-        Inference { reason, confidence, candidates: Vec::new() }
-    }
-
-    /// The reason for a parent. `subject` is the sentence that says why no record names it, if any.
-    pub(crate) fn placed(subject: &str, because: &str, confidence: f64) -> Inference {
-        let reason = format!("{subject} Placed here because {because}.");
-        Inference::of(reason.trim_start().to_owned(), confidence)
-    }
-}
-
 /// Another journey that is connected by a span link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkedJourney {
@@ -281,57 +167,4 @@ pub struct LinkedJourney {
     pub span_id: Option<SpanId>,
     /// Whether the link is in the other journey and refers to this one.
     pub incoming: bool,
-}
-
-/// The estimated clock offset of a service.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ClockOffset {
-    /// `service.name`.
-    pub service: String,
-    /// `service.instance.id`, if known.
-    pub instance: Option<String>,
-    /// The offset in nanoseconds. Add it to the recorded times to correct them.
-    pub offset_ns: i64,
-    /// The confidence of the estimate, from 0 to 1.
-    pub confidence: f64,
-}
-
-/// An entry in a list of journeys.
-#[derive(Clone, Debug)]
-pub struct JourneySummary {
-    /// An id that opens the journey.
-    pub id: String,
-    /// Time of the first record.
-    pub start: UnixNanos,
-    /// Time from the first to the last record, in nanoseconds.
-    pub duration_ns: i64,
-    /// Service and operation of the root.
-    pub root: String,
-    /// The services with records.
-    pub services: Vec<String>,
-    /// Number of spans.
-    pub spans: usize,
-    /// Number of logs.
-    pub logs: usize,
-    /// Number of errors.
-    pub errors: usize,
-    /// The first error.
-    pub first_error: Option<JourneyError>,
-    /// For a journey without spans: the method and path of its request, or else its first message.
-    pub title: Option<String>,
-    /// The ids that its records carry.
-    pub ids: Vec<CanonicalId>,
-}
-
-/// Journeys with a matching record.
-#[derive(Clone, Debug, Default)]
-pub struct JourneysAnswer {
-    /// The journeys, newest match first.
-    pub journeys: Vec<JourneySummary>,
-    /// The cursor for the next page, or `None` on the last one.
-    pub next_cursor: Option<String>,
-    /// Remarks on the query and on the result of its steps.
-    pub notes: Vec<String>,
-    /// Which data was searched.
-    pub completeness: Completeness,
 }

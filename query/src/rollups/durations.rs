@@ -3,7 +3,6 @@
 
 use super::sketch::Sketch;
 use crate::limits::{DURATIONS_EXACT_MAX, DURATIONS_SCANNED_MAX, DURATIONS_SHARED_MAX};
-use crate::response::Percentiles;
 
 /// Durations in nanoseconds.
 #[derive(Clone, Debug)]
@@ -102,6 +101,25 @@ impl Durations {
             Durations::Exact(all) => Some(*all.select_nth_unstable(rank as usize).1),
             Durations::Rounded(sketch) => sketch.at(rank),
         }
+    }
+}
+
+/// Percentiles of durations in nanoseconds. They are `None` without durations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Percentiles {
+    /// The median.
+    pub(crate) p50_ns: Option<i64>,
+    /// The 95th percentile.
+    pub(crate) p95_ns: Option<i64>,
+    /// The 99th percentile.
+    pub(crate) p99_ns: Option<i64>,
+    /// Whether they are exact. With very many durations, the error is up to half a percent.
+    pub(crate) exact: bool,
+}
+
+impl Default for Percentiles {
+    fn default() -> Percentiles {
+        Percentiles { p50_ns: None, p95_ns: None, p99_ns: None, exact: true }
     }
 }
 

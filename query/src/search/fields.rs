@@ -12,7 +12,8 @@ use crate::language;
 use crate::limits::{VALUES, VALUES_MAX};
 use crate::output::completeness::completeness;
 use crate::response::{
-    FieldPlace, FieldSummary, FieldValuesAnswer, FieldValuesRequest, FieldsAnswer,
+    FieldPlace, FieldSummary, FieldType, FieldValue, FieldValuesAnswer, FieldValuesRequest,
+    FieldsAnswer,
 };
 
 /// The name and the type of a field that is not an attribute.
@@ -40,9 +41,10 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
         let (name, kind) = name_and_type(field);
         Some(FieldSummary {
             name: name.to_owned(),
+            kind: kind.to_owned(),
             place: FieldPlace::Record,
             count,
-            types: vec![(kind, count)],
+            types: vec![FieldType { kind: kind.to_owned(), count }],
         })
     };
     let mut fields: Vec<FieldSummary> = RecordField::all().filter_map(of_column).collect();
@@ -109,19 +111,23 @@ pub(crate) fn resource_name(key: &str, is_attribute_too: bool) -> String {
 /// Adds the counts of another field with the same name.
 fn join(field: &mut FieldSummary, other: FieldSummary) {
     field.count += other.count;
-    for (kind, count) in other.types {
-        match field.types.iter_mut().find(|(known, _)| *known == kind) {
-            Some((_, known)) => *known += count,
-            None => field.types.push((kind, count)),
+    for added in other.types {
+        match field.types.iter_mut().find(|known| known.kind == added.kind) {
+            Some(known) => known.count += added.count,
+            None => field.types.push(added),
         }
     }
 }
 
 fn summary(name: String, place: FieldPlace, kinds: &BTreeMap<char, u64>) -> FieldSummary {
-    let mut types: Vec<(&'static str, u64)> =
-        kinds.iter().map(|(letter, count)| (type_name(*letter), *count)).collect();
-    types.sort_by_key(|(name, count)| (std::cmp::Reverse(*count), *name));
-    FieldSummary { name, place, count: types.iter().map(|(_, count)| count).sum(), types }
+    let of_kind = |(letter, count): (&char, &u64)| FieldType {
+        kind: type_name(*letter).to_owned(),
+        count: *count,
+    };
+    let mut types = Vec::from_iter(kinds.iter().map(of_kind));
+    types.sort_by(|a, b| b.count.cmp(&a.count).then_with(|| a.kind.cmp(&b.kind)));
+    let kind = types.first().map_or("empty", |most| &most.kind).to_owned();
+    FieldSummary { name, kind, place, count: kinds.values().sum(), types }
 }
 
 fn type_name(letter: char) -> &'static str {
@@ -163,18 +169,18 @@ impl ValuesPlan {
             let count = group.total();
             match group.value {
                 Some(value) if value.to_lowercase().starts_with(&self.prefix) => {
-                    values.push((value, count));
+                    values.push(FieldValue { value, count });
                 }
                 Some(_) => unlike += count,
                 None => without = count,
             }
         }
-        values.sort_unstable_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(&other.0)));
+        values.sort_unstable_by(|a, b| b.count.cmp(&a.count).then_with(|| a.value.cmp(&b.value)));
         let beyond: u64 = counts.overflow.iter().sum();
         let cut = values.split_off(self.limit.min(values.len()));
         FieldValuesAnswer {
             values,
-            other: cut.iter().map(|(_, count)| count).sum::<u64>() + unlike + beyond,
+            other: cut.iter().map(|it| it.count).sum::<u64>() + unlike + beyond,
             without,
             exact: counts.overflow.is_empty(),
             notes: Vec::new(),
@@ -240,7 +246,9 @@ mod tests {
             ("exception.type", 1),
         ];
         assert_eq!(named, expected);
-        assert_eq!(answer.fields[1].types, [("int", 3), ("string", 2)]);
+        let types = answer.fields[1].types.iter().map(|it| (it.kind.as_str(), it.count));
+        assert_eq!(Vec::from_iter(types), [("int", 3), ("string", 2)]);
+        assert_eq!(answer.fields[1].kind, "int");
         for field in &answer.fields {
             assert!(
                 facet(&crate::Query::default(), &field.name).is_ok(),
@@ -271,9 +279,12 @@ mod tests {
         let answer = plan("").answer(counts.clone());
         assert_eq!(
             (answer.values.as_slice(), answer.other, answer.without, answer.exact),
-            (&[("Checkout".to_owned(), 5)][..], 2, 7, true)
+            (&[FieldValue { value: "Checkout".to_owned(), count: 5 }][..], 2, 7, true)
         );
-        assert_eq!(plan("CA").answer(counts.clone()).values, [("cart".to_owned(), 2)]);
+        assert_eq!(
+            plan("CA").answer(counts.clone()).values,
+            [FieldValue { value: "cart".to_owned(), count: 2 }]
+        );
         let beyond = plan("").answer(HistogramCounts { overflow: vec![4], ..counts });
         assert_eq!((beyond.other, beyond.exact), (6, false));
         let refused = |request| {

@@ -9,7 +9,7 @@ use crate::error::QueryError;
 use crate::language::{self, Query};
 use crate::limits::{HISTOGRAM_BUCKETS, HISTOGRAM_BUCKETS_MAX, VALUES, VALUES_MAX};
 use crate::output::completeness::completeness;
-use crate::response::{HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
+use crate::response::{Bucket, HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
 
 const SECOND_NS: u64 = 1_000_000_000;
 const MINUTE_NS: u64 = 60 * SECOND_NS;
@@ -88,10 +88,12 @@ impl HistogramPlan {
         } else {
             (Vec::new(), None)
         };
+        let start = |at: u64| UnixNanos(first.0.saturating_add(width_ns.saturating_mul(at)));
+        let buckets = (0..).zip(&all).map(|(at, count)| Bucket { start: start(at), count: *count });
         HistogramAnswer {
-            start: Some(first),
+            buckets: buckets.collect(),
             interval_ns: width_ns,
-            counts: all,
+            total: all.iter().sum(),
             groups,
             other,
             notes: Vec::new(),
@@ -317,8 +319,8 @@ mod tests {
             HistogramPlan::of(&request(0), Predicate::All, None)
                 .expect("a plan")
                 .answer(HistogramCounts::default())
-                .counts,
-            Vec::<u64>::new()
+                .buckets,
+            []
         );
     }
 
@@ -375,7 +377,9 @@ mod tests {
         };
         let plan = HistogramPlan::of(&request, Predicate::All, None).expect("a plan");
         let answer = plan.answer(counts.clone());
-        assert_eq!(answer.counts, [13, 12]);
+        let totals = |of: &HistogramAnswer| Vec::from_iter(of.buckets.iter().map(|it| it.count));
+        assert_eq!((totals(&answer), answer.total), (vec![13, 12], 25));
+        assert_eq!(answer.buckets[1].start.0 - answer.buckets[0].start.0, answer.interval_ns);
         let shown: Vec<_> =
             answer.groups.iter().map(|group| (group.value.as_deref(), group.total)).collect();
         assert_eq!(shown, [(Some("b"), 3), (Some("c"), 3), (None, 18)]);
@@ -386,7 +390,7 @@ mod tests {
 
         let beyond = plan.answer(HistogramCounts { overflow: vec![0, 5], ..counts });
         assert_eq!(
-            (beyond.counts, beyond.other),
+            (totals(&beyond), beyond.other),
             (vec![13, 17], Some(OtherValues { values: None, counts: vec![1, 5], total: 6 }))
         );
     }

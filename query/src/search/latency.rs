@@ -71,7 +71,7 @@ impl Plan {
             return LatencyAnswer { completeness, ..LatencyAnswer::default() };
         };
         LatencyAnswer {
-            start: Some(first),
+            buckets_start: Some(first),
             interval_ns: width_ns,
             buckets: count,
             bands: tally.bands(),

@@ -16,7 +16,7 @@ use needle_storage::{
 
 use super::patterns::templates::templates;
 use crate::output::completeness::completeness;
-use crate::response::Completeness;
+use crate::response::{SpaceOfPattern, SpaceUsed, UsageAnswer};
 
 /// About so many records of each signal are read.
 const SAMPLE_RECORDS: u64 = 2_000_000;
@@ -29,55 +29,28 @@ const JUDGED_BYTES_MIN: usize = 2 << 10;
 const INDEX_BYTES: f64 = 2.0;
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// What takes the space. Each list has the largest first.
-#[derive(Clone, Debug, Default)]
-pub struct Usage {
-    /// Records and bytes are exact.
-    pub tenants: Vec<SignalUsage>,
-    /// Records are exact, bytes are estimates.
-    pub services: Vec<SignalUsage>,
-    /// Bytes are estimates. With a sample, records are too.
-    pub patterns: Vec<PatternUsage>,
-    /// The share of the logs that was read for the patterns.
-    pub sampled_share: f64,
-    /// Records of the tenant that are in no shard yet, and so in no list.
-    pub unflushed_records: u64,
-    /// Which data was read.
-    pub completeness: Completeness,
+/// Adds the size of the logs or of the spans.
+pub(crate) fn add_size(space: &mut SpaceUsed, signal: Signal, size: StoredSize) {
+    let (records, bytes) = match signal {
+        Signal::Logs => (&mut space.logs, &mut space.log_bytes),
+        Signal::Spans => (&mut space.spans, &mut space.span_bytes),
+    };
+    *records += size.records;
+    *bytes += size.bytes;
+    space.bytes += size.bytes;
 }
 
-/// The space of a tenant or a service.
-#[derive(Clone, Debug, Default)]
-pub struct SignalUsage {
-    /// Its name.
-    pub name: String,
-    /// Its logs.
-    pub logs: StoredSize,
-    /// Its spans.
-    pub spans: StoredSize,
-}
-
-/// The space of the logs of one service that have one pattern.
-#[derive(Clone, Debug)]
-pub struct PatternUsage {
-    /// The service.
-    pub service: String,
-    /// The text with placeholders.
-    pub pattern: String,
-    /// Their size.
-    pub size: StoredSize,
-}
-
+/// What takes the space, in whole lists. Each has the largest first.
 pub(crate) fn answer(
     snapshot: &Snapshot,
-    tenants: Vec<SignalUsage>,
+    tenants: Vec<SpaceUsed>,
     cancelled: &dyn Fn() -> bool,
-) -> Result<Usage, ReadError> {
+) -> Result<UsageAnswer, ReadError> {
     let (flushed, unflushed) = snapshot.flushed_and_unflushed();
     let (unflushed_records, mut coverage) =
         unflushed.count(&Predicate::All, None, None, cancelled)?;
-    let mut usage = Usage { tenants, unflushed_records, ..Usage::default() };
-    let mut services = BTreeMap::<String, SignalUsage>::new();
+    let mut usage = UsageAnswer { tenants, unflushed_records, ..UsageAnswer::default() };
+    let mut services = BTreeMap::<String, SpaceUsed>::new();
     for signal in Signal::ALL {
         let counts = counts_by_service(&flushed, signal, cancelled, &mut coverage)?;
         let sample = Sample::read(&flushed, signal, cancelled, &mut coverage)?;
@@ -88,17 +61,18 @@ pub(crate) fn answer(
             usage.patterns = sizes.iter().flat_map(|it| sample.patterns_of(it)).collect();
         }
         for (name, size) in sizes {
-            let empty = SignalUsage { name: name.clone(), ..SignalUsage::default() };
-            let service = services.entry(name).or_insert(empty);
-            *(if signal == Signal::Logs { &mut service.logs } else { &mut service.spans }) = size;
+            let empty = SpaceUsed { name: name.clone(), ..SpaceUsed::default() };
+            add_size(services.entry(name).or_insert(empty), signal, size);
         }
     }
     usage.services = services.into_values().collect();
     for list in [&mut usage.tenants, &mut usage.services] {
-        list.sort_by_cached_key(|it| (Reverse(it.logs.bytes + it.spans.bytes), it.name.clone()));
+        list.sort_by_cached_key(|it| (Reverse(it.bytes), it.name.clone()));
     }
-    usage.patterns.sort_by_cached_key(|it| (Reverse(it.size.bytes), it.pattern.clone()));
-    Ok(Usage { completeness: completeness(&coverage), ..usage })
+    usage.patterns.sort_by_cached_key(|it| (Reverse(it.bytes), it.pattern.clone()));
+    usage.services_total = usage.services.len();
+    usage.patterns_total = usage.patterns.len();
+    Ok(UsageAnswer { completeness: completeness(&coverage), ..usage })
 }
 
 fn counts_by_service(
@@ -226,16 +200,14 @@ impl Sample {
         counts.iter().map(|it| (it.0.clone(), size(it))).collect()
     }
 
-    fn patterns_of(&self, (service, size): &(String, StoredSize)) -> Vec<PatternUsage> {
+    fn patterns_of(&self, (service, size): &(String, StoredSize)) -> Vec<SpaceOfPattern> {
         let (records, weight) = self.sums_of(service);
         let groups = self.services.get(service).into_iter().flatten();
-        let usage = groups.map(|(pattern, group)| PatternUsage {
+        let usage = groups.map(|(pattern, group)| SpaceOfPattern {
             service: service.clone(),
             pattern: pattern.map_or("(no pattern)", |at| &self.patterns[at]).to_owned(),
-            size: StoredSize {
-                records: part(size.records, group.records, records),
-                bytes: part(size.bytes, group.weight, weight),
-            },
+            logs: part(size.records, group.records, records),
+            bytes: part(size.bytes, group.weight, weight),
         });
         usage.collect()
     }

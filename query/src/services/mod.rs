@@ -14,14 +14,12 @@ use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
 
 use crate::limits::SERVICES_MAX;
 use crate::output::completeness::completeness;
-use crate::response::{
-    CompletenessState, Percentiles, RequestSummary, ServiceSummary, ServicesAnswer,
-};
-use crate::rollups::durations::{Durations, ExactBudget};
+use crate::response::{CompletenessState, ServiceSummary, ServicesAnswer};
+use crate::rollups::durations::{Durations, ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
 use crate::rollups::{Cell, Question, Rest, decode};
-use requests::{RequestStats, Sent};
+use requests::{RequestStats, RequestSummary, Sent};
 
 /// The columns that are read for counts, and for times and durations besides.
 const COUNTED_COLUMNS: [&str; 3] =
@@ -62,12 +60,12 @@ pub(crate) fn answer(
     let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
     services.sort_by(|a, b| a.name.cmp(&b.name));
     let notes = note_on_unmatched_requests(&services).into_iter().collect();
-    Ok(ServicesAnswer { services, seconds, notes, completeness })
+    Ok(ServicesAnswer { services, silent: None, seconds, notes, completeness })
 }
 
 /// A query may match records of a service, but none of those that stand for its requests.
 fn note_on_unmatched_requests(services: &[ServiceSummary]) -> Option<String> {
-    let has_none = |it: &&ServiceSummary| it.requests.source.is_some() && it.requests.count == 0;
+    let has_none = |it: &&ServiceSummary| it.requests_from.is_some() && it.requests == 0;
     services.iter().find(has_none).map(|service| {
         format!(
             "the query matches records of {}, but none that stands for a request: to count the \
@@ -286,9 +284,18 @@ impl Service {
             p50_ns,
             p95_ns,
             p99_ns,
-            exact,
+            percentiles_exact: exact,
             last_seen: self.last_seen,
-            requests,
+            requests_from: requests.source,
+            requests: requests.count,
+            failed_requests: requests.failed,
+            request_rate: requests.rate,
+            failed_share: requests.failed_share,
+            request_p50_ns: requests.percentiles.p50_ns,
+            request_p95_ns: requests.percentiles.p95_ns,
+            request_p99_ns: requests.percentiles.p99_ns,
+            request_percentiles_exact: requests.percentiles.exact,
+            ..ServiceSummary::default()
         }
     }
 }

@@ -49,7 +49,7 @@ fn facet(store: &TestStore, name: &str) -> BTreeMap<String, u64> {
     let answer = store.runtime.block_on(store.engine().field_values(&Tenant::default(), request));
     let answer = answer.unwrap_or_else(|error| panic!("{name}: {error}"));
     let without = (answer.without > 0).then(|| ("none".to_owned(), answer.without));
-    answer.values.into_iter().chain(without).collect()
+    answer.values.into_iter().map(|it| (it.value, it.count)).chain(without).collect()
 }
 
 const ATTRIBUTES: [(&str, &[&str]); 17] = [

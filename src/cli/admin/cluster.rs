@@ -1,11 +1,12 @@
 //! `needle cluster`: shows the nodes of a cluster.
 
 use clap::Args;
-use serde::Deserialize;
+use needle_api::{ClusterAnswer, ClusterNode};
 
 use crate::cli::arguments::ServerArguments;
 use crate::cli::client::Client;
 use crate::cli::output::rows::table;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, visible};
 
@@ -19,39 +20,19 @@ pub(crate) struct ClusterCommand {
     server: ServerArguments,
 }
 
-#[derive(Debug, Deserialize)]
-struct Cluster {
-    nodes: Vec<Node>,
-    unflushed_records: u64,
-    unflushed_s: f64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Node {
-    name: String,
-    roles: String,
-    version: String,
-    commit: Option<String>,
-    silent_s: f64,
-    claims: u64,
-    cache_hits: u64,
-    cache_misses: u64,
-}
-
 const HEADER: [&str; 7] =
     ["NODE", "ROLES", "VERSION", "LAST SIGN", "FLUSHING", "CACHE HITS", "COMMIT"];
 
 /// Runs the command.
 pub(crate) fn run(command: &ClusterCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
-    let raw: Box<serde_json::value::RawValue> = client.fetch("/api/v1/cluster", &[])?;
+    let cluster: Received<ClusterAnswer> = client.fetch("/api/v1/cluster", &[])?;
     let mut output = Output::stdout(Color::Never);
     if command.json {
-        output.line(raw.get())?;
+        output.line(cluster.json.get())?;
         output.finish()?;
         return Ok(ExitStatus::Found);
     }
-    let cluster: Cluster = serde_json::from_str(raw.get())?;
     if cluster.nodes.is_empty() {
         output.line("This server is no part of a cluster.")?;
         output.finish()?;
@@ -68,7 +49,7 @@ pub(crate) fn run(command: &ClusterCommand) -> anyhow::Result<ExitStatus> {
     Ok(ExitStatus::Found)
 }
 
-fn cells(node: &Node) -> [String; 7] {
+fn cells(node: &ClusterNode) -> [String; 7] {
     let reads = node.cache_hits + node.cache_misses;
     let hits = match reads {
         0 => "-".to_owned(),

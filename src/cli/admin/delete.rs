@@ -4,11 +4,12 @@ use std::io::{self, IsTerminal, Write};
 
 use anyhow::{Context, bail};
 use clap::Args;
+use needle_api::DeleteAnswer;
 
 use crate::cli::arguments::ServerArguments;
 use crate::cli::client::{Client, Search};
 use crate::cli::output::{plural, verdict};
-use crate::cli::response_reader::Deleted;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal;
 use crate::terminal::{Color, Output, visible};
@@ -54,7 +55,8 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
             bail!("nothing was deleted");
         }
     }
-    let deleted: Deleted = client.delete("/api/v1/records", &[("id", command.id.clone())])?;
+    let deleted: Received<DeleteAnswer> =
+        client.delete("/api/v1/records", &[("id", command.id.clone())])?;
     let mut output = Output::stdout(Color::Never);
     output.line(&format!("deleted {}", plural(deleted.deleted, "record")))?;
     output.flush()?;

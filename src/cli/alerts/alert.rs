@@ -1,36 +1,16 @@
 //! Prints alerts.
 
-use std::collections::BTreeMap;
-
 use anstyle::Style;
-use jiff::{Timestamp, Zoned};
+use jiff::Zoned;
+use needle_api::alert::{Alert, AlertState};
+use needle_api::name_of;
 use needle_query::human_duration;
-use serde::Deserialize;
 
 use crate::cli::output::details::{clock, labelled};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{logfmt_pairs, shown};
+use crate::cli::response_reader::timestamp;
 use crate::terminal::TextStyler;
-
-#[derive(Debug, Deserialize)]
-pub(super) struct Alert {
-    rule: String,
-    state: String,
-    labels: BTreeMap<String, String>,
-    summary: String,
-    since: String,
-    pub(super) fired: Option<Timestamp>,
-    ended: Option<Timestamp>,
-    samples: Vec<String>,
-    journey: Option<String>,
-    cause: Option<Cause>,
-    link: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Cause {
-    summary: String,
-}
 
 impl Row for Alert {
     const COLUMNS: &'static [&'static str] =
@@ -41,10 +21,10 @@ impl Row for Alert {
     }
 
     fn values(&self) -> Vec<Vec<String>> {
-        let time = |time: Option<Timestamp>| time.map(|it| it.to_string()).unwrap_or_default();
+        let time = |time: Option<_>| time.map(|it| timestamp(it).to_string()).unwrap_or_default();
         vec![vec![
             self.rule.clone(),
-            self.state.clone(),
+            name_of(self.state),
             logfmt_pairs(self.labels.clone().into_iter()),
             time(self.fired),
             time(self.ended),
@@ -55,53 +35,50 @@ impl Row for Alert {
     }
 }
 
-impl Alert {
-    pub(super) fn is_firing(&self) -> bool {
-        self.state == "firing"
-    }
+pub(super) fn is_firing(alert: &Alert) -> bool {
+    alert.state == AlertState::Firing
+}
 
-    fn title(&self) -> String {
-        shown(self.labels.get("alertname").unwrap_or(&self.rule))
-    }
+fn title(alert: &Alert) -> String {
+    shown(alert.labels.get("alertname").unwrap_or(&alert.rule))
+}
 
-    /// `url` is that of the server.
-    pub(super) fn lines(
-        &self,
-        url: &str,
-        now: &Zoned,
-        paint: TextStyler,
-        columns: Option<usize>,
-    ) -> Vec<String> {
-        let since = self.fired.map_or_else(|| self.since.clone(), |fired| fired.to_string());
-        let title = paint.on(Style::new().bold(), &self.title());
-        let mut lines =
-            vec![format!("{title}  {} since {}", shown(&self.state), clock(&since, now))];
-        let mut labels = self.labels.clone();
-        labels.retain(|name, _| name != "alertname" && name != "tenant");
-        let mut details = vec![("labels", logfmt_pairs(labels.into_iter()))];
-        let cause = self.cause.as_ref().map(|cause| cause.summary.clone()).unwrap_or_default();
-        // The cause of a rule with `why` begins with its summary.
-        details.extend(Some(("what", self.summary.clone())).filter(|it| !cause.starts_with(&it.1)));
-        details.push(("cause", cause));
-        details.extend(self.samples.iter().map(|line| ("sample", line.clone())));
-        details.push(("journey", self.journey.clone().unwrap_or_default()));
-        details.push(("link", format!("{url}{}", self.link)));
-        lines.extend(labelled(details, paint, columns));
-        lines
-    }
+/// The lines of an alert. `url` is that of the server.
+pub(super) fn lines(
+    alert: &Alert,
+    url: &str,
+    now: &Zoned,
+    paint: TextStyler,
+    columns: Option<usize>,
+) -> Vec<String> {
+    let since = alert.fired.unwrap_or(alert.since);
+    let title = paint.on(Style::new().bold(), &title(alert));
+    let mut lines = vec![format!("{title}  {} since {}", name_of(alert.state), clock(since, now))];
+    let mut labels = alert.labels.clone();
+    labels.retain(|name, _| name != "alertname" && name != "tenant");
+    let mut details = vec![("labels", logfmt_pairs(labels.into_iter()))];
+    let cause = alert.cause.as_ref().map(|cause| cause.summary.clone()).unwrap_or_default();
+    // The cause of a rule with `why` begins with its summary.
+    details.extend(Some(("what", alert.summary.clone())).filter(|it| !cause.starts_with(&it.1)));
+    details.push(("cause", cause));
+    details.extend(alert.samples.iter().map(|line| ("sample", line.clone())));
+    details.push(("journey", alert.journey.clone().unwrap_or_default()));
+    details.push(("link", format!("{url}{}", alert.link)));
+    lines.extend(labelled(details, paint, columns));
+    lines
 }
 
 /// One line for each alert that has fired.
 pub(super) fn table(alerts: &[Parsed<'_, Alert>], now: &Zoned) -> Vec<String> {
     let cells = |(_, alert): &Parsed<'_, Alert>| {
         let lasted = alert.fired.zip(alert.ended).map(|(fired, ended)| {
-            let seconds = ended.duration_since(fired).as_secs_f64().round() as i64;
+            let seconds = (ended.since(fired) as f64 / 1e9).round() as i64;
             human_duration(seconds.saturating_mul(1_000_000_000))
         });
         [
-            alert.fired.map(|fired| clock(&fired.to_string(), now)).unwrap_or_default(),
+            alert.fired.map(|fired| clock(fired, now)).unwrap_or_default(),
             lasted.unwrap_or_else(|| "still firing".to_owned()),
-            alert.title(),
+            title(alert),
             shown(&alert.summary),
         ]
     };
@@ -114,16 +91,16 @@ mod tests {
 
     #[test]
     fn an_alert_shows_its_evidence_and_a_whole_link() {
-        let alert: Alert = serde_json::from_str(
+        let alert: Alert = needle_api::lenient(&mut serde_json::Deserializer::from_str(
             r#"{"rule":"errors","state":"firing","summary":"service=web: count=9 within 5m",
                 "labels":{"alertname":"errors","tenant":"default","service":"web","team":"a b"},
                 "since":"2026-11-20T08:00:00Z","fired":"2026-11-20T08:10:00Z","ended":null,
                 "samples":["web ERROR \u001b[2J"],"journey":"r-1","cause":{"summary":"pay fails."},
                 "link":"/explore?view=records&q=level%3Aerror+service%3Aweb"}"#,
-        )
+        ))
         .unwrap();
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
-        let lines = alert.lines("http://n", &now, TextStyler::default(), Some(50));
+        let lines = lines(&alert, "http://n", &now, TextStyler::default(), Some(50));
         insta::assert_snapshot!(lines.join("\n"), @r#"
         errors  firing since 09:10:00
           labels     service=web team="a b"

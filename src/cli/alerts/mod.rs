@@ -6,16 +6,15 @@ mod rules;
 
 use clap::{Args, Subcommand};
 use jiff::Zoned;
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use needle_api::alert::{Alert, AlertHistoryAnswer, AlertsAnswer};
 
 use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
 use super::client::Client;
 use super::output::details::wrap_columns;
 use super::output::rows;
 use super::output::{commas, plural};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
-use alert::Alert;
 
 /// List the alerts that fire, with their cause and sample lines
 ///
@@ -59,19 +58,6 @@ struct HistoryCommand {
     server: ServerArguments,
 }
 
-#[derive(Debug, Deserialize)]
-struct Alerts {
-    alerts: Vec<Box<RawValue>>,
-    rules: u64,
-    problems: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct History {
-    alerts: Vec<Box<RawValue>>,
-    total: u64,
-}
-
 const NO_RULES: &str = "there are no rules: start the server with --alert-rules FILE, or make one \
                         on the page Alerts";
 
@@ -87,17 +73,19 @@ pub(crate) fn run(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
 
 fn list(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
     let (output, client) = (&command.output, Client::new(&command.server)?);
-    let answer: Alerts = client.fetch("/api/v1/alerts", &[])?;
-    let mut alerts = rows::parse::<Alert>(&answer.alerts)?;
-    let firing = alerts.iter().filter(|(_, alert)| alert.is_firing()).count();
+    let answer: Received<AlertsAnswer> = client.fetch("/api/v1/alerts", &[])?;
+    let mut alerts = rows::parse::<Alert>(&answer.rows)?;
+    let firing = alerts.iter().filter(|(_, alert)| alert::is_firing(alert)).count();
     let pending = (alerts.len() - firing) as u64;
-    alerts.retain(|(_, alert)| command.pending || alert.is_firing());
+    alerts.retain(|(_, alert)| command.pending || alert::is_firing(alert));
     let now = now(output);
     rows::print_whole(output, &alerts, |alerts, paint| {
-        let all = alerts.iter().map(|(_, it)| it.lines(client.url(), &now, paint, wrap_columns()));
+        let all = alerts
+            .iter()
+            .map(|(_, it)| alert::lines(it, client.url(), &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
     })?;
-    match (firing, answer.rules) {
+    match (firing, answer.rules as u64) {
         (0, 0) if !answer.problems.is_empty() => {}
         (0, 0) => output.note(NO_RULES),
         (0, rules) => output.note(&format!("no alert fires ({})", plural(rules, "rule"))),
@@ -114,11 +102,11 @@ fn history(command: &HistoryCommand) -> anyhow::Result<ExitStatus> {
     let (output, now) = (&command.output, now(&command.output));
     let mut parameters = command.time.range(&now)?.parameters();
     parameters.push(("limit", command.limit.to_string()));
-    let answer: History =
+    let answer: Received<AlertHistoryAnswer> =
         Client::new(&command.server)?.fetch("/api/v1/alerts/history", &parameters)?;
-    let alerts = rows::parse::<Alert>(&answer.alerts)?;
+    let alerts = rows::parse::<Alert>(&answer.rows)?;
     rows::print(output, &alerts, |alerts, _| alert::table(alerts, &now))?;
-    match answer.total {
+    match answer.total as u64 {
         0 => output.note("no alert has ended in this time"),
         total if total > command.limit => {
             output.note(&format!(

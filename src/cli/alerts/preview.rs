@@ -6,12 +6,13 @@ use anyhow::Context as _;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use jiff::SignedDuration;
+use needle_api::alert::Alert;
 use needle_query::RuleText;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 
-use super::alert::{self, Alert};
+use super::alert;
 use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
 use crate::cli::client::Client;
 use crate::cli::output::plural;

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use jiff::Zoned;
+use needle_api::time;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -69,7 +70,8 @@ pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
 fn table(rules: &[Parsed<'_, Status>], now: &Zoned) -> Vec<String> {
     let cells = |(_, status): &Parsed<'_, Status>| {
         let Rule { name, query, why, window, every } = &status.rule;
-        let evaluated = status.evaluated.as_ref().map_or("never".to_owned(), |it| clock(it, now));
+        let evaluated = status.evaluated.as_deref().and_then(|it| time::parse(it).ok());
+        let evaluated = evaluated.map_or("never".to_owned(), |it| clock(it, now));
         let query = if *why { format!("(causes) {query}") } else { query.clone() };
         [name, &status.state(), &evaluated, window, every, &query].map(|cell| shown(cell))
     };

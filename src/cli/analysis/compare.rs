@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::Zoned;
-use serde::Deserialize;
+use needle_api::{CompareAnswer, FieldDifference, ValueDifference};
 
 use crate::cli::arguments::{
     OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange,
@@ -10,7 +10,7 @@ use crate::cli::arguments::{
 use crate::cli::client::{Client, Search};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, shown, verdict};
-use crate::cli::response_reader::Compared;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 
 /// Show which field values set the matching records apart
@@ -64,8 +64,11 @@ pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     parameters.push(("q", query));
     parameters.extend(baseline.map(|query| ("baseline", query)));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: Compared = client.ask_allowing_part("/api/v1/compare", &parameters)?;
-    rows::print(&command.output, &rows::parse::<Field>(&answer.fields)?, |rows, _| table(rows))?;
+    let answer: Received<CompareAnswer> =
+        client.ask_allowing_part("/api/v1/compare", &parameters)?;
+    rows::print(&command.output, &rows::parse::<FieldDifference>(&answer.rows)?, |rows, _| {
+        table(rows)
+    })?;
     notes(command, &answer);
     command.output.notes(&answer.notes);
     Ok(verdict(!answer.fields.is_empty(), &answer.completeness, command.allow_partial))
@@ -96,10 +99,10 @@ fn others_of_kind(
     })
 }
 
-fn notes(command: &CompareCommand, answer: &Compared) {
+fn notes(command: &CompareCommand, answer: &CompareAnswer) {
     let (selected, baseline) = (commas(answer.selected_total), commas(answer.baseline_total));
     command.output.note(&format!("{selected} records compared with {baseline}"));
-    let left = answer.total.saturating_sub(answer.fields.len() as u64);
+    let left = answer.total.saturating_sub(answer.fields.len()) as u64;
     if left > 0 {
         command.output.note(&format!("{} more fields differ (--limit shows more)", commas(left)));
     }
@@ -116,23 +119,7 @@ fn notes(command: &CompareCommand, answer: &Compared) {
     }
 }
 
-#[derive(Debug, Deserialize)]
-struct Field {
-    field: String,
-    values: Vec<Value>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Value {
-    value: Option<String>,
-    selected: u64,
-    selected_total: u64,
-    baseline: u64,
-    baseline_total: u64,
-    score: f64,
-}
-
-impl Row for Field {
+impl Row for FieldDifference {
     const COLUMNS: &'static [&'static str] =
         &["field", "value", "selected", "selected_total", "baseline", "baseline_total", "score"];
 
@@ -141,7 +128,7 @@ impl Row for Field {
     }
 
     fn values(&self) -> Vec<Vec<String>> {
-        let row = |value: &Value| {
+        let row = |value: &ValueDifference| {
             vec![
                 self.field.clone(),
                 value.value.clone().unwrap_or_default(),
@@ -157,10 +144,10 @@ impl Row for Field {
 }
 
 /// The values of each field that differ most, their shares, and how many records these are.
-fn table(fields: &[Parsed<'_, Field>]) -> Vec<String> {
-    let cells = |field: &Field| {
+fn table(fields: &[Parsed<'_, FieldDifference>]) -> Vec<String> {
+    let cells = |field: &FieldDifference| {
         let values = field.values.iter().take(VALUES_SHOWN).filter(|value| value.score != 0.0);
-        let row = |(at, value): (usize, &Value)| {
+        let row = |(at, value): (usize, &ValueDifference)| {
             // What the selected records have is easier to read than what they lack less often.
             let (name, selected, baseline) = match &value.value {
                 Some(text) => (shown(text), value.selected, value.baseline),
@@ -207,7 +194,7 @@ mod tests {
                 {"field":"pod","score":0.1,"values":[{"value":"c","selected":1,"selected_total":9,"baseline":0,"baseline_total":9,"score":0.1}]}]"#,
         )
         .unwrap();
-        let fields = rows::parse::<Field>(&fields).unwrap();
+        let fields = rows::parse::<FieldDifference>(&fields).unwrap();
         let text = |format| rows::lines(&fields, &[], format, true).unwrap().join("\n");
         insta::assert_snapshot!(table(&fields).join("\n"), @r"
         FIELD  VALUE        SELECTED      BASELINE

@@ -3,8 +3,8 @@
 use anstyle::Style;
 use clap::Args;
 use jiff::Zoned;
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use needle_api::time::Rfc3339Time;
+use needle_api::{ErrorGroup, ErrorsAnswer};
 
 use super::patterns::sparkline;
 use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
@@ -12,7 +12,7 @@ use crate::cli::client::Client;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
-use crate::cli::response_reader::Completeness;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -44,33 +44,6 @@ pub(crate) struct ErrorsCommand {
     server: ServerArguments,
 }
 
-#[derive(Debug, Deserialize)]
-struct Answer {
-    groups: Vec<Box<RawValue>>,
-    total_groups: u64,
-    #[serde(default)]
-    notes: Vec<String>,
-    #[serde(default)]
-    completeness: Completeness,
-}
-
-#[derive(Debug, Deserialize)]
-struct Group {
-    id: String,
-    service: String,
-    r#type: Option<String>,
-    message: String,
-    location: Option<String>,
-    count: u64,
-    trend: Vec<u64>,
-    first_seen: String,
-    last_seen: String,
-    first_version: Option<String>,
-    is_new: bool,
-    query: String,
-    journeys: Vec<String>,
-}
-
 /// Runs the command.
 pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
@@ -79,18 +52,18 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     parameters
         .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: Answer =
+    let answer: Received<ErrorsAnswer> =
         Client::new(&command.server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
-    let print = |groups: &[Parsed<'_, Group>], paint: TextStyler| {
-        let all = groups.iter().map(|(_, group)| group.lines(&now, paint, wrap_columns()));
+    let print = |groups: &[Parsed<'_, ErrorGroup>], paint: TextStyler| {
+        let all = groups.iter().map(|(_, group)| lines(group, &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
     };
-    rows::print(output, &rows::parse::<Group>(&answer.groups)?, print)?;
+    rows::print(output, &rows::parse::<ErrorGroup>(&answer.rows)?, print)?;
     let listed = answer.groups.len() as u64;
     if listed == 0 {
         output.note("no errors match");
-    } else if listed < answer.total_groups {
-        let all = plural(answer.total_groups, "group");
+    } else if listed < answer.total_groups as u64 {
+        let all = plural(answer.total_groups as u64, "group");
         output.note(&format!("showing {} of {all} (--limit shows more)", commas(listed)));
     }
     if command.time.is_empty() {
@@ -100,7 +73,7 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     Ok(verdict(listed > 0, &answer.completeness, command.allow_partial))
 }
 
-impl Row for Group {
+impl Row for ErrorGroup {
     const COLUMNS: &'static [&'static str] = &[
         "id",
         "service",
@@ -123,12 +96,12 @@ impl Row for Group {
         vec![vec![
             self.id.clone(),
             self.service.clone(),
-            self.r#type.clone().unwrap_or_default(),
+            self.kind.clone().unwrap_or_default(),
             self.message.clone(),
             self.location.clone().unwrap_or_default(),
             self.count.to_string(),
-            self.first_seen.clone(),
-            self.last_seen.clone(),
+            Rfc3339Time(self.first_seen).to_string(),
+            Rfc3339Time(self.last_seen).to_string(),
             self.first_version.clone().unwrap_or_default(),
             self.is_new.to_string(),
             self.query.clone(),
@@ -136,22 +109,24 @@ impl Row for Group {
     }
 }
 
-impl Group {
-    /// A terminal of so many `columns` gets long lines wrapped.
-    fn lines(&self, now: &Zoned, paint: TextStyler, columns: Option<usize>) -> Vec<String> {
-        let service = paint.on(Style::new().bold(), &shown(&self.service));
-        let new = if self.is_new { format!("  {}", paint.on(HIT, "new")) } else { String::new() };
-        let (count, trend) = (plural(self.count, "error"), sparkline(&self.trend));
-        let version = self.first_version.as_ref().map(|version| format!(" in version {version}"));
-        let (first, last) = (clock(&self.first_seen, now), clock(&self.last_seen, now));
-        let details = vec![
-            ("type", self.r#type.clone().unwrap_or_default()),
-            ("message", self.message.clone()),
-            ("at", self.location.clone().unwrap_or_default()),
-            ("seen", format!("first {first}{}, last {last}", version.unwrap_or_default())),
-            ("journeys", self.journeys.iter().take(2).cloned().collect::<Vec<_>>().join(" ")),
-        ];
-        [vec![format!("{service}  {count}  {trend}{new}")], labelled(details, paint, columns)]
-            .concat()
-    }
+/// A terminal of so many `columns` gets long lines wrapped.
+fn lines(
+    group: &ErrorGroup,
+    now: &Zoned,
+    paint: TextStyler,
+    columns: Option<usize>,
+) -> Vec<String> {
+    let service = paint.on(Style::new().bold(), &shown(&group.service));
+    let new = if group.is_new { format!("  {}", paint.on(HIT, "new")) } else { String::new() };
+    let (count, trend) = (plural(group.count, "error"), sparkline(&group.trend));
+    let version = group.first_version.as_ref().map(|version| format!(" in version {version}"));
+    let (first, last) = (clock(group.first_seen, now), clock(group.last_seen, now));
+    let details = vec![
+        ("type", group.kind.clone().unwrap_or_default()),
+        ("message", group.message.clone()),
+        ("at", group.location.clone().unwrap_or_default()),
+        ("seen", format!("first {first}{}, last {last}", version.unwrap_or_default())),
+        ("journeys", group.journeys.iter().take(2).cloned().collect::<Vec<_>>().join(" ")),
+    ];
+    [vec![format!("{service}  {count}  {trend}{new}")], labelled(details, paint, columns)].concat()
 }

@@ -3,14 +3,15 @@
 use anyhow::Context;
 use clap::Args;
 use jiff::Zoned;
-use serde::Deserialize;
+use needle_api::time::Rfc3339Time;
+use needle_api::{NamedCount, Pattern, PatternsAnswer};
 
 use crate::cli::arguments::time;
 use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
 use crate::cli::client::{Client, Parameters};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, shown, verdict};
-use crate::cli::response_reader::Patterns;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -67,23 +68,24 @@ pub(crate) fn print(
     arguments: &OutputArguments,
     allow_partial: bool,
 ) -> anyhow::Result<ExitStatus> {
-    let answer: Patterns = client.ask_allowing_part("/api/v1/patterns", parameters)?;
+    let answer: Received<PatternsAnswer> =
+        client.ask_allowing_part("/api/v1/patterns", parameters)?;
     print_answer(&answer, arguments, allow_partial)
 }
 
 /// Prints patterns.
 pub(crate) fn print_answer(
-    answer: &Patterns,
+    answer: &Received<PatternsAnswer>,
     arguments: &OutputArguments,
     allow_partial: bool,
 ) -> anyhow::Result<ExitStatus> {
-    let mut found = rows::parse::<Pattern>(&answer.patterns)?;
+    let mut found = rows::parse::<Pattern>(&answer.rows)?;
     if answer.new_total.is_some() {
-        found.retain(|(_, pattern)| pattern.new);
+        found.retain(|(_, pattern)| pattern.is_new);
     }
     let total = answer.new_total.unwrap_or(answer.total);
     rows::print(arguments, &found, table)?;
-    let left = total.saturating_sub(found.len() as u64);
+    let left = total.saturating_sub(found.len()) as u64;
     if left > 0 {
         arguments.note(&format!("{} more patterns (--limit shows more)", commas(left)));
     }
@@ -96,25 +98,6 @@ pub(crate) fn print_answer(
     }
     arguments.notes(&answer.notes);
     Ok(verdict(!found.is_empty(), &answer.completeness, allow_partial))
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Pattern {
-    pattern: String,
-    count: u64,
-    first: String,
-    last: String,
-    new: bool,
-    services: Vec<NamedCount>,
-    levels: Vec<NamedCount>,
-    buckets: Vec<u64>,
-}
-
-#[derive(Debug, Deserialize)]
-struct NamedCount {
-    name: String,
-    count: u64,
 }
 
 impl Row for Pattern {
@@ -133,9 +116,9 @@ impl Row for Pattern {
         vec![vec![
             self.pattern.clone(),
             self.count.to_string(),
-            self.first.clone(),
-            self.last.clone(),
-            self.new.to_string(),
+            Rfc3339Time(self.first).to_string(),
+            Rfc3339Time(self.last).to_string(),
+            self.is_new.to_string(),
             named(&self.services),
             named(&self.levels),
         ]]
@@ -194,7 +177,7 @@ mod tests {
     #[test]
     fn patterns_in_every_format() {
         let rows: Vec<Box<RawValue>> = serde_json::from_str(
-            r#"[{"pattern":"user <*> logged in from <ip>","count":4811,"first":"2026-11-20T14:00:00Z","last":"2026-11-20T15:00:00Z",
+            r#"[{"pattern":"user <*> logged in from <ip>","count":4811,"first":"2026-11-20T14:00:00.000000000Z","last":"2026-11-20T15:00:00.000000000Z",
                  "new":false,"services":[{"name":"web","count":4000},{"name":"cart","count":811}],
                  "levels":[{"name":"info","count":4811}],"buckets":[0,1,2400,2410],"samples":[]},
                 {"pattern":"\u001b[31mfell","count":7,"new":true,"services":[{"name":"db","count":7}],"levels":[{"name":"error","count":7}],"buckets":[0,0,0,7]}]"#,
@@ -209,12 +192,12 @@ mod tests {
         "#);
         insta::assert_snapshot!(text(Format::Csv), @r#"
         pattern,count,first,last,new,services,levels
-        user <*> logged in from <ip>,4811,2026-11-20T14:00:00Z,2026-11-20T15:00:00Z,false,web:4000 cart:811,info:4811
-        \x1b[31mfell,7,,,true,db:7,error:7
+        user <*> logged in from <ip>,4811,2026-11-20T14:00:00.000000000Z,2026-11-20T15:00:00.000000000Z,false,web:4000 cart:811,info:4811
+        \x1b[31mfell,7,1970-01-01T00:00:00.000000000Z,1970-01-01T00:00:00.000000000Z,true,db:7,error:7
         "#);
         insta::assert_snapshot!(text(Format::Logfmt), @r#"
-        pattern="user <*> logged in from <ip>" count=4811 first=2026-11-20T14:00:00Z last=2026-11-20T15:00:00Z new=false services="web:4000 cart:811" levels=info:4811
-        pattern="\x1b[31mfell" count=7 first="" last="" new=true services=db:7 levels=error:7
+        pattern="user <*> logged in from <ip>" count=4811 first=2026-11-20T14:00:00.000000000Z last=2026-11-20T15:00:00.000000000Z new=false services="web:4000 cart:811" levels=info:4811
+        pattern="\x1b[31mfell" count=7 first=1970-01-01T00:00:00.000000000Z last=1970-01-01T00:00:00.000000000Z new=true services=db:7 levels=error:7
         "#);
         assert_eq!(text(Format::Raw), "user <*> logged in from <ip>\n\\x1b[31mfell");
     }

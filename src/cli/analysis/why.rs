@@ -4,8 +4,8 @@ use anstyle::Style;
 use anyhow::Context as _;
 use clap::Args;
 use jiff::Zoned;
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use needle_api::time::Rfc3339Time;
+use needle_api::{Cause, CauseField, WhyAnswer, name_of};
 
 use crate::cli::arguments::time::parse_time;
 use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
@@ -13,7 +13,7 @@ use crate::cli::client::Client;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, plural, shown, verdict};
-use crate::cli::response_reader::Completeness;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -48,52 +48,6 @@ pub(crate) struct WhyCommand {
     server: ServerArguments,
 }
 
-#[derive(Debug, Deserialize)]
-struct Answer {
-    causes: Vec<Box<RawValue>>,
-    summary: String,
-    #[serde(default)]
-    notes: Vec<String>,
-    #[serde(default)]
-    completeness: Completeness,
-}
-
-#[derive(Debug, Deserialize)]
-struct Cause {
-    service: String,
-    operation: Option<String>,
-    kind: String,
-    confidence: f64,
-    summary: String,
-    began: String,
-    ended: Option<String>,
-    requests: u64,
-    has_ids: bool,
-    affected: Vec<Affected>,
-    fields: Vec<Field>,
-    query: String,
-    evidence: Vec<Evidence>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Affected {
-    service: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Field {
-    field: String,
-    value: String,
-    share: f64,
-    usual_share: f64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Evidence {
-    summary: String,
-    journeys: Vec<String>,
-}
-
 /// Runs the command.
 pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     let output = &command.output;
@@ -108,13 +62,13 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
         let time = text.as_deref().map(|text| parse_time(text, &now).context(flag)).transpose()?;
         parameters.extend(time.map(|time| (name, time.to_string())));
     }
-    let answer: Answer =
+    let answer: Received<WhyAnswer> =
         Client::new(&command.server)?.ask_allowing_part("/api/v1/why", &parameters)?;
     let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
-        let all = causes.iter().map(|(_, cause)| cause.lines(&now, paint, wrap_columns()));
+        let all = causes.iter().map(|(_, cause)| lines(cause, &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
     };
-    rows::print(output, &rows::parse::<Cause>(&answer.causes)?, print)?;
+    rows::print(output, &rows::parse::<Cause>(&answer.rows)?, print)?;
     if answer.causes.is_empty() {
         output.note(&shown(&answer.summary));
     }
@@ -146,10 +100,10 @@ impl Row for Cause {
         vec![vec![
             self.service.clone(),
             self.operation.clone().unwrap_or_default(),
-            self.kind.clone(),
+            name_of(self.kind),
             self.confidence.to_string(),
-            self.began.clone(),
-            self.ended.clone().unwrap_or_default(),
+            Rfc3339Time(self.began).to_string(),
+            self.ended.map(|time| Rfc3339Time(time).to_string()).unwrap_or_default(),
             self.requests.to_string(),
             self.summary.clone(),
             self.query.clone(),
@@ -157,37 +111,35 @@ impl Row for Cause {
     }
 }
 
-impl Cause {
-    /// A terminal of so many `columns` gets long lines wrapped.
-    fn lines(&self, now: &Zoned, paint: TextStyler, columns: Option<usize>) -> Vec<String> {
-        let when = match &self.ended {
-            Some(ended) => format!("from {} to {}", clock(&self.began, now), clock(ended, now)),
-            None => format!("since {}", clock(&self.began, now)),
-        };
-        let service = paint.on(Style::new().bold(), &shown(&self.service));
-        let hurt = match self.requests {
-            0 => String::new(),
-            count => format!(", {}", plural(count, if self.has_ids { "request" } else { "log" })),
-        };
-        let mut lines = vec![format!("{service}  {}  {when}{hurt}", shown(&self.kind))];
-        lines.extend(labelled(self.details(), paint, columns));
-        lines
-    }
+/// The lines of a cause. A terminal of so many `columns` gets long lines wrapped.
+fn lines(cause: &Cause, now: &Zoned, paint: TextStyler, columns: Option<usize>) -> Vec<String> {
+    let when = match cause.ended {
+        Some(ended) => format!("from {} to {}", clock(cause.began, now), clock(ended, now)),
+        None => format!("since {}", clock(cause.began, now)),
+    };
+    let service = paint.on(Style::new().bold(), &shown(&cause.service));
+    let hurt = match cause.requests {
+        0 => String::new(),
+        count => format!(", {}", plural(count, if cause.has_ids { "request" } else { "log" })),
+    };
+    let mut lines = vec![format!("{service}  {}  {when}{hurt}", name_of(cause.kind))];
+    lines.extend(labelled(details(cause), paint, columns));
+    lines
+}
 
-    fn details(&self) -> Vec<(&'static str, String)> {
-        let mut details = vec![("what", self.summary.clone())];
-        details.extend(self.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
-        let affected = Vec::from_iter(self.affected.iter().map(|it| it.service.as_str()));
-        details.push(("hurts", affected.join(", ")));
-        details.extend(self.fields.iter().map(|Field { field, value, share, usual_share }| {
-            let [share, usual] = [share, usual_share].map(|it| commas((it * 100.0).round() as u64));
-            ("goes with", format!("{field}={value} in {share} %, in others {usual} %"))
-        }));
-        let journeys = self.evidence.first().map(|first| first.journeys.join(" "));
-        details.push(("journeys", journeys.unwrap_or_default()));
-        details.push(("query", self.query.clone()));
-        details
-    }
+fn details(cause: &Cause) -> Vec<(&'static str, String)> {
+    let mut details = vec![("what", cause.summary.clone())];
+    details.extend(cause.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
+    let affected = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));
+    details.push(("hurts", affected.join(", ")));
+    details.extend(cause.fields.iter().map(|CauseField { field, value, share, usual_share }| {
+        let [share, usual] = [share, usual_share].map(|it| commas((it * 100.0).round() as u64));
+        ("goes with", format!("{field}={value} in {share} %, in others {usual} %"))
+    }));
+    let journeys = cause.evidence.first().map(|first| first.journeys.join(" "));
+    details.push(("journeys", journeys.unwrap_or_default()));
+    details.push(("query", cause.query.clone()));
+    details
 }
 
 #[cfg(test)]
@@ -196,17 +148,17 @@ mod tests {
 
     #[test]
     fn a_cause_is_wrapped_and_shows_control_characters() {
-        let cause: Cause = serde_json::from_str(
+        let cause: Cause = needle_api::lenient(&mut serde_json::Deserializer::from_str(
             r#"{"service":"pay\u001bment","operation":null,"kind":"errors","confidence":0.9,
                 "summary":"payment fails in 40 % of its requests (usually 0 %).","requests":1200,
                 "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
                 "has_ids":true,"affected":[{"service":"web"},{"service":"shop"}],
                 "fields":[{"field":"pod","value":"b","share":1.0,"usual_share":0.25}],
                 "evidence":[{"summary":"first","journeys":["r-1","r-2"]},{"summary":"slow","journeys":[]}]}"#,
-        )
+        ))
         .unwrap();
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
-        insta::assert_snapshot!(cause.lines(&now, TextStyler::default(), Some(50)).join("\n"), @r"
+        insta::assert_snapshot!(lines(&cause, &now, TextStyler::default(), Some(50)).join("\n"), @r"
         pay\x1bment  errors  from 2026-11-19 23:59:00 to 09:10:00, 1,200 requests
           what       payment fails in 40 % of its requests
                      (usually 0 %).

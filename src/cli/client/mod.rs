@@ -7,12 +7,13 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
+use needle_api::{Completeness, CountAnswer, IdsAnswer};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::arguments::{ServerArguments, TimeRange, URL_DEFAULT};
-use super::response_reader::{Count, IdList, Journey, SearchPage};
+use super::response_reader::{Journey, Received, SearchPage};
 use crate::exit::TimedOut;
 
 /// Records of one page.
@@ -416,7 +417,7 @@ pub(crate) struct Pages<'a> {
     /// For sorted records: how many are wanted on their only page.
     sorted_records: Option<usize>,
     /// Completeness of the pages read so far.
-    pub(crate) completeness: super::response_reader::Completeness,
+    pub(crate) completeness: Completeness,
     /// Notes of the server on the query.
     pub(crate) notes: Vec<String>,
 }
@@ -439,21 +440,22 @@ impl Client {
             sorted_records: search
                 .is_sorted()
                 .then(|| expected.unwrap_or(SORTED_RECORDS_MAX).min(SORTED_RECORDS_MAX)),
-            completeness: super::response_reader::Completeness::default(),
+            completeness: Completeness::default(),
             notes: Vec::new(),
         }
     }
 
     /// How many records match.
-    pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Count> {
+    pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Received<CountAnswer>> {
         self.ask_allowing_part("/api/v1/count", &search.parameters())
     }
 
     /// Ids that begin with `prefix`. `None` if the server has no such route or refuses the prefix,
     /// for example because it is too short.
     pub(crate) fn ids_with_prefix(&self, prefix: &str) -> Option<Vec<String>> {
-        let list: IdList = self.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
-        Some(list.ids.into_iter().map(|found| found.id).collect())
+        let list: Received<IdsAnswer> =
+            self.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
+        Some(list.ids.iter().map(|found| found.id.clone()).collect())
     }
 
     /// The journey of an id with all its nodes, and its JSON; `None` if no record has

@@ -7,14 +7,13 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
 use jiff::{Timestamp, ToSpan};
-use serde::Deserialize;
+use needle_api::{FieldValuesAnswer, FieldsAnswer};
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 use crate::cli::arguments::{ServerArguments, TimeRange};
 use crate::cli::client::profile;
 use crate::cli::client::{Client, path_segment};
-use crate::cli::response_reader::{FieldValues, Fields, IdList};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, visible};
 
@@ -125,12 +124,6 @@ impl TypedLine {
 
 struct LiveServer(Client);
 
-#[derive(Deserialize)]
-struct Named {
-    #[serde(alias = "value")]
-    name: String,
-}
-
 impl LiveServer {
     /// The server that the flags in these words name.
     fn of(words: &[String]) -> Option<LiveServer> {
@@ -162,24 +155,27 @@ impl LiveServer {
     fn values(&self, field: &str, prefix: &str) -> Option<Vec<String>> {
         let path = format!("/api/v1/fields/{}/values", path_segment(field));
         let parameters = [("prefix", prefix.to_owned()), ("limit", VALUES_MAX.to_string())];
-        let answer: FieldValues =
-            self.ask(&path, &parameters, |answer: &FieldValues| answer.values.is_empty())?;
-        names(&answer.values)
+        let answer: Received<FieldValuesAnswer> =
+            self.ask(&path, &parameters, |answer: &Received<FieldValuesAnswer>| {
+                answer.values.is_empty()
+            })?;
+        Some(answer.values.iter().map(|it| it.value.clone()).collect())
     }
 
     /// Names of fields that begin with `prefix`.
     fn fields(&self, prefix: &str) -> Option<Vec<String>> {
-        let answer: Fields =
-            self.ask("/api/v1/fields", &[], |answer: &Fields| answer.fields.is_empty())?;
-        let mut found = names(&answer.fields)?;
+        let answer: Received<FieldsAnswer> =
+            self.ask("/api/v1/fields", &[], |answer: &Received<FieldsAnswer>| {
+                answer.fields.is_empty()
+            })?;
+        let mut found = Vec::from_iter(answer.fields.iter().map(|field| field.name.clone()));
         found.retain(|name| name.starts_with(prefix));
         Some(found)
     }
 
     /// Ids that begin with `prefix`.
     fn ids(&self, prefix: &str) -> Option<Vec<String>> {
-        let list: IdList = self.0.get("/api/v1/ids", &[("prefix", prefix.to_owned())]).ok()??;
-        Some(list.ids.into_iter().map(|found| found.id).collect())
+        self.0.ids_with_prefix(prefix)
     }
 
     /// `field:value` for a word with a colon; `field:` for the beginning of a name. A quoted word
@@ -200,11 +196,6 @@ impl LiveServer {
             }
         }
     }
-}
-
-fn names(rows: &[Box<RawValue>]) -> Option<Vec<String>> {
-    let name = |raw: &RawValue| serde_json::from_str::<Named>(raw.get()).ok();
-    rows.iter().map(|raw| name(raw).map(|row| row.name)).collect()
 }
 
 #[cfg(test)]

@@ -3,9 +3,11 @@
 use std::io::IsTerminal as _;
 
 use anstyle::Style;
-use jiff::{Timestamp, Zoned};
+use jiff::Zoned;
+use needle_storage::model::UnixNanos;
 
 use super::shown;
+use crate::cli::response_reader::timestamp;
 use crate::terminal::{self, TextStyler, wrapped};
 
 /// The width of the labels, with their indentation.
@@ -36,9 +38,8 @@ pub(crate) fn labelled(
 }
 
 /// A time of day, with its date unless that is today.
-pub(crate) fn clock(time: &str, now: &Zoned) -> String {
-    let Ok(time) = time.parse::<Timestamp>() else { return shown(time) };
-    let time = time.to_zoned(now.time_zone().clone());
+pub(crate) fn clock(time: UnixNanos, now: &Zoned) -> String {
+    let time = timestamp(time).to_zoned(now.time_zone().clone());
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })
         .to_string()
 }

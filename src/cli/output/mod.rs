@@ -12,6 +12,7 @@ pub(crate) mod rows;
 pub(crate) mod table;
 
 use jiff::tz::TimeZone;
+use needle_api::Completeness;
 use serde_json::value::RawValue;
 
 use super::arguments::{Format, OutputArguments};
@@ -219,11 +220,7 @@ impl Printer {
 }
 
 /// The exit status of an answer. Writes to stderr what is missing from it.
-pub(crate) fn verdict(
-    found: bool,
-    completeness: &super::response_reader::Completeness,
-    allow_partial: bool,
-) -> ExitStatus {
+pub(crate) fn verdict(found: bool, completeness: &Completeness, allow_partial: bool) -> ExitStatus {
     if completeness.is_partial() {
         let (status, hint) = match completeness.covered {
             Some(_) => (ExitStatus::TimedOut, " (exit code 3; --allow-partial accepts it)"),

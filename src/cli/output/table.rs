@@ -5,6 +5,7 @@ mod chart;
 use anyhow::{Context, bail};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_api::Completeness;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -12,7 +13,7 @@ use super::rows;
 use super::{clock, commas, csv_row, logfmt_pairs, shown, verdict};
 use crate::cli::arguments::time::human_duration;
 use crate::cli::arguments::{Format, OutputArguments};
-use crate::cli::response_reader::{Completeness, plain};
+use crate::cli::response_reader::plain;
 use crate::exit::ExitStatus;
 use crate::terminal::{continued, visible_json};
 
@@ -21,7 +22,7 @@ use crate::terminal::{continued, visible_json};
 pub(crate) struct Table {
     columns: Vec<Column>,
     rows: Vec<Vec<Value>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "needle_api::lenient")]
     completeness: Completeness,
     #[serde(default)]
     notes: Vec<String>,

@@ -2,13 +2,13 @@
 
 use clap::Args;
 use jiff::Zoned;
-use serde::Deserialize;
+use needle_api::{FieldSummary, FieldValue, FieldValuesAnswer, FieldsAnswer, name_of};
 
 use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments};
 use crate::cli::client::{Client, Parameters, path_segment};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, shown, verdict};
-use crate::cli::response_reader::{FieldValues, Fields};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 
 /// List fields, or the most frequent values of one, with counts
@@ -57,8 +57,10 @@ fn list_fields(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
-    let answer: Fields = client.ask_allowing_part("/api/v1/fields", parameters)?;
-    rows::print(&command.output, &rows::parse::<Field>(&answer.fields)?, |rows, _| table(rows))?;
+    let answer: Received<FieldsAnswer> = client.ask_allowing_part("/api/v1/fields", parameters)?;
+    rows::print(&command.output, &rows::parse::<FieldSummary>(&answer.rows)?, |rows, _| {
+        table(rows)
+    })?;
     if answer.more {
         command.output.note("not all fields are listed: narrow them with --query or --since");
     }
@@ -74,9 +76,9 @@ fn list_values(
 ) -> anyhow::Result<ExitStatus> {
     parameters.extend(command.prefix.clone().map(|prefix| ("prefix", prefix)));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: FieldValues = client
+    let answer: Received<FieldValuesAnswer> = client
         .ask_allowing_part(&format!("/api/v1/fields/{}/values", path_segment(name)), &parameters)?;
-    let values = rows::parse::<FieldValue>(&answer.values)?;
+    let values = rows::parse::<FieldValue>(&answer.rows)?;
     rows::print(&command.output, &values, |rows, _| table(rows))?;
     if answer.other > 0 {
         command.output.note(&format!(
@@ -94,22 +96,7 @@ fn list_values(
     Ok(verdict(!answer.values.is_empty(), &answer.completeness, command.allow_partial))
 }
 
-#[derive(Debug, Deserialize)]
-struct Field {
-    name: String,
-    r#type: String,
-    count: u64,
-    #[serde(default)]
-    place: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct FieldValue {
-    value: String,
-    count: u64,
-}
-
-impl Row for Field {
+impl Row for FieldSummary {
     const COLUMNS: &'static [&'static str] = &["name", "type", "place", "count"];
 
     fn name(&self) -> String {
@@ -118,7 +105,7 @@ impl Row for Field {
 
     fn values(&self) -> Vec<Vec<String>> {
         let count = self.count.to_string();
-        vec![vec![self.name.clone(), self.r#type.clone(), self.place.clone(), count]]
+        vec![vec![self.name.clone(), self.kind.clone(), name_of(self.place), count]]
     }
 }
 
@@ -164,7 +151,7 @@ mod tests {
                 {"name":"a \u001b[31mb","type":"int","place":"attribute","count":7,"types":[]}]"#,
         )
         .unwrap();
-        let rows = rows::parse::<Field>(&rows).unwrap();
+        let rows = rows::parse::<FieldSummary>(&rows).unwrap();
         let text = |format| rows::lines(&rows, &[], format, true).unwrap().join("\n");
         insta::assert_snapshot!(table(&rows).join("\n"), @r"
         NAME         TYPE    PLACE       COUNT

@@ -2,10 +2,9 @@
 //!
 //! A step is a service and the name of a span. Its own time is the self time of its nodes.
 
-use serde::Deserialize;
+use needle_api::{JourneyDiff, StepDiff, StepTotals};
 
 use super::super::output::{HIT, Printer, plural, shown};
-use super::super::response_reader::Completeness;
 use crate::cli::arguments::time::human_duration;
 use crate::cli::output::rows;
 use crate::terminal::{TextStyler, width, wrapped};
@@ -13,49 +12,17 @@ use crate::terminal::{TextStyler, width, wrapped};
 /// The column with the name of the step.
 const STEP: usize = 7;
 
-/// The answer of the server.
-#[derive(Debug, Deserialize)]
-pub(super) struct Diff {
-    this: JourneyTotals,
-    other: JourneyTotals,
-    steps: Vec<Step>,
-    pub(super) completeness: Completeness,
-}
-
-#[derive(Debug, Deserialize)]
-struct JourneyTotals {
-    id: String,
-    duration_ns: i64,
-    errors: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Step {
-    service: String,
-    name: String,
-    this: StepTotals,
-    other: StepTotals,
-}
-
-/// The spans of one step in one journey.
-#[derive(Clone, Copy, Debug, Deserialize)]
-struct StepTotals {
-    count: u64,
-    errors: u64,
-    self_time_ns: i64,
-}
-
 /// Prints the steps of both journeys, the largest difference in own time first.
-pub(super) fn print(printer: &mut Printer, diff: &Diff) -> anyhow::Result<()> {
-    for (name, journey) in [("A", &diff.this), ("B", &diff.other)] {
+pub(super) fn print(printer: &mut Printer, diff: &JourneyDiff) -> anyhow::Result<()> {
+    for (name, journey) in ["A", "B"].into_iter().zip([&diff.this].into_iter().chain(&diff.other)) {
         printer.aside(&format!(
             "{name}  {}  {}  {}",
             shown(&journey.id),
             human_duration(journey.duration_ns),
-            plural(journey.errors, "error")
+            plural(journey.errors as u64, "error")
         ))?;
     }
-    let row = |Step { service, name, this, other }: &Step| {
+    let row = |StepDiff { service, name, this, other, .. }: &StepDiff| {
         let name = if name.is_empty() { "(logs only)" } else { name };
         (format!("{service} {name}"), *this, *other)
     };

@@ -20,9 +20,8 @@ impl FoldedTime {
         let start = journey.start.as_nanosecond();
         let since_start = |at: i128| i64::try_from(at - start).unwrap_or(i64::MAX);
         let pauses = journey.pauses.iter();
-        let pauses: Vec<(i64, i64)> = pauses
-            .map(|pause| (since_start(pause.start.as_nanosecond()), pause.duration_ns))
-            .collect();
+        let pauses: Vec<(i64, i64)> =
+            pauses.map(|pause| (since_start(pause.start.0.into()), pause.duration_ns)).collect();
         let paused_ns: i64 = pauses.iter().map(|(_, duration_ns)| duration_ns).sum();
         let busy_ns = journey.duration_ns.saturating_sub(paused_ns).max(1);
         FoldedTime { pauses, folded_ns: (busy_ns / PAUSE_SHARE).max(1) }

@@ -7,13 +7,14 @@ pub(crate) mod open;
 mod waterfall;
 
 use clap::{Args, ValueEnum};
+use needle_api::{Completeness, JourneyDiff};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::arguments::{Format, OutputArguments, ServerArguments};
 use super::client::{Client, Search};
 use super::output::{LineKind, Printer, plural, shown, verdict};
-use super::response_reader::{Completeness, Journey};
+use super::response_reader::{Journey, Received};
 use super::search::grep::journeys::{Columns, entries, entry_line};
 use crate::exit::ExitStatus;
 use crate::terminal;
@@ -170,7 +171,7 @@ fn print_diff(
     }
     let path = format!("/api/v1/journey/{}/diff", super::client::path_segment(&whole_ids[0]));
     let parameters = [options, &[("with", whole_ids[1].clone())]].concat();
-    let diff: diff::Diff = client.ask(&path, &parameters)?;
+    let diff: Received<JourneyDiff> = client.ask(&path, &parameters)?;
     let mut printer = Printer::paged(&command.output)?;
     diff::print(&mut printer, &diff)?;
     printer.finish(&command.output)?;

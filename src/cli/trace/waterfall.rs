@@ -2,11 +2,12 @@
 
 use anstyle::{AnsiColor, Style};
 use jiff::tz::TimeZone;
+use needle_api::Inference;
 
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
 };
-use super::super::response_reader::{Inference, Journey, Node, Record};
+use super::super::response_reader::{Journey, Node, Record, timestamp};
 use super::Logs;
 use super::bar::{Kind, Scale};
 use super::fold::FoldedTime;
@@ -136,7 +137,7 @@ impl<'a> Waterfall<'a> {
                     inference.reason,
                     inference.confidence * 100.0
                 );
-                let style = if inference.is_decided() { DIM } else { UNDECIDED };
+                let style = if inference.candidates.is_empty() { DIM } else { UNDECIDED };
                 let columns = self.look.columns.saturating_sub(width(&row.below) + 4);
                 let mut sign = self.sign(inference);
                 for text in wrapped(&shown(&text), columns) {
@@ -160,7 +161,11 @@ impl<'a> Waterfall<'a> {
     fn head(&self) -> Vec<String> {
         let journey = self.journey;
         let (spans, logs, errors) = journey.services.iter().fold((0, 0, 0), |sum, service| {
-            (sum.0 + service.spans, sum.1 + service.logs, sum.2 + service.errors)
+            (
+                sum.0 + service.spans as u64,
+                sum.1 + service.logs as u64,
+                sum.2 + service.errors as u64,
+            )
         });
         let log_only = journey.services.iter().filter(|service| service.inferred).count();
         let mut services = plural(journey.services.len() as u64, "service");
@@ -198,7 +203,7 @@ impl<'a> Waterfall<'a> {
         let journey = self.journey;
         let whole = human_duration(journey.duration_ns);
         let Some(pause) = journey.pauses.first() else { return whole };
-        let own_ns = pause.start.as_nanosecond() - journey.start.as_nanosecond();
+        let own_ns = i128::from(pause.start.0) - journey.start.as_nanosecond();
         let own = human_duration(i64::try_from(own_ns).unwrap_or(journey.duration_ns));
         format!("{own} (with later records {whole})")
     }
@@ -259,7 +264,7 @@ impl<'a> Waterfall<'a> {
     }
 
     fn sign(&self, inference: &Inference) -> &'static str {
-        if inference.is_decided() { self.glyphs.inferred } else { self.glyphs.undecided }
+        if inference.candidates.is_empty() { self.glyphs.inferred } else { self.glyphs.undecided }
     }
 
     fn label(&self, row: &Row<'_>) -> Label {
@@ -421,21 +426,22 @@ impl<'a> Waterfall<'a> {
                 (human_duration(group.total_ns), human_duration(group.slowest_ns));
             lines.push(shown(&format!(
                 "repeated: {} x {} {}, total {total}, slowest {slowest}{failed}",
-                commas(group.count),
+                commas(group.count as u64),
                 group.service,
                 group.name
             )));
         }
         for pause in &journey.pauses {
             let (length, start) =
-                (human_duration(pause.duration_ns), clock(pause.start, self.zone));
+                (human_duration(pause.duration_ns), clock(timestamp(pause.start), self.zone));
             lines.push(format!("pause: no records for {length} from {start} on (shortened above)"));
         }
         for gap in &journey.gaps {
             let Some(node) = journey.nodes.iter().find(|node| node.node_id == gap.node_id) else {
                 continue;
             };
-            let (length, start) = (human_duration(gap.duration_ns), clock(gap.start, self.zone));
+            let (length, start) =
+                (human_duration(gap.duration_ns), clock(timestamp(gap.start), self.zone));
             lines.push(shown(&format!(
                 "gap: {} {} has no records for {length} from {start} on",
                 node.service, node.name
@@ -462,7 +468,7 @@ impl<'a> Waterfall<'a> {
             .nodes
             .iter()
             .filter_map(|node| node.inferred.as_ref())
-            .any(|inference| !inference.is_decided())
+            .any(|inference| !inference.candidates.is_empty())
         {
             legend.push(format!(
                 "{} several possible parents: shown below their common parent",

@@ -27,7 +27,8 @@ pub fn openapi_json() -> String {
 
 /// A record as the API returns it.
 pub fn record_json(record: needle_query::model::Record) -> String {
-    serde_json::to_string(&v1::record::Record::from(record)).expect("wire types are always JSON")
+    serde_json::to_string(&needle_api::record::Record::from(record))
+        .expect("wire types are always JSON")
 }
 
 /// All documented routes.

@@ -135,7 +135,7 @@ fn counts_see_the_rows_and_the_fields_of_the_steps() {
     let of = FieldsRequest { query: query(TOOK), ..FieldsRequest::default() };
     let fields = ask!(store, fields, of.clone()).unwrap().fields;
     let ms = fields.iter().find(|field| field.name == "ms").unwrap();
-    assert_eq!((ms.count, ms.types[0].0), (4, "int"));
+    assert_eq!((ms.count, ms.types[0].kind.as_str()), (4, "int"));
     let request = FieldValuesRequest { name: "ms".to_owned(), of, ..Default::default() };
     let values = ask!(store, field_values, request).unwrap();
     assert_eq!((values.values.len(), values.without), (4, 2));

@@ -169,11 +169,16 @@ impl Pages<'_> {
     fn approximate(&self) -> (String, Vec<Option<f64>>) {
         let (mut counts, mut percentiles) = (String::new(), Vec::new());
         for it in self.services(true).services {
-            let (requests, timed) = (&it.requests, it.requests.percentiles);
             let of_records = (&it.name, it.spans, it.logs, it.errors, it.last_seen);
-            let of_requests = (requests.source, requests.count, requests.failed);
+            let of_requests = (it.requests_from, it.requests, it.failed_requests);
             counts += &format!("{of_records:?} {of_requests:?}\n");
-            percentiles.extend([it.p50_ns, it.p99_ns, timed.p50_ns, timed.p95_ns, timed.p99_ns]);
+            percentiles.extend([
+                it.p50_ns,
+                it.p99_ns,
+                it.request_p50_ns,
+                it.request_p95_ns,
+                it.request_p99_ns,
+            ]);
         }
         let graph = self.graph(true);
         for it in graph.edges.iter().filter(|edge| edge.confidence.is_none()) {
@@ -300,6 +305,6 @@ fn the_pages_read_no_record_that_a_rollup_stands_for() {
         [0, 2].into_iter().for_each(|at| assert_same_text(&found.0[at], &expected.0[at], query));
     }
     let pages = Pages { store: &store, query: "", range: (None, None) };
-    assert!(pages.services(true).services.iter().all(|it| !it.requests.percentiles.exact));
+    assert!(pages.services(true).services.iter().all(|it| !it.request_percentiles_exact));
     assert!(!pages.table(PIPES[3], true).percentiles_exact);
 }

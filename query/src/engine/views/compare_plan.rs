@@ -45,7 +45,7 @@ impl QueryEngine {
         let all = scope.narrowed(&of)?;
         let mut plan = ComparePlan { of, pick: pick.clone(), ..ComparePlan::default() };
         let Some(pick) = pick else { return Ok(plan) };
-        plan.sides = sides(&all, &pick)?;
+        Sides { selected: plan.selected, baseline: plan.baseline } = sides(&all, &pick)?;
         let filter = Query::parse(&pick)?.filter;
         if without_outcomes(&filter).is_some() && !tests_duration(&filter) {
             self.add_origin(tenant, &scope, &mut plan).await?;
@@ -105,7 +105,7 @@ impl QueryEngine {
         scope: &Scope,
         plan: &mut ComparePlan,
     ) -> Result<(), QueryError> {
-        let selected = scope.with(&plan.sides.selected)?;
+        let selected = scope.with(&plan.selected)?;
         let failed = self.journeys(tenant, selected.clone().search(FAILED_JOURNEYS)).await?;
         plan.completeness.include(failed.completeness);
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -122,13 +122,14 @@ impl QueryEngine {
             let (of, pick) = self.failed(tenant, &own, "").await?;
             sides(&own.narrowed(&of)?, pick.as_deref().unwrap_or("has:error"))?
         } else {
-            plan.sides.clone()
+            Sides { selected: plan.selected.clone(), baseline: plan.baseline.clone() }
         };
         plan.origin = Some(ErrorOrigin {
             service: service.to_owned(),
             journeys,
             of: failed.journeys.len(),
-            sides,
+            selected: sides.selected,
+            baseline: sides.baseline,
         });
         Ok(())
     }
@@ -148,11 +149,11 @@ impl QueryEngine {
             .await
         };
         let (selected, baseline) =
-            (time_spent(&plan.sides.selected).await?, time_spent(&plan.sides.baseline).await?);
+            (time_spent(&plan.selected).await?, time_spent(&plan.baseline).await?);
         let both = [&selected, &baseline];
         both.iter().for_each(|side| plan.completeness.include(side.completeness.clone()));
-        plan.journeys = both.map(|side| side.journeys.ids);
-        plan.is_sampled =
+        [plan.journeys.selected, plan.journeys.baseline] = both.map(|side| side.journeys.ids);
+        plan.journeys.sampled =
             both.iter().any(|side| side.journeys.ids < side.journeys.of || side.journeys.more);
         let steps = paired(&selected, &baseline);
         let extra = |step: &ComparedStep| (step.selected_ns - step.baseline_ns).max(0) as f64;

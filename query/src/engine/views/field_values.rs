@@ -6,6 +6,7 @@ use needle_storage::predicate::Predicate;
 use crate::engine::context::QueryContext;
 use crate::engine::{QueryEngine, StepRunner};
 use crate::error::QueryError;
+use crate::journey::records::first_records;
 use crate::language::{Query, quoted_text};
 use crate::limits::COLUMNS_MAX;
 use crate::output::completeness::completeness;
@@ -42,7 +43,7 @@ impl QueryEngine {
                     Query::parse(&format!("{}:*", quoted_text(name.trim_matches('"'))))?.filter;
                 let (mut owners, mut records) = (Vec::new(), Vec::new());
                 for (index, journey) in answer.journeys.iter().enumerate() {
-                    let search = journey.search(present.clone(), 1);
+                    let search = first_records(journey, present.clone(), 1);
                     let found = context.snapshot.search(&search, &context.cancelled())?;
                     answer.completeness.include(completeness(&found.coverage));
                     owners.extend(found.records.first().map(|_| index));

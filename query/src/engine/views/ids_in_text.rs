@@ -72,8 +72,12 @@ impl QueryEngine {
             .ids
             .into_iter()
             .filter(|it| !is_number(text) || (is_certain_id(&it.id) && !is_number(&it.id)));
-        let ids =
-            ids.map(|it| MeantId { id: it.id, records: None, found: Some((it.kind, it.service)) });
+        let ids = ids.map(|it| MeantId {
+            id: it.id,
+            records: None,
+            kind: Some(it.kind),
+            service: Some(it.service),
+        });
         Ok(IdsInText { ids: ids.collect(), more: begun.more })
     }
 
@@ -104,7 +108,8 @@ impl QueryEngine {
                     answer.ids.extend((records > 0).then_some(MeantId {
                         id,
                         records: Some(records),
-                        found: None,
+                        kind: None,
+                        service: None,
                     }));
                 }
             }

@@ -1,9 +1,8 @@
 use needle_storage::model::{Severity, SpanKind, Tenant, Value};
 
+use super::service_change::ServiceChange;
 use crate::language::Query;
-use crate::response::{
-    ContextRequest, ErrorsAnswer, JourneyRequest, Scope, ServiceChange, ServiceSummary,
-};
+use crate::response::{ContextRequest, ErrorsAnswer, JourneyRequest, Scope, ServiceSummary};
 use crate::stitch::tests::builder::{Shop, at};
 use crate::tests::test_store::TestStore;
 
@@ -282,10 +281,12 @@ fn a_plan_names_the_service_behind_the_one_in_the_query() {
         |sides: &crate::Sides| [&sides.selected, &sides.baseline].map(|it| store.count(it).count);
     let origin = plan("failed").origin.unwrap();
     assert_eq!((&*origin.service, origin.journeys), ("stock", 2));
-    assert!(origin.sides.selected.contains("service:stock"), "{:?}", origin.sides);
-    assert_eq!(counts(&origin.sides), [2, 28]);
+    assert!(origin.selected.contains("service:stock"), "{origin:?}");
+    let sides =
+        crate::Sides { selected: origin.selected.clone(), baseline: origin.baseline.clone() };
+    assert_eq!(counts(&sides), [2, 28]);
     let [query, baseline] =
-        [&origin.sides.selected, &origin.sides.baseline].map(|text| Query::parse(text).unwrap());
+        [&origin.selected, &origin.baseline].map(|text| Query::parse(text).unwrap());
     let request = crate::CompareRequest { query, baseline: Some(baseline), ..Default::default() };
     let compared = store.runtime.block_on(engine.compare(&tenant, request)).unwrap();
     assert!(compared.fields.iter().all(|field| field.field != "status"), "{:?}", compared.fields);
@@ -325,9 +326,10 @@ fn a_journey_has_the_field_of_any_of_its_records() {
 
 #[test]
 fn a_few_more_errors_are_no_change() {
-    let service = |failed, count| {
-        let requests = crate::RequestSummary { count, failed, ..Default::default() };
-        ServiceSummary { requests, ..ServiceSummary::default() }
+    let service = |failed_requests, requests| ServiceSummary {
+        requests,
+        failed_requests,
+        ..ServiceSummary::default()
     };
     let change = |now, before| ServiceChange::of(&service(now, 300), Some(&service(before, 300)));
     assert_eq!(change(6, 3), ServiceChange::default());

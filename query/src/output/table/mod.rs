@@ -9,10 +9,9 @@ use arrow::datatypes::{
     TimestampNanosecondType, UInt8Type, UInt16Type, UInt32Type, UInt64Type,
 };
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use needle_api::Completeness;
 use needle_sql::Rows;
 use needle_storage::model::UnixNanos;
-
-use super::completeness::Completeness;
 
 pub use csv_injection::escape_formula;
 

@@ -19,7 +19,7 @@ use crate::error::QueryError;
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX, PATTERNS, PATTERNS_MAX};
 use crate::output::completeness::completeness;
 use crate::response::{
-    CompletenessState, HistogramRequest, Pattern, PatternsAnswer, PatternsRequest,
+    CompletenessState, HistogramRequest, NamedCount, Pattern, PatternsAnswer, PatternsRequest,
 };
 use templates::{Template, templates};
 
@@ -67,8 +67,8 @@ impl PatternsPlan {
             total,
             new_total: self.since.map(|_| new_total),
             records,
-            overflow: found.overflow,
-            start: self.layout.then_some(self.wanted.buckets.first),
+            beyond: found.overflow,
+            buckets_start: self.layout.then_some(self.wanted.buckets.first),
             interval_ns: if self.layout { self.wanted.buckets.width_ns } else { 0 },
             completeness: completeness(&found.coverage),
             ..PatternsAnswer::default()
@@ -86,15 +86,13 @@ impl PatternsPlan {
     fn pattern(&self, template: Template, names: &[String]) -> Pattern {
         let is_new = self.is_new(&template.counts);
         let TemplateStats { count, first, last, buckets, services, levels, .. } = template.counts;
-        let mut services: Vec<(String, u64)> = services
-            .into_iter()
-            .map(|(service, count)| (names[service as usize].clone(), count))
-            .collect();
-        services
-            .sort_unstable_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(&other.0)));
+        let named = |name: &str, count| NamedCount { name: name.to_owned(), count };
+        let services = services.into_iter().map(|(at, count)| named(&names[at as usize], count));
+        let mut services = Vec::from_iter(services);
+        services.sort_unstable_by(|a, b| b.count.cmp(&a.count).then_with(|| a.name.cmp(&b.name)));
         let levels = (0..).zip(levels).filter(|(_, count)| *count > 0);
         let levels =
-            levels.map(|(level, count)| (Severity(level * 4 + 1).level(), count)).collect();
+            levels.map(|(level, count)| named(Severity(level * 4 + 1).level(), count)).collect();
         let buckets = if self.layout { buckets } else { Vec::new() };
         Pattern {
             pattern: readable(&template.text),

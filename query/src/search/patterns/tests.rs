@@ -202,7 +202,7 @@ fn a_pattern_without_earlier_records_is_new_and_comes_first() {
     };
     let all = answer(None);
     assert_eq!(
-        (all.total, all.new_total, all.records, all.overflow, all.patterns.len()),
+        (all.total, all.new_total, all.records, all.beyond, all.patterns.len()),
         (2, None, 8, 2, 1)
     );
     assert_eq!((all.patterns[0].pattern.as_str(), all.patterns[0].is_new), ("old <num>", false));
@@ -210,8 +210,9 @@ fn a_pattern_without_earlier_records_is_new_and_comes_first() {
     assert_eq!((young.total, young.new_total, young.records), (2, Some(1), 8));
     let pattern = &young.patterns[0];
     assert_eq!((pattern.pattern.as_str(), pattern.is_new), ("young", true));
-    assert_eq!(pattern.services, [("web".to_owned(), 2), ("cart".to_owned(), 1)]);
-    assert_eq!(pattern.levels, [("info", 1), ("error", 2)]);
+    let named = |name: &str, count| crate::NamedCount { name: name.to_owned(), count };
+    assert_eq!(pattern.services, [named("web", 2), named("cart", 1)]);
+    assert_eq!(pattern.levels, [named("info", 1), named("error", 2)]);
     assert_eq!(answer(Some(UnixNanos(9))).new_total, Some(2));
 }
 

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{GRAPH_EDGES_MAX, SERVICES_MAX};
-use crate::response::{GraphEdge, Percentiles};
+use crate::response::{CallKind, GraphEdge};
+use crate::rollups::durations::Percentiles;
 use crate::rollups::durations::{Durations, ExactBudget};
 
 use super::peers::Peer;
@@ -211,7 +212,7 @@ impl Edges {
                 edge.caller.clone(),
                 edge.callee.clone(),
                 edge.confidence.is_some(),
-                edge.is_message,
+                edge.kind == CallKind::Message,
                 edge.calls,
             )
         };
@@ -221,6 +222,7 @@ impl Edges {
 
     fn edge(&self, pair: Pair, counts: Counts) -> GraphEdge {
         let Percentiles { p50_ns, p95_ns, p99_ns, exact } = counts.durations.percentiles();
+        let inferred = matches!(pair.callee, Target::Inferred(_));
         GraphEdge {
             caller: self.services.all[pair.caller as usize].clone(),
             callee: match self.callee(pair.callee) {
@@ -232,10 +234,10 @@ impl Edges {
             p50_ns,
             p95_ns,
             p99_ns,
-            exact,
-            is_message: pair.is_message,
-            confidence: matches!(pair.callee, Target::Inferred(_))
-                .then(|| counts.confidence / counts.calls as f64),
+            percentiles_exact: exact,
+            kind: if pair.is_message { CallKind::Message } else { CallKind::Call },
+            inferred,
+            confidence: inferred.then(|| counts.confidence / counts.calls as f64),
         }
     }
 }

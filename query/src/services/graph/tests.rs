@@ -237,7 +237,9 @@ fn assert_same(graph: &GraphAnswer, expected: &Expected) {
     let shown: Vec<_> = graph
         .edges
         .iter()
-        .map(|edge| (edge.caller.as_str(), edge.callee.as_str(), edge.is_message))
+        .map(|edge| {
+            (edge.caller.as_str(), edge.callee.as_str(), edge.kind == crate::CallKind::Message)
+        })
         .collect();
     assert_eq!(shown, expected.counted.keys().copied().collect::<Vec<_>>());
     for (edge, (durations, errors)) in graph.edges.iter().zip(expected.counted.values()) {
@@ -254,7 +256,7 @@ fn assert_same(graph: &GraphAnswer, expected: &Expected) {
             (sorted.len() as u64, *errors, percentile(50), percentile(95), percentile(99)),
             "{edge:?}"
         );
-        assert!(edge.exact && edge.confidence.is_none());
+        assert!(edge.percentiles_exact && !edge.inferred && edge.confidence.is_none());
         let named = |name: &str| {
             graph.nodes.iter().find(|node| node.service == name).expect("a node for each end")
         };

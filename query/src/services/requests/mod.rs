@@ -29,7 +29,7 @@ use access_rollup::{LineQuery, Lines};
 use by_service::{ByService, of_services};
 pub(crate) use resolve::{is_resolved, resolve};
 pub(crate) use series::series;
-pub(crate) use stats::RequestStats;
+pub(crate) use stats::{RequestStats, RequestSummary};
 use windows::windows;
 
 /// Whether a span of this kind may be a request of a service that states no kinds. OTLP lets a

@@ -11,14 +11,31 @@ use needle_storage::{ReadError, TimeBuckets};
 use super::access_rollup::LineQuery;
 use super::by_service::{ByService, of_services};
 use super::{Batch, Census, census, find};
-use crate::response::{RequestSource, RequestSummary};
-use crate::rollups::durations::ExactBudget;
+use crate::response::RequestSource;
+use crate::rollups::durations::{ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{HAS_DURATION, Tally};
 use crate::stitch::access_lines;
 
 /// The tallies of some time buckets, by their numbers.
 pub(super) type Buckets = BTreeMap<usize, Tally>;
+
+/// The requests of a service whose record matches the query.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct RequestSummary {
+    /// What they are counted from. `None` if no record of the service stands for a request.
+    pub(crate) source: Option<RequestSource>,
+    /// Number of requests.
+    pub(crate) count: u64,
+    /// Number of failed requests.
+    pub(crate) failed: u64,
+    /// Requests per second.
+    pub(crate) rate: f64,
+    /// Failed requests per request, from 0 to 1. `None` without requests.
+    pub(crate) failed_share: Option<f64>,
+    /// Their durations.
+    pub(crate) percentiles: Percentiles,
+}
 
 /// The requests that match a query, by service and time.
 pub(crate) struct RequestStats {

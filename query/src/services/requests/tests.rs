@@ -9,7 +9,7 @@ use needle_storage::model::{
 use crate::limits::{REQUESTS_LISTED_MAX, SERVICES_MAX};
 use crate::output::table::Cell;
 use crate::response::{
-    AggregateRequest, CompletenessState, RequestSource, RequestSummary, ServicesAnswer,
+    AggregateRequest, CompletenessState, RequestSource, ServiceSummary, ServicesAnswer,
     ServicesRequest,
 };
 use crate::tests::test_store::{SECOND, START, TestStore};
@@ -118,21 +118,23 @@ fn row(store: &TestStore, query: &str, (start, end): Range) -> Result<Vec<f64>, 
 }
 
 /// The requests of each service. They must be the same after a flush, and in a pipe.
-fn requests(store: &TestStore, query: &str, range: Range) -> Vec<(String, RequestSummary)> {
+fn requests(store: &TestStore, query: &str, range: Range) -> Vec<ServiceSummary> {
     store.run_in_every_state(|_| {
-        let services = services(store, query, range).services.into_iter();
-        let all: Vec<_> = services.map(|service| (service.name, service.requests)).collect();
-        for (name, requests) in &all {
+        let all = services(store, query, range).services;
+        for service in &all {
+            let name = &service.name;
             let only = format!("service:{name}");
             let ask = |rest: &str| row(store, &format!("{query} {only} {rest}"), range).unwrap();
-            let found = requests.percentiles;
-            let durations = [found.p50_ns, found.p95_ns, found.p99_ns].into_iter().flatten();
+            let durations =
+                [service.request_p50_ns, service.request_p95_ns, service.request_p99_ns]
+                    .into_iter()
+                    .flatten();
             let numbers: Vec<i64> =
-                std::iter::once(requests.count as i64).chain(durations).collect();
+                std::iter::once(service.requests as i64).chain(durations).collect();
             let piped = ask("is:request | count(), p50(duration), p95(duration), p99(duration)");
             let piped: Vec<i64> = piped.iter().map(|number| number.round() as i64).collect();
             assert_eq!(piped, numbers, "{name}");
-            assert_eq!(ask("is:failed | count()"), [requests.failed as f64], "{name}");
+            assert_eq!(ask("is:failed | count()"), [service.failed_requests as f64], "{name}");
         }
         all
     })
@@ -140,10 +142,14 @@ fn requests(store: &TestStore, query: &str, range: Range) -> Vec<(String, Reques
 
 /// Each service with its source, requests, failed requests and median in milliseconds.
 fn lines(store: &TestStore, query: &str, range: Range) -> Vec<String> {
-    let line = |(name, requests): (String, RequestSummary)| {
-        let source = requests.source.map_or("none".to_owned(), |source| format!("{source:?}"));
-        let median = requests.percentiles.p50_ns.map_or(-1, |ns| ns / MILLISECOND);
-        format!("{name} {source} {} {} {median}", requests.count, requests.failed)
+    let line = |service: ServiceSummary| {
+        let source =
+            service.requests_from.map_or("none".to_owned(), |source| format!("{source:?}"));
+        let median = service.request_p50_ns.map_or(-1, |ns| ns / MILLISECOND);
+        format!(
+            "{} {source} {} {} {median}",
+            service.name, service.requests, service.failed_requests
+        )
     };
     requests(store, query, range).into_iter().map(line).collect()
 }
@@ -224,7 +230,7 @@ fn the_numbers_of_records_stand_beside_those_of_requests() {
     let [cart, plain] = answer.services.as_slice() else { panic!("two services") };
     assert_eq!((answer.seconds, cart.spans, cart.logs, cart.errors), (10.0, 4, 1, 4));
     assert_eq!((cart.rate, cart.error_ratio, cart.p50_ns), (0.5, 0.8, Some(550 * MILLISECOND)));
-    assert_eq!((cart.requests.rate, cart.requests.failed_share), (0.2, Some(0.5)));
+    assert_eq!((cart.request_rate, cart.failed_share), (0.2, Some(0.5)));
     assert_eq!(plain.p50_ns, Some(8_500_000), "of all its spans");
 }
 
@@ -237,7 +243,7 @@ fn the_rate_of_requests_is_that_of_a_pipe() {
     records.of("cron", 0).log("req-7f3a9c1e", 0, false, "");
     let store = records.stored();
     for range in [(None, None), (Some(at(90)), None), (Some(at(105)), Some(at(125)))] {
-        let rate = services(&store, "", range).services[0].requests.rate;
+        let rate = services(&store, "", range).services[0].request_rate;
         let of_pipe = row(&store, "service:cart is:request | rate()", range).unwrap();
         assert_eq!(of_pipe, [rate], "{range:?}");
     }
@@ -252,7 +258,7 @@ fn a_query_that_matches_no_request_of_a_service_gets_a_note() {
     assert!(services(&store, "", (None, None)).notes.is_empty());
     assert!(services(&store, "tier:free", (None, None)).notes[0].contains("records of mail"));
     let suggested = services(&store, "is:request | where journey(tier:free)", (None, None));
-    assert_eq!(suggested.services[0].requests.count, 1);
+    assert_eq!(suggested.services[0].requests, 1);
 }
 
 #[test]
@@ -278,9 +284,9 @@ fn too_many_listed_requests_are_refused_in_a_query_but_still_counted() {
     let store = records.stored();
     let refused = row(&store, "is:request | count()", (None, None));
     assert!(matches!(refused, Err(QueryError::TooLarge(_))), "{refused:?}");
-    let requests = &services(&store, "", (None, None)).services[0].requests;
-    assert_eq!(requests.source, Some(RequestSource::LogIds));
-    assert_eq!(requests.count, REQUESTS_LISTED_MAX as u64 + 1);
+    let service = &services(&store, "", (None, None)).services[0];
+    assert_eq!(service.requests_from, Some(RequestSource::LogIds));
+    assert_eq!(service.requests, REQUESTS_LISTED_MAX as u64 + 1);
 }
 
 #[test]

@@ -171,7 +171,7 @@ fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
             parent_node_id: parent.map(|parent| nodes[parent].node_id.to_string()),
             service: service.to_owned(),
             name: name.to_owned(),
-            kind,
+            kind: kind.name().to_owned(),
             count: members.len(),
             errors: all().filter(|node| node.status == StatusCode::ERROR).count(),
             total_ns: all().map(|node| node.duration_ns).fold(0, i64::saturating_add),

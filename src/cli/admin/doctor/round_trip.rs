@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 use jiff::Timestamp;
+use needle_api::DeleteAnswer;
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, any_value};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
@@ -12,7 +13,7 @@ use serde::Deserialize;
 
 use super::{CheckResult, CheckStatus, Endpoints};
 use crate::cli::client::{Client, Response, Search};
-use crate::cli::response_reader::Deleted;
+use crate::cli::response_reader::Received;
 
 /// Timeout of all requests to the server together.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -160,7 +161,7 @@ fn round_trip(client: &Client, send: Send<'_>) -> anyhow::Result<i128> {
         .search(&search, Some(2))
         .collect::<anyhow::Result<Vec<_>>>()
         .context("cannot search for the record")?;
-    let deleted: Deleted = client
+    let deleted: Received<DeleteAnswer> = client
         .delete("/api/v1/records", &[("id", id.clone())])
         .context("cannot delete the record")?;
     if found.len() != 1 || deleted.deleted != 1 {

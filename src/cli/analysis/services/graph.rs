@@ -1,10 +1,12 @@
 //! `needle services --graph`: prints the calls between services.
 
+use needle_api::{CallKind, GraphAnswer, GraphEdge, GraphNode, name_of};
+
 use super::{ServicesCommand, duration, optional};
 use crate::cli::client::{Client, Parameters};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, shown, verdict};
-use crate::cli::response_reader::{Graph, GraphEdge, GraphNode};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -17,8 +19,9 @@ pub(super) fn run(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
-    let graph: Graph = client.ask_allowing_part("/api/v1/services/graph", parameters)?;
-    let edges = rows::parse::<GraphEdge>(&graph.edges)?;
+    let graph: Received<GraphAnswer> =
+        client.ask_allowing_part("/api/v1/services/graph", parameters)?;
+    let edges = rows::parse::<GraphEdge>(&graph.rows)?;
     if command.dot {
         let mut output = command.output.paged_stdout()?;
         let lines = if command.output.quiet { Vec::new() } else { dot(&graph.nodes, &edges) };
@@ -65,12 +68,12 @@ fn remark(nodes: &[GraphNode], edge: &GraphEdge) -> String {
     let system = external.map(|node| node.system.clone().unwrap_or_else(|| "external".to_owned()));
     let inferred =
         edge.inferred.then(|| format!("~inferred {:.2}", edge.confidence.unwrap_or_default()));
-    let message = (edge.kind == "message").then(|| "message".to_owned());
+    let message = (edge.kind == CallKind::Message).then(|| "message".to_owned());
     [message, system, inferred].into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 /// Notes below the table.
-fn notes(graph: &Graph) -> Vec<String> {
+fn notes(graph: &GraphAnswer) -> Vec<String> {
     let from = &graph.inferred_from;
     let mut notes = Vec::new();
     if from.ids < from.of || from.more {
@@ -113,7 +116,7 @@ impl Row for GraphEdge {
         vec![vec![
             self.caller.clone(),
             self.callee.clone(),
-            self.kind.clone(),
+            name_of(self.kind),
             self.inferred.to_string(),
             optional(self.confidence),
             self.calls.to_string(),
@@ -169,10 +172,13 @@ mod tests {
     fn graph() -> (Vec<GraphNode>, Vec<Box<RawValue>>) {
         let nodes = r#"[{"service":"gateway"},{"service":"legacy-auth","inferred":true},{"service":"orders"},
                         {"service":"orders-\"db\"","external":true,"system":"postgresql"}]"#;
-        let edges = r#"[{"caller":"gateway","callee":"orders","calls":1200,"errors":12,"p50_ns":90000000,"p95_ns":410000000,"p99_ns":1838000000,"kind":"call"},
-                        {"caller":"gateway","callee":"legacy-auth","calls":300,"p95_ns":7000000,"kind":"call","inferred":true,"confidence":0.9},
+        let edges = r#"[{"caller":"gateway","callee":"orders","calls":1200,"errors":12,"p50_ns":90000000,"p95_ns":410000000,"p99_ns":1838000000,"percentiles_exact":true,"kind":"call"},
+                        {"caller":"gateway","callee":"legacy-auth","calls":300,"p95_ns":7000000,"percentiles_exact":true,"kind":"call","inferred":true,"confidence":0.9},
                         {"caller":"orders","callee":"orders-\"db\"","calls":9,"p50_ns":1000000,"percentiles_exact":false,"kind":"message"}]"#;
-        (serde_json::from_str(nodes).unwrap(), serde_json::from_str(edges).unwrap())
+        (
+            needle_api::lenient(&mut serde_json::Deserializer::from_str(nodes)).unwrap(),
+            serde_json::from_str(edges).unwrap(),
+        )
     }
 
     #[test]
@@ -212,12 +218,12 @@ mod tests {
             ))
             .unwrap()
         };
-        let all: Graph = graph(r#"{"ids":7,"of":7,"more":false}"#);
+        let all: Received<GraphAnswer> = graph(r#"{"ids":7,"of":7,"more":false}"#);
         assert_eq!(
             notes(&all),
             ["2 spans have a parent that is missing: their callers are unknown"]
         );
-        let some: Graph = graph(r#"{"ids":300,"of":48112,"more":true}"#);
+        let some: Received<GraphAnswer> = graph(r#"{"ids":300,"of":48112,"more":true}"#);
         assert!(
             notes(&some)[0].contains("the journeys of 300 ids, out of more than 48,112"),
             "{:?}",

@@ -5,6 +5,8 @@ pub(crate) mod top;
 
 use clap::Args;
 use jiff::Zoned;
+use needle_api::time::Rfc3339Time;
+use needle_api::{RequestSource, ServiceSummary, ServicesAnswer, name_of};
 
 use crate::cli::arguments::time::human_duration;
 use crate::cli::arguments::{
@@ -13,7 +15,7 @@ use crate::cli::arguments::{
 use crate::cli::client::Client;
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, paint_service, shown, verdict};
-use crate::cli::response_reader::{Service, Services};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -78,8 +80,9 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     if command.graph || command.dot {
         return graph::run(command, &client, &parameters);
     }
-    let answer: Services = client.ask_allowing_part("/api/v1/services", &parameters)?;
-    rows::print(&command.output, &rows::parse(&answer.services)?, table)?;
+    let answer: Received<ServicesAnswer> =
+        client.ask_allowing_part("/api/v1/services", &parameters)?;
+    rows::print(&command.output, &rows::parse(&answer.rows)?, table)?;
     command.output.notes(&answer.notes);
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
 }
@@ -104,7 +107,7 @@ fn query_parameter(
 struct Numbers {
     from: &'static str,
     count: u64,
-    rate: Option<f64>,
+    rate: f64,
     errors: u64,
     error_share: Option<f64>,
     percentiles_ns: [Option<i64>; 3],
@@ -112,22 +115,22 @@ struct Numbers {
 }
 
 impl Numbers {
-    fn of(service: &Service) -> Numbers {
-        let Some(source) = service.requests_from.as_deref().filter(|_| service.requests > 0) else {
+    fn of(service: &ServiceSummary) -> Numbers {
+        let Some(source) = service.requests_from.filter(|_| service.requests > 0) else {
             return Numbers {
                 from: "records",
                 count: service.spans + service.logs,
                 rate: service.rate,
                 errors: service.errors,
-                error_share: service.error_ratio,
+                error_share: Some(service.error_ratio),
                 percentiles_ns: [service.p50_ns, service.p95_ns, service.p99_ns],
                 exact: service.percentiles_exact,
             };
         };
         Numbers {
             from: match source {
-                "access_lines" => "access",
-                "log_ids" => "ids",
+                RequestSource::AccessLines => "access",
+                RequestSource::LogIds => "ids",
                 _ => "spans",
             },
             count: service.requests,
@@ -145,7 +148,7 @@ impl Numbers {
 }
 
 /// Services with errors are red, others have their own colour.
-fn table(services: &[Parsed<'_, Service>], paint: TextStyler) -> Vec<String> {
+fn table(services: &[Parsed<'_, ServiceSummary>], paint: TextStyler) -> Vec<String> {
     let mut lines = rows::table(&HEADER, services.iter().map(|(_, service)| cells(service)), 1);
     for (line, (_, service)) in lines.iter_mut().skip(1).zip(services) {
         let (name, rest) = line.split_at(shown(&service.name).len());
@@ -159,7 +162,7 @@ fn table(services: &[Parsed<'_, Service>], paint: TextStyler) -> Vec<String> {
     lines
 }
 
-fn cells(service: &Service) -> [String; 10] {
+fn cells(service: &ServiceSummary) -> [String; 10] {
     let Numbers { from, rate, errors, error_share, percentiles_ns, exact, .. } =
         Numbers::of(service);
     let [p50, p95, p99] = percentiles_ns.map(|ns| duration(ns, exact));
@@ -167,7 +170,7 @@ fn cells(service: &Service) -> [String; 10] {
         shown(&service.name),
         commas(service.spans),
         commas(service.logs),
-        rate.map_or("-".to_owned(), |rate| format!("{rate:.2}")),
+        format!("{rate:.2}"),
         commas(errors),
         error_share.map_or("-".to_owned(), |share| format!("{:.1}", share * 100.0)),
         p50,
@@ -183,7 +186,7 @@ fn duration(ns: Option<i64>, exact: bool) -> String {
     ns.map_or("-".to_owned(), |ns| format!("{mark}{}", human_duration(ns)))
 }
 
-impl Row for Service {
+impl Row for ServiceSummary {
     const COLUMNS: &'static [&'static str] = &[
         "service",
         "spans",
@@ -214,16 +217,16 @@ impl Row for Service {
             self.name.clone(),
             self.spans.to_string(),
             self.logs.to_string(),
-            optional(self.rate),
+            self.rate.to_string(),
             self.errors.to_string(),
             optional(self.p50_ns),
             optional(self.p95_ns),
             optional(self.p99_ns),
-            optional(self.last_seen.as_ref()),
-            optional(self.requests_from.as_ref()),
+            Rfc3339Time(self.last_seen).to_string(),
+            optional(self.requests_from.map(name_of)),
             self.requests.to_string(),
             self.failed_requests.to_string(),
-            optional(self.request_rate),
+            self.request_rate.to_string(),
             optional(self.failed_share),
             optional(self.request_p50_ns),
             optional(self.request_p95_ns),
@@ -243,13 +246,13 @@ mod tests {
 
     #[test]
     fn a_table_for_reading() {
-        let services: Vec<Service> = serde_json::from_str(
+        let services: Vec<ServiceSummary> = needle_api::lenient(&mut serde_json::Deserializer::from_str(
             r#"[{"name":"gateway","spans":1200,"logs":60,"errors":12,"rate":21.0,
                  "error_ratio":0.0095,"requests_from":"server_spans","requests":60,
-                 "failed_requests":6,"request_rate":1.0,"failed_share":0.1,
+                 "failed_requests":6,"request_rate":1.0,"failed_share":0.1,"request_percentiles_exact":true,
                  "request_p50_ns":90000000,"request_p95_ns":410000000,"request_p99_ns":1838000000},
                 {"name":"legacy-auth","logs":48112,"rate":0.5,"error_ratio":0}]"#,
-        )
+        ))
         .unwrap();
         insta::assert_snapshot!(rows::table(&HEADER, services.iter().map(cells), 1).join("\n"), @r#"
     SERVICE      SPANS    LOGS  RATE/S  ERRORS  ERROR %   P50    P95    P99     FROM

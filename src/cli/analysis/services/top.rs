@@ -5,13 +5,14 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use jiff::{SignedDuration, Timestamp};
+use needle_api::{ServiceSummary, ServicesAnswer};
 
 use super::{Numbers, query_parameter, table};
 use crate::cli::arguments::{ServerArguments, TimeRange, parse_duration};
 use crate::cli::client::Client;
 use crate::cli::output::rows::{self, Parsed};
 use crate::cli::output::{shown, verdict};
-use crate::cli::response_reader::{Service, Services};
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal;
 use crate::terminal::{Color, Output, cut};
@@ -66,7 +67,8 @@ pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
         parameters.extend(query.clone());
         parameters.push(super::approximate());
         let mut output = Output::stdout(command.color);
-        match client.ask_allowing_part::<Services>("/api/v1/services", &parameters) {
+        match client.ask_allowing_part::<Received<ServicesAnswer>>("/api/v1/services", &parameters)
+        {
             Ok(answer) if !output.terminal => {
                 let lines = lines(command, &answer, &output)?;
                 lines.iter().try_for_each(|line| output.line(line))?;
@@ -104,13 +106,17 @@ pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
 }
 
 /// The table; nothing if there is no service.
-fn lines(command: &TopCommand, answer: &Services, output: &Output) -> anyhow::Result<Vec<String>> {
-    let mut services = rows::parse::<Service>(&answer.services)?;
+fn lines(
+    command: &TopCommand,
+    answer: &Received<ServicesAnswer>,
+    output: &Output,
+) -> anyhow::Result<Vec<String>> {
+    let mut services = rows::parse::<ServiceSummary>(&answer.rows)?;
     sort(&mut services, command.sort);
     Ok(if services.is_empty() { Vec::new() } else { table(&services, output.paint) })
 }
 
-fn sort(services: &mut [Parsed<'_, Service>], key: SortKey) {
+fn sort(services: &mut [Parsed<'_, ServiceSummary>], key: SortKey) {
     services.sort_by_key(|(_, service)| {
         let Numbers { count, errors, percentiles_ns: [_, p95_ns, _], .. } = Numbers::of(service);
         std::cmp::Reverse(match key {

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use jiff::Timestamp;
+use needle_api::FieldValuesAnswer;
 use needle_query::{Query, certain_ids, quoted_text};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate};
 
@@ -11,7 +12,7 @@ use super::GrepCommand;
 use crate::cli::arguments::TimeRange;
 use crate::cli::client::{Client, Search};
 use crate::cli::output::{nearest, shown};
-use crate::cli::response_reader::{FieldValues, Record};
+use crate::cli::response_reader::{Received, Record};
 
 /// Words of a query that are counted one by one.
 const COUNTED_WORDS_MAX: usize = 8;
@@ -145,10 +146,6 @@ fn is_offer(note: &str) -> bool {
 
 /// Names the services of a query that no record has, each with a similar one.
 fn unknown_services(client: &Client, query: &str) -> anyhow::Result<Vec<String>> {
-    #[derive(serde::Deserialize)]
-    struct Counted {
-        value: String,
-    }
     let mut unknown = Vec::new();
     for name in services(Query::parse(query)?.filter()).into_iter().take(COUNTED_WORDS_MAX) {
         let query = format!("service:{}", quoted_text(name));
@@ -160,10 +157,10 @@ fn unknown_services(client: &Client, query: &str) -> anyhow::Result<Vec<String>>
         return Ok(unknown);
     }
     let limit = [("limit", SERVICES_COMPARED_MAX.to_string())];
-    let known: FieldValues = client.ask_allowing_part("/api/v1/fields/service/values", &limit)?;
-    let known = known.values.iter().map(|raw| serde_json::from_str::<Counted>(raw.get()));
-    let known: Vec<String> = known.flatten().map(|counted| counted.value).collect();
-    let note = |name: &String| match nearest(name, known.iter().map(String::as_str)) {
+    let known: Received<FieldValuesAnswer> =
+        client.ask_allowing_part("/api/v1/fields/service/values", &limit)?;
+    let note = |name: &String| match nearest(name, known.values.iter().map(|it| it.value.as_str()))
+    {
         Some(meant) => format!("no record has the service {name}; did you mean {}?", shown(meant)),
         None => format!("no record has the service {name}: needle services lists them"),
     };

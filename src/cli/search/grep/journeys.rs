@@ -11,7 +11,6 @@ use crate::cli::client::{Client, Search};
 use crate::cli::output::{
     INDENTATION_MAX, LineKind, Printer, clock, commas, paint_service, plural, shown,
 };
-use crate::cli::response_reader;
 use crate::cli::response_reader::{Journey, Record};
 use crate::terminal;
 
@@ -65,10 +64,7 @@ pub(crate) fn print(
             }
         }
         printed.extend(entries.iter().map(|entry| entry.record.key()));
-        completeness.merge(response_reader::Completeness {
-            missing_parents: 0,
-            ..journey.completeness.clone()
-        });
+        completeness.merge(journey.completeness.clone());
         print_journey(
             printer,
             &journey,
@@ -200,7 +196,7 @@ fn is_near(is_hit: &[bool], index: usize, (before, after): (usize, usize)) -> bo
 }
 
 fn title(printer: &Printer, journey: &Journey, id: &str) -> String {
-    let errors: u64 = journey.services.iter().map(|service| service.errors).sum();
+    let errors: u64 = journey.services.iter().map(|service| service.errors as u64).sum();
     let mut parts = vec![format!("request {}", shown(id))];
     parts.extend(
         journey

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use clap::Args;
 use jiff::{Timestamp, ToSpan, Zoned};
+use needle_api::Completeness;
 use serde_json::value::RawValue;
 
 use super::tail;
@@ -21,7 +22,7 @@ use crate::cli::arguments::{
 };
 use crate::cli::client::{Client, Search};
 use crate::cli::output::{LineKind, Printer, commas, shown, verdict};
-use crate::cli::response_reader::{Completeness, Record, oldest_first};
+use crate::cli::response_reader::{Record, oldest_first};
 use crate::exit::ExitStatus;
 use crate::terminal;
 

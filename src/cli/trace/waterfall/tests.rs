@@ -30,7 +30,7 @@ const JOURNEY: &str = r#"{
     {"node_id": "g", "parent_node_id": "f", "depth": 1, "service": "mailer", "name": "send", "start": "2026-11-20T13:03:12.9Z", "duration_ns": 900, "span": {"kind": "span"}}],
   "linked": [{"trace_id": "00000000000000000000000000000abc"}],
   "clock": [{"service": "orders", "instance": "orders-1", "offset_ns": -14000000, "confidence": 0.9}],
-  "completeness": {"state": "partial", "missing_parents": 1, "reasons": []}}"#;
+  "completeness": {"state": "partial", "missing_parents": 1, "reasons": ["1 missing parent"]}}"#;
 
 fn drawn(look: RenderOptions) -> String {
     let journey: Journey = serde_json::from_str(JOURNEY).unwrap();

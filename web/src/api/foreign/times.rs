@@ -5,7 +5,6 @@ use needle_query::model::UnixNanos;
 use needle_query::{LogQl, SampleTimes, now};
 
 use super::call::{Call, Range};
-use crate::api::v1::time;
 use crate::error::ApiError;
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -18,7 +17,7 @@ const SAMPLES: i64 = 250;
 fn nanos_of(text: &str) -> Option<i64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     if ![whole, fraction].concat().bytes().all(|byte| byte.is_ascii_digit()) {
-        return time::parse(text).ok().map(UnixNanos::saturating_i64);
+        return needle_api::time::parse(text).ok().map(UnixNanos::saturating_i64);
     }
     if whole.len() > 10 && fraction.is_empty() {
         return whole.parse().ok();

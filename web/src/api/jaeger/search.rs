@@ -6,7 +6,6 @@ use needle_query::{LogQl, Query, TraceView, attribute_condition, now, quoted_tex
 use serde_json::{Map, Value};
 
 use crate::api::foreign::{ANSWER_SPANS_MAX, Call};
-use crate::api::v1::time;
 use crate::error::ApiError;
 
 /// The traces of an answer and the time range, by default.
@@ -84,9 +83,8 @@ pub(super) async fn traces(
 fn point(call: &Call, name: &'static str) -> Result<Option<UnixNanos>, ApiError> {
     let read = |text: &str| match text.parse::<u64>() {
         Ok(micros) => Ok(UnixNanos(micros.saturating_mul(1_000))),
-        Err(_) => {
-            time::parse(text).map_err(|_| call.invalid(name, "give microseconds or RFC 3339"))
-        }
+        Err(_) => needle_api::time::parse(text)
+            .map_err(|_| call.invalid(name, "give microseconds or RFC 3339")),
     };
     call.get(name).map(read).transpose()
 }

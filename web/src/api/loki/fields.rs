@@ -125,7 +125,8 @@ pub(super) async fn patterns(call: Call) -> Answer {
             let place = all.iter().position(|(other, _)| *other == text).unwrap_or(all.len());
             all.extend((place == all.len()).then(|| (text, BTreeMap::new())));
             for (bucket, count) in (0..).zip(&pattern.buckets).filter(|(_, count)| **count > 0) {
-                let time_ns = found.start.unwrap_or_default().0 + bucket * found.interval_ns;
+                let time_ns =
+                    found.buckets_start.unwrap_or_default().0 + bucket * found.interval_ns;
                 *all[place].1.entry(time_ns / 1_000_000_000).or_default() += count;
             }
         }

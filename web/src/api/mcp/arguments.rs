@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::text::Text;
 use crate::api::v1::parameters::number;
-use crate::api::v1::time;
 use crate::error::ApiError;
 use crate::state::{Timeout, Web};
 
@@ -115,7 +114,7 @@ impl Call {
             Err(_) if text.bytes().all(|byte| byte.is_ascii_digit()) => None,
             Err(_) => ["", "Z", "T00:00Z"]
                 .iter()
-                .find_map(|end| time::parse(&format!("{text}{end}")).ok()),
+                .find_map(|end| needle_api::time::parse(&format!("{text}{end}")).ok()),
         };
         let hint = "use a time before now (15m, 2d), or one like 2026-03-01T03:00:00Z".to_owned();
         time.map(Some).ok_or_else(|| ApiError::Parameter { name, value: text.to_owned(), hint })

@@ -81,8 +81,8 @@ pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
     for pattern in &answer.patterns {
         text.row([
             pattern.count.to_string(),
-            Vec::from_iter(pattern.levels.iter().map(|(level, _)| *level)).join(", "),
-            Vec::from_iter(pattern.services.iter().map(|(name, _)| name.as_str())).join(", "),
+            Vec::from_iter(pattern.levels.iter().map(|it| it.name.as_str())).join(", "),
+            Vec::from_iter(pattern.services.iter().map(|it| it.name.as_str())).join(", "),
             time_text(pattern.first),
             time_text(pattern.last),
             pattern.samples.iter().find_map(journey_id).unwrap_or_default(),
@@ -93,11 +93,8 @@ pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
     if answer.patterns.iter().any(|pattern| pattern.pattern.ends_with('…')) {
         text.remark("truncated: patterns that end with …; `search` shows more of their logs");
     }
-    if answer.overflow > 0 {
-        text.remark(&format!(
-            "truncated: {} logs have no pattern; too many differ",
-            answer.overflow
-        ));
+    if answer.beyond > 0 {
+        text.remark(&format!("truncated: {} logs have no pattern; too many differ", answer.beyond));
     }
     Ok(text.finish(&answer.notes, &answer.completeness))
 }

@@ -40,7 +40,7 @@ fn write_cause(text: &mut Text, cause: &Cause) {
     text.line(&format!(
         "cause: {} ({}), began {}, {ended}{hurt}",
         cause.service,
-        cause.kind.name(),
+        needle_api::name_of(cause.kind),
         time_text(cause.began)
     ));
     if !cause.affected.is_empty() {
@@ -74,10 +74,9 @@ pub(super) async fn services(call: Call) -> Result<String, ApiError> {
         "service", "requests", "failed", "p50", "p95", "p99", "spans", "logs", "errors", "last",
     ]);
     for service in answer.services.iter().take(limit) {
-        let (requests, times) = (&service.requests, service.requests.percentiles);
-        let counted = [requests.count, requests.failed]
-            .map(|count| requests.source.map(|_| count.to_string()).unwrap_or_default());
-        let durations = [times.p50_ns, times.p95_ns, times.p99_ns];
+        let counted = [service.requests, service.failed_requests]
+            .map(|count| service.requests_from.map(|_| count.to_string()).unwrap_or_default());
+        let durations = [service.request_p50_ns, service.request_p95_ns, service.request_p99_ns];
         let cells = [service.name.clone()].into_iter().chain(counted);
         let cells = cells.chain(durations.map(|it| it.map(human_duration).unwrap_or_default()));
         let cells =
@@ -96,7 +95,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
         text.row([name.as_str(), "records"]);
         let request = FieldValuesRequest { name, of, prefix: String::new(), limit: Some(limit) };
         let answer = call.within(engine.field_values(tenant, request)).await?;
-        answer.values.iter().for_each(|(value, count)| text.row([value, &count.to_string()]));
+        answer.values.iter().for_each(|it| text.row([&it.value, &it.count.to_string()]));
         text.remark(&format!("{} records lack the field", answer.without));
         if answer.other > 0 {
             text.remark(&format!("truncated: {} records have other values", answer.other));
@@ -109,7 +108,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
     let answer = call.within(engine.fields(tenant, of)).await?;
     text.row(["field", "records", "types"]);
     for field in answer.fields.iter().take(limit) {
-        let types = Vec::from_iter(field.types.iter().map(|(name, _)| *name)).join(", ");
+        let types = Vec::from_iter(field.types.iter().map(|it| it.kind.as_str())).join(", ");
         text.row([&field.name, &field.count.to_string(), &types]);
     }
     text.limited(limit, answer.fields.len(), "fields");

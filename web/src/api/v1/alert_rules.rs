@@ -9,19 +9,20 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use needle_api::alert::Alert;
+use needle_api::time::Rfc3339Time;
 use needle_query as query;
 use needle_query::model::Tenant;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::alerts::{Alert, problems, rules_of};
+use super::alerts::{alert_of, problems, rules_of};
 use super::flush::refuse_cross_site;
 use super::parameters::{
     CurrentTenant, NoParameters, Parameters, QueryWithTimeout, TimeoutParameter, time_range,
 };
 use super::response::{self, blocking};
-use super::time::Rfc3339Time;
 use crate::access::Access;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
@@ -272,7 +273,7 @@ pub(crate) async fn preview(
     };
     let page = web.engine().preview_rule(request).await?;
     Ok(response::json(move || AlertPreviewAnswer {
-        alerts: page.alerts.into_iter().map(|alert| Alert::new(&name, alert)).collect(),
+        alerts: page.alerts.into_iter().map(|alert| alert_of(&name, alert)).collect(),
         progress: page.progress,
         next_cursor: page.cursor.map(|cursor| URL_SAFE_NO_PAD.encode(cursor)),
         notes: page.notes,

@@ -1,49 +1,12 @@
 //! Implements `GET /api/v1/cluster`.
 
 use axum::response::Response;
+use needle_api::{ClusterAnswer, ClusterNode};
 use needle_query::{ClusterReport, NodeReport};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::response;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
-
-/// The nodes of a cluster, and what they have to do.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ClusterAnswer {
-    /// The nodes. Empty on one machine.
-    nodes: Vec<ClusterNode>,
-    /// Records that are in no shard yet.
-    unflushed_records: u64,
-    /// How long the oldest of them waits, in seconds.
-    unflushed_s: f64,
-}
-
-/// A node.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ClusterNode {
-    /// Its session. A node that starts again gets another.
-    session: u64,
-    /// Its name.
-    name: String,
-    /// What it does: `ingest`, `index`, `query`, or several, separated by commas.
-    roles: String,
-    /// The version of needle that it runs.
-    version: String,
-    /// The commit of that program, or null if it names none. Nodes share the work of a query only
-    /// if they have the same version and commit.
-    #[schema(required)]
-    commit: Option<String>,
-    /// Seconds since its last sign of life.
-    silent_s: f64,
-    /// Log objects that it is flushing.
-    claims: u64,
-    /// Reads of the object store that its cache answered.
-    cache_hits: u64,
-    /// Reads of the object store that its cache did not answer.
-    cache_misses: u64,
-}
 
 /// The nodes of the cluster, and the records that are in no shard yet.
 #[utoipa::path(

@@ -1,11 +1,10 @@
 //! Implements `GET /api/v1/compare`.
 
 use axum::response::Response;
+use needle_api::CompareAnswer;
 use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use serde::Deserialize;
 
-use super::completeness::Completeness;
 use super::parameters::{
     CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, number, time_range,
 };
@@ -30,67 +29,6 @@ pub(crate) struct CompareParameters {
     /// Maximum number of fields: 20 by default, up to 1,000.
     #[param(value_type = Option<usize>, minimum = 1)]
     limit: Option<String>,
-}
-
-/// The differences between the selected records and the baseline.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct CompareAnswer {
-    /// The fields, most different first.
-    fields: Vec<FieldDifference>,
-    /// Number of all fields that differ, including those beyond the limit.
-    total: usize,
-    /// Number of selected records.
-    selected_total: u64,
-    /// Number of records in the baseline.
-    baseline_total: u64,
-    /// Fields that were not compared.
-    skipped: Vec<SkippedField>,
-    /// Whether some fields are missing because there are too many.
-    more: bool,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// Which data was searched.
-    completeness: Completeness,
-}
-
-/// A field whose values have different shares in the two sets.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct FieldDifference {
-    /// The name of the field in queries.
-    field: String,
-    /// The most different values, up to ten.
-    values: Vec<ValueDifference>,
-    /// The largest absolute score of its values.
-    score: f64,
-}
-
-/// The frequency of a value in both sets. All counts are exact.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ValueDifference {
-    /// The value as text, or null for records without the field.
-    #[schema(required)]
-    value: Option<String>,
-    /// Number of selected records with the value.
-    selected: u64,
-    /// Number of selected records with the field, or of all selected records if `value` is null.
-    selected_total: u64,
-    /// Number of baseline records with the value.
-    baseline: u64,
-    /// Number of baseline records with the field, or of all baseline records if `value` is null.
-    baseline_total: u64,
-    /// The statistically certain difference of the two shares (at 99.9 %), from -1 to 1. It is
-    /// positive if the value is more frequent in the selected records.
-    score: f64,
-}
-
-/// A field that was not compared.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct SkippedField {
-    /// The name of the field in queries.
-    field: String,
-    /// The reason, as text.
-    reason: String,
 }
 
 /// Finds the fields and values that differ most between the selected records and the baseline.
@@ -118,7 +56,7 @@ pub(crate) async fn compare(
     let request = parameters.request(query, baseline)?;
     let engine = web.engine_within(timeout);
     let answer = web.within(timeout, engine.compare(&tenant, request)).await?;
-    Ok(response::json(move || CompareAnswer::from(answer)).await)
+    Ok(response::json(move || answer).await)
 }
 
 impl CompareParameters {
@@ -133,81 +71,10 @@ impl CompareParameters {
     }
 }
 
-impl From<query::CompareAnswer> for CompareAnswer {
-    fn from(answer: query::CompareAnswer) -> CompareAnswer {
-        let query::CompareAnswer {
-            skipped,
-            fields,
-            total,
-            selected_total,
-            baseline_total,
-            more,
-            notes,
-            completeness,
-        } = answer;
-        let skipped = skipped
-            .into_iter()
-            .map(|query::SkippedField { field, reason }| SkippedField { field, reason });
-        CompareAnswer {
-            fields: fields.into_iter().map(FieldDifference::from).collect(),
-            total,
-            selected_total,
-            baseline_total,
-            skipped: skipped.collect(),
-            more,
-            notes,
-            completeness: completeness.into(),
-        }
-    }
-}
-
-impl From<query::FieldDifference> for FieldDifference {
-    fn from(difference: query::FieldDifference) -> FieldDifference {
-        let query::FieldDifference { values, field, score } = difference;
-        let values = values.into_iter().map(ValueDifference::from).collect();
-        FieldDifference { field, values, score }
-    }
-}
-
-impl From<query::ValueDifference> for ValueDifference {
-    fn from(difference: query::ValueDifference) -> ValueDifference {
-        let query::ValueDifference {
-            value,
-            selected,
-            selected_total,
-            baseline,
-            baseline_total,
-            score,
-        } = difference;
-        ValueDifference { value, selected, selected_total, baseline, baseline_total, score }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use needle_query::model::UnixNanos;
-    use serde_json::json;
-
-    #[test]
-    fn a_value_has_counts_for_both_sets() {
-        let value = query::ValueDifference {
-            value: None,
-            selected: 1,
-            selected_total: 2,
-            baseline: 3,
-            baseline_total: 4,
-            score: -0.5,
-        };
-        let difference =
-            query::FieldDifference { field: "zone".to_owned(), values: vec![value], score: 0.5 };
-        let values = json!([{"value": null, "selected": 1, "selected_total": 2, "baseline": 3,
-            "baseline_total": 4, "score": -0.5}]);
-        assert_eq!(
-            serde_json::to_value(FieldDifference::from(difference)).unwrap(),
-            json!({"field": "zone", "values": values, "score": 0.5})
-        );
-    }
 
     #[test]
     fn all_parameters_are_passed_on() {

@@ -1,15 +1,14 @@
 //! Implements `GET /api/v1/context`.
 
 use axum::response::Response;
+use needle_api::ContextAnswer;
 use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 
-use super::completeness::Completeness;
 use super::parameters::{
     CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, number, point,
 };
-use super::record::Record;
 use super::response;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
@@ -37,40 +36,6 @@ pub(crate) struct ContextParameters {
     after: Option<String>,
     /// `file`, `pod`, `instance`, `host` or `service`; by default the first that the record has.
     same: Option<String>,
-}
-
-/// A record and those around it.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ContextAnswer {
-    /// The record.
-    record: Record,
-    /// Earlier records, the oldest first.
-    before: Vec<Record>,
-    /// Later records, the oldest first.
-    after: Vec<Record>,
-    /// Whether there are more earlier records.
-    more_before: bool,
-    /// Whether there are more later records.
-    more_after: bool,
-    /// The source that they come from.
-    same: &'static str,
-    /// The sources of the record, the narrowest first.
-    sources: Vec<RecordSource>,
-    /// Which data was searched.
-    completeness: Completeness,
-}
-
-/// Where a record comes from.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct RecordSource {
-    /// `file`, `pod`, `instance`, `host` or `service`.
-    same: &'static str,
-    /// Its name.
-    value: String,
-    /// The pod, host, namespace or service within which that name is meant.
-    within: Vec<String>,
-    /// The query for its records.
-    query: String,
 }
 
 /// Returns a record with those around it in the same file, pod, instance, host or service.
@@ -106,21 +71,5 @@ pub(crate) async fn context(
     };
     let answer = web.within(timeout, web.engine().context(&tenant, request)).await?;
     let answer = answer.ok_or(ApiError::UnknownRecord)?;
-    let source = |query::RecordSource { same, value, within, query }| RecordSource {
-        same,
-        value,
-        within,
-        query,
-    };
-    Ok(response::json(move || ContextAnswer {
-        record: answer.record.into(),
-        before: answer.before.into_iter().map(Record::from).collect(),
-        after: answer.after.into_iter().map(Record::from).collect(),
-        more_before: answer.more_before,
-        more_after: answer.more_after,
-        same: answer.same,
-        sources: answer.sources.into_iter().map(source).collect(),
-        completeness: answer.completeness.into(),
-    })
-    .await)
+    Ok(response::json(move || answer).await)
 }

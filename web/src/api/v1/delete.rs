@@ -2,11 +2,9 @@
 
 use axum::http::HeaderMap;
 use axum::response::Response;
-use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use needle_api::DeleteAnswer;
+use serde::Deserialize;
 
-use super::completeness::Completeness;
 use super::flush::refuse_cross_site;
 use super::parameters::{CurrentTenant, Parameters, non_empty};
 use super::response;
@@ -21,16 +19,6 @@ pub(crate) struct DeleteParameters {
     /// A trace, request or span id, in any format.
     #[param(required, value_type = String)]
     id: Option<String>,
-}
-
-/// The result of a deletion.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct DeleteAnswer {
-    /// Number of deleted records.
-    deleted: u64,
-    /// Which data was searched. Records in a shard that could not be read are deleted, but not
-    /// counted.
-    completeness: Completeness,
 }
 
 /// Deletes all stored records with an id. After the response, no query finds them. Their bytes are
@@ -69,12 +57,6 @@ pub(crate) async fn delete(
         answer
     });
     let answer = deletion.await.map_err(|_| ApiError::Panic)??;
-    Ok(response::json(move || DeleteAnswer::from(answer)).await)
-}
-
-impl From<query::CountAnswer> for DeleteAnswer {
-    fn from(answer: query::CountAnswer) -> DeleteAnswer {
-        let query::CountAnswer { count, completeness, notes: _ } = answer;
-        DeleteAnswer { deleted: count, completeness: completeness.into() }
-    }
+    let answer = DeleteAnswer { deleted: answer.count, completeness: answer.completeness };
+    Ok(response::json(move || answer).await)
 }

@@ -1,11 +1,10 @@
 //! Implements `GET /api/v1/ids/in-text`.
 
 use axum::response::Response;
-use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use needle_api::IdsInText;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
-use super::ids::FoundIdKind;
 use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, time_range};
 use super::response;
 use crate::error::{ApiError, ErrorBody};
@@ -22,31 +21,6 @@ pub(crate) struct TextParameters {
     start: Option<String>,
     /// And up to this time, exclusive.
     end: Option<String>,
-}
-
-/// The stored ids that a text means. There are none if it is a query.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct IdsInText {
-    /// In the order of the text; 20 at most.
-    ids: Vec<MeantId>,
-    /// Whether there are more.
-    more: bool,
-}
-
-/// An id that records carry.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct MeantId {
-    /// The id.
-    id: String,
-    /// Number of its records. Null if it was found by its beginning.
-    #[schema(required)]
-    records: Option<u64>,
-    /// What it is the id of, if it was found by its beginning.
-    #[schema(required)]
-    kind: Option<FoundIdKind>,
-    /// Then also the service of its latest record.
-    #[schema(required)]
-    service: Option<String>,
 }
 
 /// Finds the stored ids in a text, whatever their format.
@@ -69,13 +43,5 @@ pub(crate) async fn ids_in_text(
     let range = time_range(parameters.start, parameters.end)?;
     let text = parameters.text.unwrap_or_default();
     let answer = web.within(timeout, web.engine().ids_in_text(&tenant, &text, range)).await?;
-    let meant = |query::MeantId { id, records, found }| {
-        let (kind, service) = found.unzip();
-        MeantId { id, records, kind: kind.map(FoundIdKind::from), service }
-    };
-    Ok(response::json(move || IdsInText {
-        ids: answer.ids.into_iter().map(meant).collect(),
-        more: answer.more,
-    })
-    .await)
+    Ok(response::json(move || answer).await)
 }

@@ -1,18 +1,17 @@
 //! Implements `GET /api/v1/journeys`.
 
 use axum::response::Response;
+use needle_api::JourneysAnswer;
+use needle_api::record::Attributes;
 use needle_query as query;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::completeness::Completeness;
 use super::parameters::{
     CurrentTenant, OrderName, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
     non_empty,
 };
 use super::response;
-use super::time::Rfc3339Time;
-use super::value::Attributes;
 use crate::error::{ApiError, ErrorBody};
 use crate::settings::WebSettings;
 use crate::state::Web;
@@ -54,62 +53,6 @@ pub(crate) enum JourneysSort {
     Slowest,
 }
 
-/// Journeys with a matching record.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct JourneysAnswer {
-    /// The journeys, in the requested order.
-    journeys: Vec<JourneySummary>,
-    /// `cursor` for the next page, or null on the last one.
-    #[schema(required)]
-    next_cursor: Option<String>,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// Which data was searched.
-    completeness: Completeness,
-}
-
-/// An entry in a list of journeys.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct JourneySummary {
-    /// An id that opens the journey.
-    id: String,
-    /// Time of the first record.
-    start: Rfc3339Time,
-    /// Time from the first to the last record, in nanoseconds.
-    duration_ns: i64,
-    /// Service and operation of the root.
-    root: String,
-    /// The services with records.
-    services: Vec<String>,
-    /// Number of spans.
-    spans: usize,
-    /// Number of logs.
-    logs: usize,
-    /// Number of errors.
-    errors: usize,
-    /// The first error: the reason of those after it. Null when there is none.
-    #[schema(required)]
-    first_error: Option<JourneyError>,
-    /// For a journey without spans: the method and path of its request, or else its first message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    title: Option<String>,
-    /// The values that it has under the names in the parameter `fields`. Absent without that.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    fields: Option<Attributes>,
-}
-
-/// An error of a journey.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct JourneyError {
-    /// The service that reported it.
-    service: String,
-    /// What it says; the first 1,000 bytes of it.
-    text: String,
-}
-
 /// Finds journeys with a matching record, the newest or the slowest first.
 #[utoipa::path(
     get,
@@ -140,9 +83,8 @@ pub(crate) async fn journeys(
             false => web.engine().journey_fields(&tenant, answer, names).await,
         }
     };
-    let (answer, fields) = web.within(timeout, found).await?;
+    let (mut answer, fields) = web.within(timeout, found).await?;
     Ok(response::json(move || {
-        let mut answer = JourneysAnswer::from(answer);
         for (journey, fields) in answer.journeys.iter_mut().zip(fields) {
             journey.fields = Some(Attributes(fields.into()));
         }
@@ -171,49 +113,5 @@ impl JourneysParameters {
                 .request(query, settings)?,
             sort,
         ))
-    }
-}
-
-impl From<query::JourneysAnswer> for JourneysAnswer {
-    fn from(answer: query::JourneysAnswer) -> JourneysAnswer {
-        let query::JourneysAnswer { journeys, next_cursor, notes, completeness } = answer;
-        JourneysAnswer {
-            journeys: journeys.into_iter().map(JourneySummary::from).collect(),
-            next_cursor,
-            notes,
-            completeness: completeness.into(),
-        }
-    }
-}
-
-impl From<query::JourneySummary> for JourneySummary {
-    fn from(summary: query::JourneySummary) -> JourneySummary {
-        let query::JourneySummary {
-            id,
-            start,
-            duration_ns,
-            root,
-            services,
-            spans,
-            logs,
-            errors,
-            first_error,
-            title,
-            ids: _,
-        } = summary;
-        JourneySummary {
-            id,
-            start: start.into(),
-            duration_ns,
-            root,
-            services,
-            spans,
-            logs,
-            errors,
-            title,
-            fields: None,
-            first_error: first_error
-                .map(|query::JourneyError { service, text }| JourneyError { service, text }),
-        }
     }
 }

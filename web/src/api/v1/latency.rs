@@ -1,14 +1,12 @@
 //! `GET /api/v1/latency`.
 
 use axum::response::Response;
+use needle_api::LatencyAnswer;
 use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use serde::Deserialize;
 
-use super::completeness::Completeness;
 use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, number, time_range};
 use super::response;
-use super::time::Rfc3339Time;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -27,38 +25,6 @@ pub(crate) struct LatencyParameters {
     /// At most this many buckets of time. Default 60, maximum 10,000.
     #[param(value_type = Option<usize>, minimum = 1)]
     buckets: Option<String>,
-}
-
-/// How many records took how long, over time: the numbers of a heat map.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct LatencyAnswer {
-    /// Where the first bucket of time begins; null when there is no record and no time range.
-    #[schema(required)]
-    buckets_start: Option<Rfc3339Time>,
-    /// The width of a bucket of time. Buckets begin at whole multiples of it since 1970, UTC.
-    interval_ns: u64,
-    /// Buckets of time.
-    buckets: usize,
-    /// By duration, the shortest first, without gaps. A band ends at 1.4 times its beginning.
-    bands: Vec<LatencyBand>,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// What was searched.
-    completeness: Completeness,
-}
-
-/// Records of about the same duration.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct LatencyBand {
-    /// From this duration on, inclusive.
-    from_ns: i64,
-    /// Up to this duration, exclusive.
-    to_ns: i64,
-    /// Spans, and logs that state a duration, by bucket of time.
-    counts: Vec<u64>,
-    /// Those with status or level error, by bucket of time.
-    errors: Vec<u64>,
 }
 
 /// How long matching records took, over time.
@@ -84,26 +50,5 @@ pub(crate) async fn latency(
     let request = query::LatencyRequest { query, start, end, buckets };
     let engine = web.engine_within(timeout);
     let answer = web.within(timeout, engine.latency(&tenant, request)).await?;
-    Ok(response::json(move || LatencyAnswer::from(answer)).await)
-}
-
-impl From<query::LatencyAnswer> for LatencyAnswer {
-    fn from(answer: query::LatencyAnswer) -> LatencyAnswer {
-        let query::LatencyAnswer { start, interval_ns, buckets, bands, notes, completeness } =
-            answer;
-        let band = |query::LatencyBand { from_ns, to_ns, counts, errors }| LatencyBand {
-            from_ns,
-            to_ns,
-            counts,
-            errors,
-        };
-        LatencyAnswer {
-            buckets_start: start.map(Rfc3339Time::from),
-            interval_ns,
-            buckets,
-            bands: bands.into_iter().map(band).collect(),
-            notes,
-            completeness: completeness.into(),
-        }
-    }
+    Ok(response::json(move || answer).await)
 }

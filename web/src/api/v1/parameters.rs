@@ -12,7 +12,6 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
 
-use super::time;
 use crate::error::ApiError;
 use crate::settings::WebSettings;
 use crate::state::Timeout;
@@ -191,7 +190,11 @@ pub(crate) fn point(
     text: Option<String>,
 ) -> Result<Option<UnixNanos>, ApiError> {
     let Some(value) = non_empty(text) else { return Ok(None) };
-    time::parse(&value).map(Some).map_err(|hint| ApiError::Parameter { name, value, hint })
+    needle_api::time::parse(&value).map(Some).map_err(|hint| ApiError::Parameter {
+        name,
+        value,
+        hint,
+    })
 }
 
 /// Parses both ends of a time range, and checks their order.

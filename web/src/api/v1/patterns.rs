@@ -1,17 +1,14 @@
 //! Implements `GET /api/v1/patterns`.
 
 use axum::response::Response;
+use needle_api::PatternsAnswer;
 use needle_query as query;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use serde::Deserialize;
 
-use super::completeness::Completeness;
 use super::parameters::{
     CurrentTenant, QueryWithTimeout, TimeoutParameter, number, point, time_range,
 };
-use super::record::Record;
 use super::response;
-use super::time::Rfc3339Time;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -38,66 +35,6 @@ pub(crate) struct PatternsParameters {
     since: Option<String>,
 }
 
-/// The patterns of log messages.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct PatternsAnswer {
-    /// The patterns: new ones first, then the most frequent.
-    patterns: Vec<Pattern>,
-    /// Number of all patterns, including those beyond the limit.
-    total: usize,
-    /// Number of new patterns, or null without `since`.
-    #[schema(required)]
-    new_total: Option<usize>,
-    /// Number of records with a pattern.
-    records: u64,
-    /// Number of records without a pattern, because there are too many different messages.
-    beyond: u64,
-    /// Start of the first bucket, or null if there are neither records nor a time range.
-    #[schema(required)]
-    buckets_start: Option<Rfc3339Time>,
-    /// Width of a bucket in nanoseconds. Buckets start at multiples of it since 1970, UTC.
-    interval_ns: u64,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// Which data was searched.
-    completeness: Completeness,
-}
-
-/// Messages that differ only in their variables.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Pattern {
-    /// The message, with `<num>`, `<hex>`, `<uuid>`, `<ip>`, `<time>`, `<duration>`, `<path>`,
-    /// `<url>` or `<*>` in place of variables.
-    #[schema(example = "user <*> logged in from <ip>")]
-    pattern: String,
-    /// Number of records.
-    count: u64,
-    /// Time of the first record.
-    first: Rfc3339Time,
-    /// Time of the last record.
-    last: Rfc3339Time,
-    /// Whether the first record is not older than `since`.
-    new: bool,
-    /// The services, most frequent first.
-    services: Vec<NamedCount>,
-    /// The levels, from trace to fatal.
-    levels: Vec<NamedCount>,
-    /// Number of records in each bucket.
-    buckets: Vec<u64>,
-    /// Up to three of the newest records, newest first.
-    samples: Vec<Record>,
-}
-
-/// The number of records for a service or level.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct NamedCount {
-    /// The name of the service or level.
-    name: String,
-    /// Number of records.
-    count: u64,
-}
-
 /// Finds the patterns of matching log messages: their texts without variables, with counts over
 /// time and samples.
 #[utoipa::path(
@@ -120,7 +57,7 @@ pub(crate) async fn patterns(
     let request = parameters.request(query)?;
     let engine = web.engine_within(timeout);
     let answer = web.within(timeout, engine.patterns(&tenant, request)).await?;
-    Ok(response::json(move || PatternsAnswer::from(answer)).await)
+    Ok(response::json(move || answer).await)
 }
 
 impl PatternsParameters {
@@ -137,93 +74,10 @@ impl PatternsParameters {
     }
 }
 
-impl From<query::PatternsAnswer> for PatternsAnswer {
-    fn from(answer: query::PatternsAnswer) -> PatternsAnswer {
-        let query::PatternsAnswer {
-            patterns,
-            total,
-            new_total,
-            records,
-            overflow,
-            start,
-            interval_ns,
-            notes,
-            completeness,
-        } = answer;
-        PatternsAnswer {
-            patterns: patterns.into_iter().map(Pattern::from).collect(),
-            total,
-            new_total,
-            records,
-            beyond: overflow,
-            buckets_start: start.map(Rfc3339Time::from),
-            interval_ns,
-            notes,
-            completeness: completeness.into(),
-        }
-    }
-}
-
-impl From<query::Pattern> for Pattern {
-    fn from(found: query::Pattern) -> Pattern {
-        let query::Pattern {
-            pattern,
-            count,
-            first,
-            last,
-            is_new,
-            services,
-            levels,
-            buckets,
-            samples,
-        } = found;
-        let levels =
-            levels.into_iter().map(|(name, count)| NamedCount { name: name.to_owned(), count });
-        let services = services.into_iter().map(|(name, count)| NamedCount { name, count });
-        Pattern {
-            pattern,
-            count,
-            first: first.into(),
-            last: last.into(),
-            new: is_new,
-            services: services.collect(),
-            levels: levels.collect(),
-            buckets,
-            samples: samples.into_iter().map(Record::from).collect(),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use needle_query::model::UnixNanos;
-    use serde_json::json;
-
-    #[test]
-    fn a_pattern_has_its_services_levels_and_counts() {
-        let pattern = query::Pattern {
-            pattern: "user <*> left".to_owned(),
-            count: 3,
-            first: UnixNanos(0),
-            last: UnixNanos(1),
-            is_new: true,
-            services: vec![("web".to_owned(), 3)],
-            levels: vec![("info", 2), ("error", 1)],
-            buckets: vec![1, 2],
-            samples: Vec::new(),
-        };
-        assert_eq!(
-            serde_json::to_value(Pattern::from(pattern)).unwrap(),
-            json!({
-                "pattern": "user <*> left", "count": 3, "new": true, "buckets": [1, 2],
-                "samples": [],
-                "first": "1970-01-01T00:00:00.000000000Z", "last": "1970-01-01T00:00:00.000000001Z",
-                "services": [{"name": "web", "count": 3}],
-                "levels": [{"name": "info", "count": 2}, {"name": "error", "count": 1}],
-            })
-        );
-    }
 
     #[test]
     fn all_parameters_are_passed_on() {

@@ -1,17 +1,16 @@
 //! Implements `GET /api/v1/search` and `GET /api/v1/count`.
 
 use axum::response::Response;
+use needle_api::record::{Attributes, Record};
+use needle_api::{Completeness, CountAnswer};
 use needle_query as query;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::completeness::Completeness;
 use super::parameters::{
     CountParameters, CurrentTenant, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
 };
-use super::record::Record;
 use super::response;
-use super::value::Attributes;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -24,18 +23,6 @@ pub(crate) struct SearchAnswer {
     /// time that is not covered.
     #[schema(required)]
     next_cursor: Option<String>,
-    /// Warnings that the query may not mean what the user intended. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// Which data was searched.
-    completeness: Completeness,
-}
-
-/// The number of matching records.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct CountAnswer {
-    /// Number of matching records.
-    count: u64,
     /// Warnings that the query may not mean what the user intended. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
@@ -103,7 +90,7 @@ pub(crate) async fn count(
     let request = parameters.request(query)?;
     let engine = web.engine_within(timeout);
     let answer = web.within(timeout, engine.count(&tenant, request)).await?;
-    Ok(response::json(move || CountAnswer::from(answer)).await)
+    Ok(response::json(move || answer).await)
 }
 
 impl From<query::SearchAnswer> for SearchAnswer {
@@ -113,15 +100,8 @@ impl From<query::SearchAnswer> for SearchAnswer {
             records: records.into_iter().map(Record::from).collect(),
             next_cursor,
             notes,
-            completeness: completeness.into(),
+            completeness,
         }
-    }
-}
-
-impl From<query::CountAnswer> for CountAnswer {
-    fn from(answer: query::CountAnswer) -> CountAnswer {
-        let query::CountAnswer { count, notes, completeness } = answer;
-        CountAnswer { count, notes, completeness: completeness.into() }
     }
 }
 

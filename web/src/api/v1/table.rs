@@ -2,6 +2,8 @@
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use needle_api::record::AnyValue;
+use needle_api::{Completeness, CompletenessState};
 use needle_query as query;
 use query::Cell;
 use serde::ser::SerializeSeq;
@@ -9,7 +11,6 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::completeness::{Completeness, CompletenessState};
 use crate::error::ApiError;
 
 /// A table.
@@ -18,7 +19,7 @@ pub(crate) struct TableAnswer {
     /// The name and type of each column.
     columns: Vec<TableColumn>,
     /// The rows, with a cell for each column. A cell without a value is null.
-    #[schema(value_type = Vec<Vec<super::value::AnyValue>>)]
+    #[schema(value_type = Vec<Vec<AnyValue>>)]
     rows: Rows,
     /// Which data was searched.
     completeness: Completeness,
@@ -102,7 +103,7 @@ pub(crate) async fn answer(
     table: query::Table,
     form: ResponseFormat,
 ) -> Result<Response, ApiError> {
-    let completeness = match CompletenessState::from(table.completeness.state) {
+    let completeness = match table.completeness.state {
         CompletenessState::Complete => "complete",
         CompletenessState::Arriving => "arriving",
         CompletenessState::Partial => "partial",
@@ -134,7 +135,7 @@ impl From<query::Table> for TableAnswer {
             .columns
             .iter()
             .map(|column| TableColumn { name: column.name.clone(), r#type: column.kind.clone() });
-        let (completeness, notes) = (table.completeness.clone().into(), table.notes.clone());
+        let (completeness, notes) = (table.completeness.clone(), table.notes.clone());
         let (columns, percentiles_exact) =
             (columns.collect(), (!table.percentiles_exact).then_some(false));
         TableAnswer { columns, completeness, percentiles_exact, notes, rows: Rows(table) }

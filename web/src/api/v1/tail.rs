@@ -6,13 +6,13 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt};
+use needle_api::record::Record;
 use needle_query::TailEvent;
 use needle_query::model::RecordId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::parameters::{CurrentTenant, Parameters, non_empty, number};
-use super::record::Record;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 

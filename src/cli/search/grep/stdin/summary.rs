@@ -12,6 +12,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use jiff::Zoned;
+use needle_api::PatternsAnswer;
 use needle_ingest::{Ingest, IngestSettings, decoder};
 use needle_query::{Query, QueryEngine};
 use needle_storage::model::Tenant;
@@ -26,7 +27,7 @@ use super::super::aggregate::{self, refuse_flags_of_records};
 use crate::cli::analysis::patterns;
 use crate::cli::client::{Parameters, path_segment};
 use crate::cli::output::table::Table;
-use crate::cli::response_reader::Patterns;
+use crate::cli::response_reader::Received;
 use crate::cli::send::{self, LineBody, LineOptions, Pace, for_each_body};
 use crate::exit::ExitStatus;
 
@@ -61,7 +62,7 @@ pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitSt
     parameters.push(("q", query.text().to_owned()));
     parameters
         .extend(command.limit.filter(|limit| *limit > 0).map(|limit| ("limit", limit.to_string())));
-    let found: Patterns = server.get("/api/v1/patterns", &parameters)?;
+    let found: Received<PatternsAnswer> = server.get("/api/v1/patterns", &parameters)?;
     patterns::print_answer(&found, &command.output, command.allow_partial)
 }
 

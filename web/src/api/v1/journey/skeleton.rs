@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use needle_api::Inference;
 use needle_query as query;
 use needle_query::model::UnixNanos;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::wire::{Inference, JourneyHead};
+use super::wire::JourneyHead;
 
 /// The whole tree in columns. Properties that few nodes have are lists with the indexes of these
 /// nodes. Attributes and texts are not included.
@@ -124,9 +125,7 @@ impl Skeleton {
             columns.push(&node, start);
             critical.extend(node.critical.then_some(place));
             missing.extend(node.missing.then_some(place));
-            inferred.extend(
-                node.inferred.map(|why| InferredNode { node: place, why: Inference::from(why) }),
-            );
+            inferred.extend(node.inferred.map(|why| InferredNode { node: place, why }));
             if !node.flags.is_empty() {
                 flags.push(FlaggedNode { node: place, flags: node.flags });
             }

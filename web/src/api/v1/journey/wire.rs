@@ -1,12 +1,13 @@
 //! Defines the JSON format of a journey.
 
+use needle_api::record::Record;
+use needle_api::time::Rfc3339Time;
+use needle_api::{
+    ClockOffset, CompletenessState, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup,
+};
 use needle_query as query;
 use serde::Serialize;
 use utoipa::ToSchema;
-
-use crate::api::v1::completeness::CompletenessState;
-use crate::api::v1::record::Record;
-use crate::api::v1::time::Rfc3339Time;
 
 /// All records that are connected to an id, as a tree.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
@@ -55,78 +56,6 @@ pub(crate) struct JourneyHead {
     clock: Vec<ClockOffset>,
     /// Whether records are missing.
     completeness: JourneyCompleteness,
-}
-
-/// An id that was not followed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct Hub {
-    /// The id as it was sent.
-    id: String,
-    /// The reason, as text.
-    reason: String,
-}
-
-/// The part of a service in a journey.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct JourneyService {
-    /// `service.name`.
-    name: String,
-    /// Number of spans.
-    spans: usize,
-    /// Number of logs.
-    logs: usize,
-    /// Number of spans with status error, plus logs of severity error and above.
-    errors: usize,
-    /// The self times of its nodes together, in nanoseconds.
-    self_time_ns: i64,
-    /// The exclusive times of its nodes together, in nanoseconds.
-    exclusive_time_ns: i64,
-    /// Whether the service sent no span, so that its position in the tree is inferred.
-    inferred: bool,
-}
-
-/// A period within a span without a child span or a log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct Gap {
-    /// The id of the span's node.
-    node_id: String,
-    /// Start of the gap.
-    start: Rfc3339Time,
-    /// Length of the gap in nanoseconds.
-    duration_ns: i64,
-}
-
-/// A long period in which no service of the journey recorded anything.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct Pause {
-    /// End of the last record before the pause.
-    start: Rfc3339Time,
-    /// Length of the pause in nanoseconds.
-    duration_ns: i64,
-}
-
-/// Spans with the same parent, service and name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct SiblingGroup {
-    /// The id of the parent node, or null for roots.
-    #[schema(required)]
-    parent_node_id: Option<String>,
-    /// The service.
-    service: String,
-    /// The name of the operation.
-    name: String,
-    /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
-    kind: &'static str,
-    /// Number of spans.
-    count: usize,
-    /// Number of failed spans.
-    errors: usize,
-    /// Sum of their durations in nanoseconds.
-    total_ns: i64,
-    /// The id of the node with the longest duration.
-    slowest_node_id: String,
-    /// The longest duration in nanoseconds.
-    slowest_ns: i64,
 }
 
 /// A node of the tree: a span, a service that only logs, or a missing parent.
@@ -235,18 +164,6 @@ pub(crate) struct RecordedException {
     stacktrace: Option<String>,
 }
 
-/// Why a record is at its position.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Inference {
-    /// The reason, as text.
-    reason: String,
-    /// The probability that the position is correct, from 0 to 1.
-    confidence: f64,
-    /// The ids of the nodes that are equally likely parents, most likely first. The node is then
-    /// below their common ancestor. Empty if the parent is certain enough.
-    candidates: Vec<String>,
-}
-
 /// Another journey that is connected by a span link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct LinkedJourney {
@@ -257,20 +174,6 @@ pub(crate) struct LinkedJourney {
     span_id: Option<String>,
     /// Whether the link is in the other journey and refers to this one.
     incoming: bool,
-}
-
-/// The estimated clock offset of a service.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ClockOffset {
-    /// `service.name`.
-    service: String,
-    /// `service.instance.id`, if known.
-    #[schema(required)]
-    instance: Option<String>,
-    /// The offset in nanoseconds. Add it to the recorded times to correct them.
-    offset_ns: i64,
-    /// The confidence of the estimate, from 0 to 1.
-    confidence: f64,
 }
 
 /// Whether a journey is complete.
@@ -322,40 +225,25 @@ impl From<query::Journey> for JourneyHead {
             id,
             trace_ids: trace_ids.iter().map(ToString::to_string).collect(),
             request_ids,
-            hubs: hubs.into_iter().map(|hub| Hub { id: hub.id, reason: hub.reason }).collect(),
+            hubs,
             start: start.into(),
             end: end.into(),
             duration_ns: end.since(start),
-            services: services.into_iter().map(JourneyService::from).collect(),
+            services,
             nodes_total,
-            gaps: gaps.into_iter().map(Gap::from).collect(),
-            pauses: pauses.into_iter().map(Pause::from).collect(),
-            groups: groups.into_iter().map(SiblingGroup::from).collect(),
+            gaps,
+            pauses,
+            groups,
             linked: linked.into_iter().map(LinkedJourney::from).collect(),
-            clock: clock.into_iter().map(ClockOffset::from).collect(),
+            clock,
             completeness: JourneyCompleteness {
-                state: completeness.state.into(),
+                state: completeness.state,
                 missing_parents,
                 reasons: completeness.reasons,
                 shards_searched: completeness.shards_searched,
                 shards_failed: completeness.shards_failed,
             },
         }
-    }
-}
-
-impl From<query::JourneyService> for JourneyService {
-    fn from(service: query::JourneyService) -> JourneyService {
-        let query::JourneyService {
-            name,
-            spans,
-            logs,
-            errors,
-            self_time_ns,
-            exclusive_time_ns,
-            inferred,
-        } = service;
-        JourneyService { name, spans, logs, errors, self_time_ns, exclusive_time_ns, inferred }
     }
 }
 
@@ -404,7 +292,7 @@ impl From<query::Node> for Node {
             failure: failure.map(Failure::from),
             exceptions: exceptions.into_iter().map(RecordedException::from).collect(),
             critical,
-            inferred: inferred.map(Inference::from),
+            inferred,
             missing,
             flags,
             span: span.map(|span| Record::from(query::model::Record::Span(span))),
@@ -415,24 +303,10 @@ impl From<query::Node> for Node {
     }
 }
 
-impl From<query::Gap> for Gap {
-    fn from(gap: query::Gap) -> Gap {
-        let query::Gap { node_id, start, duration_ns } = gap;
-        Gap { node_id, start: start.into(), duration_ns }
-    }
-}
-
-impl From<query::Pause> for Pause {
-    fn from(pause: query::Pause) -> Pause {
-        let query::Pause { start, duration_ns } = pause;
-        Pause { start: start.into(), duration_ns }
-    }
-}
-
 impl From<query::NodeLog> for NodeLog {
     fn from(log: query::NodeLog) -> NodeLog {
         let query::NodeLog { record, inferred } = log;
-        NodeLog { record: Record::from(record), inferred: inferred.map(Inference::from) }
+        NodeLog { record: Record::from(record), inferred }
     }
 }
 
@@ -456,40 +330,6 @@ impl From<query::RecordedException> for RecordedException {
     }
 }
 
-impl From<query::SiblingGroup> for SiblingGroup {
-    fn from(group: query::SiblingGroup) -> SiblingGroup {
-        let query::SiblingGroup {
-            parent_node_id,
-            service,
-            name,
-            kind,
-            count,
-            errors,
-            total_ns,
-            slowest_node_id,
-            slowest_ns,
-        } = group;
-        SiblingGroup {
-            parent_node_id,
-            service,
-            name,
-            kind: kind.name(),
-            count,
-            errors,
-            total_ns,
-            slowest_node_id,
-            slowest_ns,
-        }
-    }
-}
-
-impl From<query::Inference> for Inference {
-    fn from(why: query::Inference) -> Inference {
-        let query::Inference { reason, confidence, candidates } = why;
-        Inference { reason, confidence, candidates }
-    }
-}
-
 impl From<query::LinkedJourney> for LinkedJourney {
     fn from(linked: query::LinkedJourney) -> LinkedJourney {
         let query::LinkedJourney { trace_id, span_id, incoming } = linked;
@@ -498,13 +338,6 @@ impl From<query::LinkedJourney> for LinkedJourney {
             span_id: span_id.map(|id| id.to_string()),
             incoming,
         }
-    }
-}
-
-impl From<query::ClockOffset> for ClockOffset {
-    fn from(offset: query::ClockOffset) -> ClockOffset {
-        let query::ClockOffset { service, instance, offset_ns, confidence } = offset;
-        ClockOffset { service, instance, offset_ns, confidence }
     }
 }
 

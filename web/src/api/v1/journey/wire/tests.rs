@@ -88,7 +88,7 @@ pub(in crate::api::v1::journey) fn journey() -> query::Journey {
             parent_node_id: Some("n1".to_owned()),
             service: "shop".to_owned(),
             name: "SELECT".to_owned(),
-            kind: SpanKind::CLIENT,
+            kind: "client".to_owned(),
             count: 6,
             errors: 1,
             total_ns: 60,

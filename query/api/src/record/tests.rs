@@ -1,4 +1,4 @@
-use needle_query::model::{
+use needle_storage::model::{
     CommonFields, Log, RecordId, Severity, Span, SpanEvent, SpanId, SpanKind, StatusCode, TraceId,
     UnixNanos, Value,
 };

@@ -1,16 +1,19 @@
 //! Parses and formats times: RFC 3339 or unix nanoseconds as input, RFC 3339 with nanoseconds as
 //! output.
 
+use std::fmt;
+
 use jiff::Timestamp;
-use needle_query::model::UnixNanos;
-use serde::{Serialize, Serializer};
+use needle_storage::model::UnixNanos;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;
 
 /// A time in RFC 3339, UTC, always with nine decimals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ToSchema)]
 #[schema(value_type = String, format = DateTime, example = "2026-03-01T03:00:00.123456789Z")]
 #[schema(as = Time)]
-pub(crate) struct Rfc3339Time(pub(crate) UnixNanos);
+pub struct Rfc3339Time(pub UnixNanos);
 
 impl From<UnixNanos> for Rfc3339Time {
     fn from(time: UnixNanos) -> Rfc3339Time {
@@ -18,17 +21,53 @@ impl From<UnixNanos> for Rfc3339Time {
     }
 }
 
+impl From<Rfc3339Time> for Timestamp {
+    fn from(time: Rfc3339Time) -> Timestamp {
+        Timestamp::from_nanosecond(time.0.0.into()).expect("u64 nanoseconds end in the year 2554")
+    }
+}
+
+impl fmt::Display for Rfc3339Time {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:.9}", Timestamp::from(*self))
+    }
+}
+
 impl Serialize for Rfc3339Time {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let timestamp = Timestamp::from_nanosecond(i128::from(self.0.0))
-            .expect("u64 nanoseconds end in the year 2554");
-        serializer.collect_str(&format_args!("{timestamp:.9}"))
+        serializer.collect_str(self)
     }
+}
+
+/// The type of a field with `#[serde(with = "time")]`: a time, or an optional one.
+pub(crate) trait TimeField: Copy + Into<Option<UnixNanos>> {
+    fn of(time: Option<UnixNanos>) -> Self;
+}
+
+impl TimeField for UnixNanos {
+    fn of(time: Option<UnixNanos>) -> UnixNanos {
+        time.unwrap_or_default()
+    }
+}
+
+impl TimeField for Option<UnixNanos> {
+    fn of(time: Option<UnixNanos>) -> Option<UnixNanos> {
+        time
+    }
+}
+
+pub(crate) fn serialize<S: Serializer>(time: &impl TimeField, json: S) -> Result<S::Ok, S::Error> {
+    (*time).into().map(Rfc3339Time).serialize(json)
+}
+
+pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: TimeField>(json: D) -> Result<T, D::Error> {
+    let text = Option::<String>::deserialize(json)?;
+    text.as_deref().map(parse).transpose().map(T::of).map_err(D::Error::custom)
 }
 
 /// Parses a time. The error describes the supported formats. Times outside of 1970 to 2554 are set
 /// to the nearest supported time.
-pub(crate) fn parse(text: &str) -> Result<UnixNanos, String> {
+pub fn parse(text: &str) -> Result<UnixNanos, String> {
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return text
             .parse()

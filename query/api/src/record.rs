@@ -1,135 +1,136 @@
 //! Defines the JSON format of logs and spans. Absent single values are omitted.
 
-use needle_query::model;
-use serde::Serialize;
+use needle_storage::model;
+use serde::de::IgnoredAny;
+use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;
 
-use super::time::Rfc3339Time;
-use super::value::{AnyValue, Attributes};
+use crate::time::Rfc3339Time;
+pub use crate::value::{AnyValue, Attributes};
 
 /// A log record or a span.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Record {
+pub struct Record {
     /// The type of the record.
-    pub(crate) kind: RecordKind,
+    pub kind: RecordKind,
     /// Time of a log, or start of a span.
-    pub(crate) timestamp: Rfc3339Time,
+    pub timestamp: Rfc3339Time,
     /// `service.name`.
-    pub(crate) service: String,
+    pub service: String,
     /// The trace id, with 32 hex digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) trace_id: Option<String>,
+    pub trace_id: Option<String>,
     /// The id of the span, or of the span that a log belongs to, with 16 hex digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) span_id: Option<String>,
+    pub span_id: Option<String>,
     /// The id of the parent span, with 16 hex digits. Absent for a root.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) parent_span_id: Option<String>,
+    pub parent_span_id: Option<String>,
     /// Request ids and further ids as they were sent, most important first.
-    pub(crate) request_ids: Vec<String>,
+    pub request_ids: Vec<String>,
     /// Logs only: the level as it was sent, or else the short name of the severity number.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) severity: Option<String>,
+    pub severity: Option<String>,
     /// Logs only: the severity number, from 1 to 24.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) severity_number: Option<u8>,
+    pub severity_number: Option<u8>,
     /// Logs only: the message, usually a string.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) body: Option<AnyValue>,
+    pub body: Option<AnyValue>,
     /// The line that the application wrote, without any envelope. Absent if that is the attribute
     /// `log.record.original`, or else the body.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) app_line: Option<String>,
+    pub app_line: Option<String>,
     /// Spans only: the name of the operation.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) name: Option<String>,
+    pub name: Option<String>,
     /// Spans only: `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) span_kind: Option<&'static str>,
+    pub span_kind: Option<&'static str>,
     /// Spans only: `unset`, `ok`, `error`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) status: Option<&'static str>,
+    pub status: Option<&'static str>,
     /// Spans only: the message of the status.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) status_message: Option<String>,
+    pub status_message: Option<String>,
     /// Spans only: the same as `timestamp`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) start: Option<Rfc3339Time>,
+    pub start: Option<Rfc3339Time>,
     /// Spans only: the duration in nanoseconds. It is negative if the span ends before it starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) duration_ns: Option<i64>,
+    pub duration_ns: Option<i64>,
     /// The values that it has under the names in the parameter `fields`. Absent without that.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) fields: Option<Attributes>,
+    pub fields: Option<Attributes>,
     /// Attributes of the record.
-    pub(crate) attributes: Attributes,
+    pub attributes: Attributes,
     /// Attributes of the resource.
-    pub(crate) resource: Attributes,
+    pub resource: Attributes,
     /// The instrumentation scope: `name`, `version`, `attributes`, `schema_url`.
-    pub(crate) scope: Attributes,
+    pub scope: Attributes,
     /// Spans only: the events.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) events: Option<Vec<Event>>,
+    pub events: Option<Vec<Event>>,
     /// Spans only: the links to other spans.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) links: Option<Vec<Link>>,
+    pub links: Option<Vec<Link>>,
     /// Logs only: the name of the event.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) event_name: Option<String>,
+    pub event_name: Option<String>,
     /// Logs only: the time at which the log was collected.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) observed_timestamp: Option<Rfc3339Time>,
+    pub observed_timestamp: Option<Rfc3339Time>,
     /// The original time in unix nanoseconds as decimal digits, if it was invalid and `timestamp`
     /// is taken from another field.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) original_time: Option<String>,
+    pub original_time: Option<String>,
     /// Spans only: W3C `tracestate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) trace_state: Option<String>,
+    pub trace_state: Option<String>,
     /// OTLP flags. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) flags: u32,
+    pub flags: u32,
     /// Number of attributes that the client dropped. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) dropped_attributes_count: u32,
+    pub dropped_attributes_count: u32,
     /// Spans only: number of events that the client dropped. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) dropped_events_count: u32,
+    pub dropped_events_count: u32,
     /// Spans only: number of links that the client dropped. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) dropped_links_count: u32,
+    pub dropped_links_count: u32,
     /// The number of the record in decimal digits. It is a string, because it can exceed 2^53.
-    pub(crate) record_id: String,
+    pub record_id: String,
 }
 
 /// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum RecordKind {
+pub enum RecordKind {
     /// A log record.
     Log,
     /// A span.
@@ -138,44 +139,44 @@ pub(crate) enum RecordKind {
 
 /// An event of a span.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Event {
+pub struct Event {
     /// Time of the event.
-    pub(crate) timestamp: Rfc3339Time,
+    pub timestamp: Rfc3339Time,
     /// Name of the event.
-    pub(crate) name: String,
+    pub name: String,
     /// Attributes of the event.
-    pub(crate) attributes: Attributes,
+    pub attributes: Attributes,
     /// Number of attributes that the client dropped. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) dropped_attributes_count: u32,
+    pub dropped_attributes_count: u32,
 }
 
 /// A link to another span.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Link {
+pub struct Link {
     /// The trace id of the other span, with 32 hex digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) trace_id: Option<String>,
+    pub trace_id: Option<String>,
     /// The id of the other span, with 16 hex digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) span_id: Option<String>,
+    pub span_id: Option<String>,
     /// W3C `tracestate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) trace_state: Option<String>,
+    pub trace_state: Option<String>,
     /// Attributes of the link.
-    pub(crate) attributes: Attributes,
+    pub attributes: Attributes,
     /// OTLP flags. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) flags: u32,
+    pub flags: u32,
     /// Number of attributes that the client dropped. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     #[schema(required = false)]
-    pub(crate) dropped_attributes_count: u32,
+    pub dropped_attributes_count: u32,
 }
 
 impl From<model::Record> for Record {
@@ -329,6 +330,47 @@ impl From<model::Link> for Link {
             dropped_attributes_count,
         }
     }
+}
+
+/// The type of a field with `#[serde(with = "record")]`: a stored record, or several.
+pub(crate) trait RecordField {
+    fn converted(&self) -> impl Serialize;
+
+    /// What a client has in its place. It prints records as they came, so it reads none.
+    fn unread() -> Self;
+}
+
+impl RecordField for model::Record {
+    fn converted(&self) -> impl Serialize {
+        Record::from(self.clone())
+    }
+
+    fn unread() -> model::Record {
+        model::Record::Log(model::Log::default())
+    }
+}
+
+impl RecordField for Vec<model::Record> {
+    fn converted(&self) -> impl Serialize {
+        Vec::from_iter(self.iter().map(RecordField::converted))
+    }
+
+    fn unread() -> Vec<model::Record> {
+        Vec::new()
+    }
+}
+
+pub(crate) fn serialize<S: Serializer>(
+    field: &impl RecordField,
+    json: S,
+) -> Result<S::Ok, S::Error> {
+    field.converted().serialize(json)
+}
+
+pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: RecordField>(
+    json: D,
+) -> Result<T, D::Error> {
+    IgnoredAny::deserialize(json).map(|_| T::unread())
 }
 
 fn is_zero(number: &u32) -> bool {

@@ -1,54 +1,53 @@
 //! Causes: where a trouble began.
 
-use std::ops::Range;
-
 use needle_storage::model::UnixNanos;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
-use super::Completeness;
-use crate::language::Query;
+use crate::completeness::Completeness;
+use crate::time::{self, Rfc3339Time};
 
-/// Parameters for the search for causes.
-#[derive(Clone, Debug, Default)]
-pub struct WhyRequest {
-    /// The requests have a record that matches it.
-    pub query: Query,
-    /// Start of the time range, inclusive; by default the time of the first record.
-    pub start: Option<UnixNanos>,
-    /// End of the time range, exclusive; by default after the last record.
-    pub end: Option<UnixNanos>,
-    /// Start of a time without the trouble. Without both ends, the engine looks for one.
-    pub baseline_start: Option<UnixNanos>,
-    /// Its end, exclusive.
-    pub baseline_end: Option<UnixNanos>,
-}
-
-/// The causes of what has changed in a time range.
-#[derive(Clone, Debug, Default)]
+/// Where the trouble of a time range began.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct WhyAnswer {
-    /// The highest score first.
+    /// The highest score first. Empty if nothing is wrong.
     pub causes: Vec<Cause>,
     /// Whether there are causes, or why not.
     pub verdict: Verdict,
     /// The verdict as a sentence.
     pub summary: String,
-    /// The time range, as far as there can be records in it.
-    pub range: Range<UnixNanos>,
-    /// The newest baseline.
-    pub baseline: Option<Range<UnixNanos>>,
+    /// Start of the time range, not before the first record.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub start: UnixNanos,
+    /// Its end, not in the future.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub end: UnixNanos,
+    /// Start of the newest baseline, if there is one.
+    #[serde(with = "time")]
+    #[schema(value_type = Option<Rfc3339Time>)]
+    pub baseline_start: Option<UnixNanos>,
+    /// Its end.
+    #[serde(with = "time")]
+    #[schema(value_type = Option<Rfc3339Time>)]
+    pub baseline_end: Option<UnixNanos>,
     /// The requests that were judged. A log without ids counts as one.
     pub requests: u64,
-    /// The requests that they stand for; more if they are a sample.
+    /// The requests that they stand for. It is larger, and an estimate, if they are a sample.
     pub requests_total: u64,
     /// The requests that were read of the newest baseline.
     pub baseline_requests: u64,
-    /// Remarks on the query, on the sample and on rare errors.
+    /// Remarks on the query, on the sample and on rare errors. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Which data was searched.
+    /// What was searched.
     pub completeness: Completeness,
 }
 
 /// The outcome of a search for causes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// There is at least one.
     Causes,
@@ -57,10 +56,13 @@ pub enum Verdict {
     /// The time range or the baseline has too few requests.
     #[default]
     TooLittleData,
+    /// A newer server has sent one that this program does not know.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// A service in which a trouble began.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cause {
     /// `service.name`.
     pub service: String,
@@ -70,16 +72,26 @@ pub struct Cause {
     pub kind: CauseKind,
     /// It grows with the hurt requests and with their harm. It only orders the causes of an answer.
     pub score: f64,
-    /// From 0 to 1.
+    /// From 0 to 1. It grows with the evidence, and is no measured probability.
     pub confidence: f64,
     /// What has happened.
     pub summary: String,
     /// The time of the first hurt request, which may be before the time range.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
     pub began: UnixNanos,
     /// The time of the last one, if the trouble is over.
+    #[serde(with = "time")]
+    #[schema(value_type = Option<Rfc3339Time>)]
     pub ended: Option<UnixNanos>,
-    /// The time that it is compared with.
-    pub baseline: Range<UnixNanos>,
+    /// Start of the time that it is compared with.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub baseline_start: UnixNanos,
+    /// Its end.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub baseline_end: UnixNanos,
     /// The hurt requests of the time range, without those that usually have the symptom. A
     /// silence has none.
     pub requests: u64,
@@ -100,7 +112,8 @@ pub struct Cause {
 }
 
 /// What kind of trouble a cause is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum CauseKind {
     /// The service takes longer.
     Slow,
@@ -110,22 +123,13 @@ pub enum CauseKind {
     Errors,
     /// It skips steps, makes more calls, is silent, or gets far more requests.
     Changed,
-}
-
-impl CauseKind {
-    /// Its name in the API and in alerts.
-    pub fn name(self) -> &'static str {
-        match self {
-            CauseKind::Slow => "slow",
-            CauseKind::Network => "network",
-            CauseKind::Errors => "errors",
-            CauseKind::Changed => "changed",
-        }
-    }
+    /// A newer server has sent one that this program does not know.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// A service that suffers from a cause.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AffectedService {
     /// `service.name`.
     pub service: String,
@@ -134,20 +138,20 @@ pub struct AffectedService {
 }
 
 /// A value that hurt requests have more often than others.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CauseField {
     /// The name of the field in a query.
     pub field: String,
     /// The value as text.
     pub value: String,
-    /// Its share of the hurt requests that have the field.
+    /// Its share of the hurt requests that have the field, from 0 to 1.
     pub share: f64,
     /// Its share of the others.
     pub usual_share: f64,
 }
 
-/// Two sets of records to compare.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Two sets of records for `/api/v1/compare/plan`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CauseComparison {
     /// The query within which both sets lie. It is empty for all records.
     pub query: String,
@@ -158,7 +162,7 @@ pub struct CauseComparison {
 }
 
 /// One thing that has changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Evidence {
     /// What has changed.
     pub summary: String,

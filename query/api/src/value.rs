@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use needle_query::model::{self, Value};
+use needle_storage::model::{self, Value};
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use utoipa::ToSchema;
@@ -17,12 +17,12 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, Default, PartialEq, ToSchema)]
 #[schema(value_type = HashMap<String, AnyValue>,
     example = json!({"http.response.status_code": 502}))]
-pub(crate) struct Attributes(pub(crate) Arc<model::Attributes>);
+pub struct Attributes(pub Arc<model::Attributes>);
 
 /// Any JSON value.
 #[derive(Clone, Debug, PartialEq, ToSchema)]
 #[schema(value_type = serde_json::Value)]
-pub(crate) struct AnyValue(pub(crate) Value);
+pub struct AnyValue(pub Value);
 
 impl Serialize for Attributes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,0 +1,98 @@
+//! Alerts that fire or have ended.
+
+use std::collections::BTreeMap;
+
+use needle_storage::model::UnixNanos;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::time::{self, Rfc3339Time};
+
+/// The alerts that fire or are pending.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertsAnswer {
+    /// Firing ones first, then the newest.
+    pub alerts: Vec<Alert>,
+    /// The number of rules.
+    pub rules: usize,
+    /// Why alerts may be missing or not arrive, for example an invalid rule file.
+    pub problems: Vec<String>,
+}
+
+/// The alerts that have ended.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertHistoryAnswer {
+    /// The last to end first. A rule keeps its last 200.
+    pub alerts: Vec<Alert>,
+    /// Their number, with those beyond the limit.
+    pub total: usize,
+}
+
+/// A row of a rule's table, or a cause, over time.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Alert {
+    /// The name of its rule.
+    pub rule: String,
+    /// Whether it fires.
+    pub state: AlertState,
+    /// `alertname`, `tenant`, the labels of the rule and the groups of the row.
+    pub labels: BTreeMap<String, String>,
+    /// Identifies the labels.
+    pub fingerprint: String,
+    /// What the last evaluation with this alert has found.
+    pub summary: String,
+    /// The computed columns of the row, as text.
+    pub values: BTreeMap<String, String>,
+    /// The time of the first evaluation that has found it.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub since: UnixNanos,
+    /// The time from which it fires; null while it is pending.
+    #[serde(with = "time")]
+    #[schema(required, value_type = Option<Rfc3339Time>)]
+    pub fired: Option<UnixNanos>,
+    /// The time of its end.
+    #[serde(with = "time")]
+    #[schema(required, value_type = Option<Rfc3339Time>)]
+    pub ended: Option<UnixNanos>,
+    /// Up to three of its records, one line each. An alert that has ended has none.
+    pub samples: Vec<String>,
+    /// An id that opens the journey of an example.
+    #[schema(required)]
+    pub journey: Option<String>,
+    /// Where the trouble began, if the server has found that.
+    #[schema(required)]
+    pub cause: Option<AlertCause>,
+    /// The page of the UI that shows it, relative to this server.
+    pub link: String,
+}
+
+/// Whether an alert fires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AlertState {
+    /// It has not lasted for the time `for` of its rule yet.
+    Pending,
+    /// It fires.
+    Firing,
+    /// It has ended.
+    Resolved,
+    /// A newer server has sent one that this program does not know.
+    #[serde(other, skip_serializing)]
+    Unknown,
+}
+
+/// The cause of an alert.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertCause {
+    /// The service in which the trouble began.
+    pub service: String,
+    /// `slow`, `network`, `errors` or `changed`.
+    pub kind: String,
+    /// What has happened, to whom, and with which fields.
+    pub summary: String,
+    /// The time of the first hurt request.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub began: UnixNanos,
+}

@@ -1,0 +1,121 @@
+//! Says which data an answer has searched, and what is missing.
+
+use needle_storage::model::UnixNanos;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::time::{self, Rfc3339Time};
+
+/// The beginning of the reason of an answer that has covered only a part of its time range.
+pub const TIMED_OUT: &str = "timed out, so only the time";
+
+/// Which data was searched, and what is missing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Completeness {
+    /// Whether the response is complete.
+    pub state: CompletenessState,
+    /// The reasons why it is not, as text.
+    pub reasons: Vec<String>,
+    /// Number of shards that were read, or skipped because of their index, time range or ids.
+    pub shards_searched: usize,
+    /// Number of shards that could not be read.
+    pub shards_failed: usize,
+    /// Only if the query has timed out: the time for which the response is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub covered: Option<CoveredTime>,
+}
+
+/// Whether a response is complete.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CompletenessState {
+    /// All stored records were searched.
+    #[default]
+    Complete,
+    /// More records of this journey may still arrive.
+    Arriving,
+    /// Some data could not be searched.
+    #[serde(other)]
+    Partial,
+}
+
+/// A part of the time range of a query. It has one of the two bounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CoveredTime {
+    /// Inclusive.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub start: Option<UnixNanos>,
+    /// Exclusive.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub end: Option<UnixNanos>,
+}
+
+impl From<needle_storage::CoveredTime> for CoveredTime {
+    fn from(covered: needle_storage::CoveredTime) -> CoveredTime {
+        match covered {
+            needle_storage::CoveredTime::From(time) => CoveredTime { start: Some(time), end: None },
+            needle_storage::CoveredTime::Until(time) => {
+                CoveredTime { start: None, end: Some(time) }
+            }
+        }
+    }
+}
+
+impl Completeness {
+    /// Adds what another query has not searched.
+    pub fn include(&mut self, other: Completeness) {
+        if other.state == CompletenessState::Partial {
+            self.state = other.state;
+            self.shards_failed = self.shards_failed.max(other.shards_failed);
+            for reason in other.reasons {
+                if !self.reasons.contains(&reason) {
+                    self.reasons.push(reason);
+                }
+            }
+        }
+        self.shards_searched = self.shards_searched.max(other.shards_searched);
+    }
+
+    /// Adds what a further page of the same answer lacks.
+    pub fn merge(&mut self, page: Completeness) {
+        if page.is_partial() || self.state == CompletenessState::Complete {
+            self.state = page.state;
+        }
+        self.covered = self.covered.or(page.covered);
+        for reason in page.reasons {
+            if !self.reasons.contains(&reason) {
+                self.reasons.push(reason);
+            }
+        }
+    }
+
+    /// Removes the timeout of a page whose next page is read.
+    pub fn forget_timeout(&mut self) {
+        self.covered = None;
+        self.reasons.retain(|reason| !reason.starts_with(TIMED_OUT));
+        if self.reasons.is_empty() {
+            self.state = CompletenessState::Complete;
+        }
+    }
+
+    /// Whether something is known to be missing.
+    pub fn is_partial(&self) -> bool {
+        self.state == CompletenessState::Partial
+    }
+
+    /// The state and its reasons as one line.
+    pub fn words(&self) -> String {
+        let state = crate::name_of(self.state);
+        match self.state {
+            CompletenessState::Arriving if self.reasons.is_empty() => {
+                format!("{state}: records may still arrive")
+            }
+            _ if self.reasons.is_empty() => state,
+            CompletenessState::Complete => self.reasons.join("; "),
+            _ => format!("{state}: {}", self.reasons.join("; ")),
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Errors in groups.
+
+use needle_storage::model::{self, UnixNanos};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::completeness::Completeness;
+use crate::record::{self, Record};
+use crate::time::{self, Rfc3339Time};
+
+/// Errors in groups.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ErrorsAnswer {
+    /// The most frequent groups.
+    pub groups: Vec<ErrorGroup>,
+    /// Number of all groups.
+    pub total_groups: usize,
+    /// Number of all errors: the records with `has:error OR has:exception`.
+    pub total: u64,
+    /// Start of the first bucket. Null without records and without a time range.
+    #[serde(with = "time")]
+    #[schema(required, value_type = Option<Rfc3339Time>)]
+    pub start: Option<UnixNanos>,
+    /// Width of a bucket in nanoseconds.
+    pub interval_ns: u64,
+    /// Notes on the query. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Which data was searched.
+    pub completeness: Completeness,
+}
+
+/// The errors of one service that have the same type and stack, or the same pattern.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ErrorGroup {
+    /// Names the group in other answers too.
+    pub id: String,
+    /// `service.name`.
+    pub service: String,
+    /// The type of the exception.
+    #[serde(rename = "type")]
+    #[schema(required)]
+    pub kind: Option<String>,
+    /// The pattern, or for a stack the first line of the newest message.
+    pub message: String,
+    /// The innermost frame of the stack.
+    #[schema(required)]
+    pub location: Option<String>,
+    /// The stack trace of the example.
+    #[schema(required)]
+    pub stack: Option<String>,
+    /// Number of errors.
+    pub count: u64,
+    /// Their number in each bucket.
+    pub trend: Vec<u64>,
+    /// The first one, up to 30 days before the time range.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub first_seen: UnixNanos,
+    /// The last one in the time range.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub last_seen: UnixNanos,
+    /// `service.version` of the first one that has it.
+    #[schema(required)]
+    pub first_version: Option<String>,
+    /// Whether the first one is in the time range, and earlier records exist.
+    pub is_new: bool,
+    /// The query for its records.
+    pub query: String,
+    /// The newest one.
+    #[serde(with = "record")]
+    #[schema(value_type = Record)]
+    pub example: model::Record,
+    /// Ids of up to five of the newest ones.
+    pub journeys: Vec<String>,
+}

@@ -1,0 +1,122 @@
+//! The parts of a journey beside its nodes.
+
+use needle_storage::model::UnixNanos;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::time::{self, Rfc3339Time};
+
+/// An id that was not followed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Hub {
+    /// The id as it was sent.
+    pub id: String,
+    /// The reason, as text.
+    pub reason: String,
+}
+
+/// The part of a service in a journey.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct JourneyService {
+    /// `service.name`.
+    pub name: String,
+    /// Number of spans.
+    pub spans: usize,
+    /// Number of logs.
+    pub logs: usize,
+    /// Number of spans with status error, plus logs of severity error and above.
+    pub errors: usize,
+    /// The self times of its nodes together, in nanoseconds.
+    pub self_time_ns: i64,
+    /// The exclusive times of its nodes together, in nanoseconds.
+    pub exclusive_time_ns: i64,
+    /// Whether the service sent no span, so that its position in the tree is inferred.
+    pub inferred: bool,
+}
+
+/// A period within a span without a child span or a log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Gap {
+    /// The id of the span's node.
+    pub node_id: String,
+    /// Start of the gap.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub start: UnixNanos,
+    /// Length of the gap in nanoseconds.
+    pub duration_ns: i64,
+}
+
+/// A long period in which no service of the journey recorded anything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Pause {
+    /// End of the last record before the pause.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub start: UnixNanos,
+    /// Length of the pause in nanoseconds.
+    pub duration_ns: i64,
+}
+
+/// Spans with the same parent, service and name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SiblingGroup {
+    /// The id of the parent node, or null for roots.
+    #[schema(required)]
+    pub parent_node_id: Option<String>,
+    /// The service.
+    pub service: String,
+    /// The name of the operation.
+    pub name: String,
+    /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
+    pub kind: String,
+    /// Number of spans.
+    pub count: usize,
+    /// Number of failed spans.
+    pub errors: usize,
+    /// Sum of their durations in nanoseconds.
+    pub total_ns: i64,
+    /// The id of the node with the longest duration.
+    pub slowest_node_id: String,
+    /// The longest duration in nanoseconds.
+    pub slowest_ns: i64,
+}
+
+/// The estimated clock offset of a service.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ClockOffset {
+    /// `service.name`.
+    pub service: String,
+    /// `service.instance.id`, if known.
+    #[schema(required)]
+    pub instance: Option<String>,
+    /// The offset in nanoseconds. Add it to the recorded times to correct them.
+    pub offset_ns: i64,
+    /// The confidence of the estimate, from 0 to 1.
+    pub confidence: f64,
+}
+
+/// Why a record is at its position.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct Inference {
+    /// The reason, as text.
+    pub reason: String,
+    /// The probability that the position is correct, from 0 to 1.
+    pub confidence: f64,
+    /// The ids of the nodes that are equally likely parents, most likely first. The node is then
+    /// below their common ancestor. Empty if the parent is certain enough.
+    pub candidates: Vec<String>,
+}
+
+impl Inference {
+    /// An inference with one parent.
+    pub fn of(reason: String, confidence: f64) -> Inference {
+        Inference { reason, confidence, candidates: Vec::new() }
+    }
+
+    /// The reason for a parent. `subject` is the sentence that says why no record names it, if any.
+    pub fn placed(subject: &str, because: &str, confidence: f64) -> Inference {
+        let reason = format!("{subject} Placed here because {because}.");
+        Inference::of(reason.trim_start().to_owned(), confidence)
+    }
+}

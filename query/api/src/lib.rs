@@ -1,0 +1,35 @@
+#![doc = include_str!("../README.md")]
+
+pub mod alert;
+mod charts;
+mod compare;
+mod completeness;
+mod errors;
+mod fields;
+mod ids;
+mod journey;
+mod journeys;
+mod operation;
+mod patterns;
+mod reading;
+pub mod record;
+mod search;
+mod services;
+pub mod time;
+mod value;
+mod why;
+
+pub use charts::*;
+pub use compare::*;
+pub use completeness::*;
+pub use errors::*;
+pub use fields::*;
+pub use ids::*;
+pub use journey::*;
+pub use journeys::*;
+pub use operation::*;
+pub use patterns::*;
+pub use reading::{lenient, name_of};
+pub use search::*;
+pub use services::*;
+pub use why::*;

@@ -1,0 +1,70 @@
+//! Answers about the records that a query selects.
+
+use needle_storage::model;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::completeness::Completeness;
+use crate::record::{self, Record};
+
+/// The number of matching records.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CountAnswer {
+    /// Number of matching records.
+    pub count: u64,
+    /// Warnings that the query may not mean what the user intended. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Which data was searched.
+    pub completeness: Completeness,
+}
+
+/// The result of a deletion.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DeleteAnswer {
+    /// Number of deleted records.
+    pub deleted: u64,
+    /// Which data was searched. Records in a shard that could not be read are deleted, but not
+    /// counted.
+    pub completeness: Completeness,
+}
+
+/// A record and those around it.
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+pub struct ContextAnswer {
+    /// The record.
+    #[serde(with = "record")]
+    #[schema(value_type = Record)]
+    pub record: model::Record,
+    /// Earlier records, the oldest first.
+    #[serde(with = "record")]
+    #[schema(value_type = Vec<Record>)]
+    pub before: Vec<model::Record>,
+    /// Later records, the oldest first.
+    #[serde(with = "record")]
+    #[schema(value_type = Vec<Record>)]
+    pub after: Vec<model::Record>,
+    /// Whether there are more earlier records.
+    pub more_before: bool,
+    /// Whether there are more later records.
+    pub more_after: bool,
+    /// The source that they come from.
+    pub same: &'static str,
+    /// The sources of the record, the narrowest first.
+    pub sources: Vec<RecordSource>,
+    /// Which data was searched.
+    pub completeness: Completeness,
+}
+
+/// Where a record comes from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct RecordSource {
+    /// `file`, `pod`, `instance`, `host` or `service`.
+    pub same: &'static str,
+    /// Its name.
+    pub value: String,
+    /// The pod, host, namespace or service within which that name is meant.
+    pub within: Vec<String>,
+    /// The query for its records.
+    pub query: String,
+}

@@ -1,0 +1,242 @@
+//! Defines the parameters of each kind of query.
+
+use needle_storage::model::UnixNanos;
+
+use crate::language::Query;
+
+/// The order of records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Order {
+    /// Oldest first.
+    Ascending,
+    /// Newest first.
+    #[default]
+    Descending,
+}
+
+/// Parameters for a search.
+#[derive(Clone, Debug, Default)]
+pub struct SearchRequest {
+    /// The query. An empty one matches everything.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// Maximum number of records.
+    pub limit: usize,
+    /// The cursor of the previous page.
+    pub cursor: Option<String>,
+    /// The order by time, then by record id.
+    pub order: Order,
+}
+
+/// Parameters for an aggregation.
+#[derive(Clone, Debug, Default)]
+pub struct AggregateRequest {
+    /// The query, with a pipe that says what to count.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// The zone of `every` without `in`; UTC by default.
+    pub zone: Option<jiff::tz::TimeZone>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
+}
+
+/// Parameters for a histogram.
+#[derive(Clone, Debug, Default)]
+pub struct HistogramRequest {
+    /// The query. An empty one matches everything.
+    pub query: Query,
+    /// Start of the time range, inclusive; by default the time of the first record.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive; by default the time of the last record.
+    pub end: Option<UnixNanos>,
+    /// Maximum number of buckets. They have a round width. By default, they fill a screen.
+    pub buckets: Option<usize>,
+    /// The width of a bucket, such as `1m`, instead of their number.
+    pub interval: Option<String>,
+    /// The field to group by, by any of its names.
+    pub by: Option<String>,
+    /// Maximum number of groups; 20 by default.
+    pub values_max: Option<usize>,
+}
+
+/// Parameters for a journey.
+#[derive(Clone, Debug)]
+pub struct JourneyRequest {
+    /// Any id of the journey, in any format.
+    pub id: String,
+    /// Whether to infer the positions of services that only log and of spans with a lost context.
+    pub inferred: bool,
+    /// Whether to correct times by the estimated clock offsets.
+    pub corrected: bool,
+    /// Maximum number of nodes on a page; all by default.
+    pub limit: Option<usize>,
+    /// The cursor of the previous page.
+    pub cursor: Option<String>,
+}
+
+/// A query for how long records took over time.
+#[derive(Clone, Debug, Default)]
+pub struct LatencyRequest {
+    /// In the query language; empty is every span.
+    pub query: Query,
+    /// Spans that began from this time on, inclusive.
+    pub start: Option<UnixNanos>,
+    /// Spans that began up to this time, exclusive.
+    pub end: Option<UnixNanos>,
+    /// At most this many buckets of time; none for the default.
+    pub buckets: Option<usize>,
+}
+
+/// A query for ids that begin in a certain way.
+#[derive(Clone, Debug, Default)]
+pub struct IdsRequest {
+    /// The beginning; `98e252f4…9f15` also names the end.
+    pub prefix: String,
+    /// On records from this time on, inclusive.
+    pub start: Option<UnixNanos>,
+    /// On records up to this time, exclusive.
+    pub end: Option<UnixNanos>,
+}
+
+/// A question for where the time goes.
+#[derive(Clone, Debug, Default)]
+pub struct TimeSpentRequest {
+    /// In the query language: journeys with a match.
+    pub query: Query,
+    /// Matches from this time on, inclusive.
+    pub start: Option<UnixNanos>,
+    /// Matches up to this time, exclusive.
+    pub end: Option<UnixNanos>,
+    /// How many journeys are read at most; the most that is read is 100.
+    pub limit: Option<usize>,
+}
+
+/// Parameters for the fields of records.
+#[derive(Clone, Debug, Default)]
+pub struct FieldsRequest {
+    /// The query. An empty one matches everything.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+}
+
+/// Parameters for the values of a field.
+#[derive(Clone, Debug, Default)]
+pub struct FieldValuesRequest {
+    /// Any name of the field.
+    pub name: String,
+    /// The query and the time range.
+    pub of: FieldsRequest,
+    /// Only values with this prefix, compared without case.
+    pub prefix: String,
+    /// Maximum number of values; 20 by default.
+    pub limit: Option<usize>,
+}
+
+/// Parameters for the patterns of log messages.
+#[derive(Clone, Debug, Default)]
+pub struct PatternsRequest {
+    /// The query, optionally with `| patterns` at the end. An empty one matches everything.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// Maximum number of time buckets; by default as many as fit into a line.
+    pub buckets: Option<usize>,
+    /// Maximum number of patterns; 50 by default.
+    pub limit: Option<usize>,
+    /// Patterns that first occur at or after this time are marked as new and come first. Only the
+    /// time range of the query is searched for earlier records.
+    pub since: Option<UnixNanos>,
+}
+
+/// Parameters for a comparison of records.
+#[derive(Clone, Debug, Default)]
+pub struct CompareRequest {
+    /// The query for the selected records.
+    pub query: Query,
+    /// The query for the baseline; by default all records that are not selected.
+    pub baseline: Option<Query>,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// Maximum number of fields; 20 by default.
+    pub limit: Option<usize>,
+}
+
+/// Parameters for the list of services.
+#[derive(Clone, Debug, Default)]
+pub struct ServicesRequest {
+    /// The query. Only its records are counted.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
+}
+
+/// Parameters for the service graph.
+#[derive(Clone, Debug, Default)]
+pub struct GraphRequest {
+    /// The query. A call is included if its caller or callee matches.
+    pub query: Query,
+    /// Start of the time range, inclusive. It applies to the start of a call.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+    /// Whether the percentiles of a large time range may come from the sketches of rollups.
+    pub approximate: bool,
+}
+
+/// A query in a time range.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    /// The query. Its steps that make a table or patterns are left out.
+    pub query: Query,
+    /// Start of the time range, inclusive.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive.
+    pub end: Option<UnixNanos>,
+}
+
+/// A request for the records around one.
+#[derive(Clone, Debug, Default)]
+pub struct ContextRequest {
+    /// The record.
+    pub record_id: u64,
+    /// Its time.
+    pub time: UnixNanos,
+    /// Number of earlier records.
+    pub before: usize,
+    /// Number of later records.
+    pub after: usize,
+    /// What they have in common with it; by default the narrowest source.
+    pub same: Option<String>,
+}
+
+/// Parameters for the search for causes.
+#[derive(Clone, Debug, Default)]
+pub struct WhyRequest {
+    /// The requests have a record that matches it.
+    pub query: Query,
+    /// Start of the time range, inclusive; by default the time of the first record.
+    pub start: Option<UnixNanos>,
+    /// End of the time range, exclusive; by default after the last record.
+    pub end: Option<UnixNanos>,
+    /// Start of a time without the trouble. Without both ends, the engine looks for one.
+    pub baseline_start: Option<UnixNanos>,
+    /// Its end, exclusive.
+    pub baseline_end: Option<UnixNanos>,
+}
