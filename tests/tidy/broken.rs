@@ -11,6 +11,7 @@ fn repository(files: &[(&str, &str)]) -> Repository {
         "Cargo.toml",
         "ingest/Cargo.toml",
         "query/Cargo.toml",
+        "query/api/Cargo.toml",
         "query/sql/Cargo.toml",
         "storage/Cargo.toml",
         "web/Cargo.toml",
