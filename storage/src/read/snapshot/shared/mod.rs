@@ -1,7 +1,6 @@
 //! Lets the query nodes of a cluster share a scan. The node that was asked sends each other node
-//! the segments that it [owns](super::shared::parts) and the batches that it
-//! [holds](super::shared::batch_read), and merges its answer like the part of a thread. It reads
-//! them itself if the other node fails.
+//! the segments that it [owns](parts) and the batches that it [holds](batch_read), and merges its
+//! answer like the part of a thread. It reads them itself if the other node fails.
 
 pub(crate) mod batch_read;
 pub(crate) mod parts;
