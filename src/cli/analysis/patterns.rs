@@ -180,7 +180,7 @@ mod tests {
             r#"[{"pattern":"user <*> logged in from <ip>","count":4811,"first":"2026-11-20T14:00:00.000000000Z","last":"2026-11-20T15:00:00.000000000Z",
                  "new":false,"services":[{"name":"web","count":4000},{"name":"cart","count":811}],
                  "levels":[{"name":"info","count":4811}],"buckets":[0,1,2400,2410],"samples":[]},
-                {"pattern":"\u001b[31mfell","count":7,"new":true,"services":[{"name":"db","count":7}],"levels":[{"name":"error","count":7}],"buckets":[0,0,0,7]}]"#,
+                {"pattern":"\u001b[31mfell","count":7,"first":"2026-11-20T15:00:00Z","last":"2026-11-20T15:00:00Z","new":true,"services":[{"name":"db","count":7}],"levels":[{"name":"error","count":7}],"buckets":[0,0,0,7]}]"#,
         )
         .unwrap();
         let found = rows::parse::<Pattern>(&rows).unwrap();
@@ -193,11 +193,11 @@ mod tests {
         insta::assert_snapshot!(text(Format::Csv), @r#"
         pattern,count,first,last,new,services,levels
         user <*> logged in from <ip>,4811,2026-11-20T14:00:00.000000000Z,2026-11-20T15:00:00.000000000Z,false,web:4000 cart:811,info:4811
-        \x1b[31mfell,7,1970-01-01T00:00:00.000000000Z,1970-01-01T00:00:00.000000000Z,true,db:7,error:7
+        \x1b[31mfell,7,2026-11-20T15:00:00.000000000Z,2026-11-20T15:00:00.000000000Z,true,db:7,error:7
         "#);
         insta::assert_snapshot!(text(Format::Logfmt), @r#"
         pattern="user <*> logged in from <ip>" count=4811 first=2026-11-20T14:00:00.000000000Z last=2026-11-20T15:00:00.000000000Z new=false services="web:4000 cart:811" levels=info:4811
-        pattern="\x1b[31mfell" count=7 first=1970-01-01T00:00:00.000000000Z last=1970-01-01T00:00:00.000000000Z new=true services=db:7 levels=error:7
+        pattern="\x1b[31mfell" count=7 first=2026-11-20T15:00:00.000000000Z last=2026-11-20T15:00:00.000000000Z new=true services=db:7 levels=error:7
         "#);
         assert_eq!(text(Format::Raw), "user <*> logged in from <ip>\n\\x1b[31mfell");
     }

@@ -37,7 +37,9 @@ fn phrase(words: &[String]) -> String {
 fn in_any_form(word: &str) -> String {
     let mut forms: Vec<String> = vec![word.nfd().collect(), word.to_owned(), word.nfc().collect()];
     forms.dedup();
-    format!("(?i:{})", forms.iter().map(|form| regex::escape(form)).collect::<Vec<_>>().join("|"))
+    let any = forms.iter().map(|form| regex::escape(form)).collect::<Vec<_>>().join("|");
+    // The case folding of Unicode (CaseFolding.txt) has every variant of a letter but this one.
+    format!("(?i:{})", any.replace('i', "[iı]"))
 }
 
 #[cfg(test)]
@@ -59,6 +61,12 @@ mod tests {
             assert_eq!(found(query).as_deref(), Some(text), "{query}");
         }
         assert_eq!(found("service:x *"), None);
+    }
+
+    #[test]
+    fn searched_words_are_found_with_each_variant_of_a_letter() {
+        let searched = searched_text("SICAK ΟΔΟΣ").unwrap();
+        assert_eq!(searched.replace_all("sıcak οδος", "[$0]"), "[sıcak] [οδος]");
     }
 
     #[test]
