@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from commands import Argument, package, require, run
+from commands import Argument, attempt, package, require, run
 from overlay import DEB, overlay
 from server import JOURNEY_TEXTS, REQUEST_ID, Server, serving
 
@@ -121,7 +121,10 @@ def test_the_whole_openstack_folder_gives_a_journey(
     request, processes = _widest_request(data)
     projects = sorted({process.split("/")[0] for process in processes})
     with serving(installed.needle, "serve", "--data", tmp_path, *FREE_PORTS) as server:
-        server.send("", "--timezone", "Europe/Berlin", str(data.parent))
+        flags = ("--url", server.url, "--timezone", "Europe/Berlin")
+        sent = attempt(*installed.needle, "send", *flags, data.parent)
+        # Two of its files are traces of Zipkin v1. All others are stored.
+        assert (sent.returncode, sent.stderr.count("has spans of Zipkin v1")) == (2, 2), sent.stderr
         server.assert_terminal_shows(request, projects)
         server.assert_browser_shows(request, projects)
 
