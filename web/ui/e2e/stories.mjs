@@ -2,6 +2,7 @@
 //
 //   NEEDLE_URL=http://127.0.0.1:7117 npm run stories
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import { api, base, browser, newContext, onPage, poll } from "./browser.mjs";
 
 const HOUR = { start: new Date(Date.now() - 3_600_000).toISOString() };
@@ -210,7 +211,9 @@ try {
   });
 
   await onPage("a colleague opens the link and sees the same", async (page) => {
-    const { journeys } = await api("journeys", { q: "service:shipping", limit: "1", ...HOUR });
+    // The newest journey of the demo may get further records between the two visits.
+    const ended = { ...HOUR, end: new Date(Date.now() - 120_000).toISOString() };
+    const { journeys } = await api("journeys", { q: "service:shipping", limit: "1", ...ended });
     await page.goto(`${base}/journey/${journeys[0].id}`);
     await tree(page).getByRole("row").nth(3).waitFor();
     await page.keyboard.press("w");
@@ -237,11 +240,13 @@ try {
         ),
       }));
     };
-    const mine = await look(page);
     const other = await newContext();
     const theirs = await other.newPage();
     await theirs.goto(page.url());
-    assert.deepEqual(await look(theirs), mine);
+    // A page changes its address before it renders, and paints again when its width is known.
+    await poll("both pages look the same", async () =>
+      isDeepStrictEqual(await look(theirs), await look(page)),
+    );
 
     await page.goto(`${base}/explore?from=1h&view=records&cols=service,name,db.shard&order=asc`);
     await page.getByRole("columnheader", { name: "db.shard" }).waitFor();
