@@ -133,20 +133,15 @@ impl Record {
         self.kind == "span"
     }
 
-    /// The id that opens the journey of the record.
+    /// The id that opens the journey of the record, as [`needle_query::journey_id`] chooses it.
     pub(crate) fn journey_id(&self) -> Option<&str> {
-        self.request_ids.first().or(self.trace_id.as_ref()).map(String::as_str)
+        self.trace_id.as_ref().or(self.request_ids.first()).map(String::as_str)
     }
 
     /// Whether it is an error: a span with status error, a log of severity error and above.
     pub(crate) fn is_error(&self) -> bool {
         self.status.as_deref() == Some("error")
             || self.severity_number.is_some_and(|number| number >= 17)
-    }
-
-    /// `service.instance.id`.
-    pub(crate) fn instance(&self) -> Option<&str> {
-        self.resource.get("service.instance.id").and_then(Value::as_str)
     }
 
     /// The body, or the name of a span, as text.

@@ -49,7 +49,7 @@ pub struct ContextAnswer {
     /// Whether there are more later records.
     pub more_after: bool,
     /// The source that they come from.
-    pub same: &'static str,
+    pub same: String,
     /// The sources of the record, the narrowest first.
     pub sources: Vec<RecordSource>,
     /// Which data was searched.
@@ -57,10 +57,10 @@ pub struct ContextAnswer {
 }
 
 /// Where a record comes from.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordSource {
     /// `file`, `pod`, `instance`, `host` or `service`.
-    pub same: &'static str,
+    pub same: String,
     /// Its name.
     pub value: String,
     /// The pod, host, namespace or service within which that name is meant.

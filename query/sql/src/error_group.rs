@@ -7,6 +7,7 @@
 use std::sync::LazyLock;
 
 use needle_storage::model::MESSAGE_KEY;
+use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STACK_TRACE};
 use needle_storage::{readable, template_of};
 use regex::Regex;
 
@@ -44,29 +45,19 @@ pub struct ErrorText<'a> {
 }
 
 impl<'a> ErrorText<'a> {
-    /// The fields of each part. The first with a value counts. They are those of OpenTelemetry,
-    /// ECS, Datadog, pino, zap, slog, Logback's Logstash encoder, python-json-logger and Serilog.
-    pub const FIELDS: [&'static [&'static str]; 6] = [
-        &["exception.type", "error.type", "error.kind", "err.type"],
-        &[
-            "exception.stacktrace",
-            "error.stack_trace",
-            "error.stack",
-            "err.stack",
-            "stacktrace",
-            "stack_trace",
-            "stack",
-            "exc_info",
-            "exception",
-            "@x",
-        ],
-        &[MESSAGE_KEY, "body", "status_message"],
-        &["exception.message", "error.message", "err.message", "error", "err"],
-        &["span.name"],
-        &["status_code"],
-    ];
+    /// The fields of each part. The first with a value counts.
+    pub fn fields() -> [Vec<&'static str>; 6] {
+        [
+            EXCEPTION_TYPE.keys().collect(),
+            STACK_TRACE.keys().collect(),
+            vec![MESSAGE_KEY, "body", "status_message"],
+            EXCEPTION_MESSAGE.keys().collect(),
+            vec!["span.name"],
+            vec!["status_code"],
+        ]
+    }
 
-    /// The parts from the values of [`ErrorText::FIELDS`].
+    /// The parts from the values of [`ErrorText::fields`].
     pub fn of([kind, stack, message, reason, operation, status_code]: [&'a str; 6]) -> Self {
         // OpenTracing marks a failed span with `error=true`.
         let reason = if matches!(reason, "true" | "false") || message.contains(reason) {

@@ -4,7 +4,7 @@
 use datafusion::sql::parser::Statement;
 use needle_storage::FieldCounts;
 use needle_storage::model::Signal;
-use needle_storage::predicate::duration_keys;
+use needle_storage::model::conventions::duration_keys;
 
 use crate::columns::{self, KeyPlace};
 use crate::journey_tables::JOURNEY_ID;

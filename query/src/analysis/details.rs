@@ -4,12 +4,14 @@
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
+use needle_storage::model::conventions::{
+    DATABASE_SYSTEM, EXCEPTION_MESSAGE, EXCEPTION_TYPE, INSTANCE, PEER, STATUS, VERSION,
+};
 use needle_storage::model::{ColumnValue, RecordsView, Signal, StatusCode, column};
 
 use super::causes::{Failure, FailureKind, Name, Names};
 use crate::journey::first_error;
-use crate::stitch::peer_names::{URL_KEYS, authority_of};
-use crate::stitch::{ALL_INSTANCE_KEYS, EXCEPTION_KEYS, PEER_KEYS, STATUS_KEYS};
+use crate::stitch::peer_names::authority_of;
 
 pub(super) const COLUMNS: [&str; 9] = [
     column::RECORD_ID,
@@ -22,15 +24,17 @@ pub(super) const COLUMNS: [&str; 9] = [
     column::STATUS_MESSAGE,
     column::EVENTS,
 ];
-const VERSION_KEYS: [&str; 3] = ["service.version", "version", "app.version"];
 
 /// The attributes that are read, sorted, each with its role.
 static ROLES: LazyLock<Vec<(&str, Role)>> = LazyLock::new(|| {
-    let instances = ALL_INSTANCE_KEYS.iter().chain(&VERSION_KEYS).map(|key| (*key, Role::Instance));
-    let peers =
-        (0..).zip(PEER_KEYS.iter().chain(&URL_KEYS)).map(|(at, key)| (*key, Role::Peer(at)));
-    let statuses = STATUS_KEYS.map(|key| (key, Role::Status));
-    let exceptions = EXCEPTION_KEYS.map(|key| (key, Role::Exception));
+    // Only its correlation with a trouble makes a value count, so a bare `version` does no harm.
+    let instances = INSTANCE.keys().chain(VERSION.keys()).chain(["version"]);
+    let instances = instances.map(|key| (key, Role::Instance));
+    let peers = (0..).zip(PEER.keys().chain(DATABASE_SYSTEM.keys()));
+    let peers = peers.map(|(rank, key)| (key, Role::Peer(rank)));
+    let statuses = STATUS.keys().map(|key| (key, Role::Status));
+    let exceptions = EXCEPTION_TYPE.keys().chain(EXCEPTION_MESSAGE.keys());
+    let exceptions = exceptions.map(|key| (key, Role::Exception));
     let mut roles: Vec<_> = instances.chain(peers).chain(statuses).chain(exceptions).collect();
     roles.sort_unstable_by_key(|(key, _)| *key);
     roles

@@ -1,11 +1,11 @@
 //! Writes the queries that show the evidence of a cause.
 
+use needle_storage::model::conventions::STATUS;
 use needle_storage::model::{Record, SpanKind, StatusCode};
 
 use super::causes::{Finding, Measure, Name, Symptom, Timeline};
 use crate::language::{Query, listed, quoted_text};
 use crate::response::CauseComparison;
-use crate::stitch::STATUS_KEYS;
 
 /// A query for the records that show a finding, or else for its example journeys.
 pub(super) fn evidence(
@@ -118,9 +118,10 @@ fn conditions(
 
 fn conditions_of_error(example: &Record) -> Option<Vec<String>> {
     let common = example.common();
-    let status = common.attributes.iter().find(|(key, value)| {
-        STATUS_KEYS.contains(&key.as_str()) && matches!(value.text().parse(), Ok(400..600_u16))
-    });
+    let status = common
+        .attributes
+        .iter()
+        .find(|(key, value)| STATUS.has(key) && matches!(value.text().parse(), Ok(400..600_u16)));
     let by_code = status.map(|(key, code)| format!("attr.{key}:{}", code.text()));
     let outcome = match example {
         Record::Log(log) if log.severity.is_error() => "level>=error".to_owned(),

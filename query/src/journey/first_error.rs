@@ -7,14 +7,14 @@
 use std::cmp::Reverse;
 
 use needle_storage::ReadError;
-use needle_storage::model::{Attributes, Record, UnixNanos};
+use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STATUS};
+use needle_storage::model::{Attributes, Record, UnixNanos, Value};
 
 use super::records::first_records;
 use crate::journey::SearchReader;
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
 use crate::response::{JourneyError, JourneySummary};
-use crate::stitch::STATUS_KEYS;
 
 /// The first error among the records of a journey.
 pub(crate) fn of(
@@ -49,7 +49,7 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
 /// gives the reason (OpenTelemetry, "Semantic conventions for HTTP spans", section "Status").
 fn outcome(record: &Record) -> String {
     let attributes = &record.common().attributes;
-    let mut keys = STATUS_KEYS.into_iter().chain(["rpc.grpc.status_code", "error.type"]);
+    let mut keys = STATUS.keys().chain(["rpc.grpc.status_code", "error.type"]);
     let code = keys.find_map(|key| attributes.iter().find(|(name, _)| name == key));
     let subject = match record {
         Record::Span(span) => span.name.as_str(),
@@ -72,12 +72,9 @@ fn ended(record: &Record) -> UnixNanos {
 
 /// What an error says; none where it only says that there was one.
 pub(crate) fn text(record: &Record) -> Option<String> {
-    let attribute = |attributes: &Attributes, key: &str| {
-        attributes.iter().find(|(name, _)| name == key).map(|(_, value)| value.text())
-    };
     let exception = |attributes: &Attributes| {
-        attribute(attributes, "exception.message")
-            .or_else(|| attribute(attributes, "exception.type"))
+        let message = EXCEPTION_MESSAGE.value_in(attributes).and_then(Value::as_str);
+        message.or_else(|| EXCEPTION_TYPE.value_in(attributes)?.as_str()).map(str::to_owned)
     };
     let text = match record {
         Record::Log(log) => {

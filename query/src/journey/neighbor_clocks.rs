@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use needle_storage::model::conventions::INSTANCE;
 use needle_storage::model::{CanonicalId, IdTerm, Tenant, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, Snapshot, SnapshotVersion};
@@ -21,8 +22,8 @@ use crate::limits::{
 };
 use crate::rollups::reader::Visit;
 use crate::stitch::{
-    ALL_INSTANCE_KEYS, OffsetObservation, RecordVisitor, StitchOptions, StitchedJourney,
-    UncertainClock, collect_records, observe_offsets, stitch,
+    OffsetObservation, RecordVisitor, StitchOptions, StitchedJourney, UncertainClock,
+    collect_records, observe_offsets, stitch,
 };
 
 /// The columns that identify the journey of a record.
@@ -194,8 +195,7 @@ fn predicate_of(uncertain: &UncertainClock) -> Predicate {
     };
     let service = is(Field::Service, &uncertain.service);
     let Some(instance) = &uncertain.instance else { return service };
-    let keys =
-        ALL_INSTANCE_KEYS.iter().map(|key| is(Field::Any(vec![(*key).to_owned()]), instance));
+    let keys = INSTANCE.keys().map(|key| is(Field::Any(vec![key.to_owned()]), instance));
     Predicate::And(vec![service, Predicate::Or(keys.collect())])
 }
 

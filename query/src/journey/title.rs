@@ -2,6 +2,7 @@
 
 use needle_storage::ReadError;
 use needle_storage::model::Record;
+use needle_storage::model::conventions::{METHOD, PATH, ROUTE};
 use needle_storage::predicate::Predicate;
 
 use super::first_error::{self, without_own_ids};
@@ -13,9 +14,6 @@ use crate::response::{Journey, JourneySummary};
 /// The first logs, among which one may name the request.
 const LOGS_MAX: usize = 20;
 const TITLE_BYTES_MAX: usize = 120;
-
-const METHOD: [&str; 4] = ["http.request.method", "http.method", "method", "req.method"];
-const PATH: [&str; 6] = ["http.route", "url.path", "http.target", "path", "req.url", "url"];
 
 /// The method and the path in a log of the first service, or else the first message.
 pub(crate) fn of(
@@ -35,9 +33,6 @@ pub(crate) fn of(
 
 fn request(log: &Record) -> Option<String> {
     let attributes = &log.common().attributes;
-    let first = |keys: &[&str]| {
-        let found = keys.iter().find_map(|key| attributes.iter().find(|(name, _)| name == key));
-        found.map(|(_, value)| value.text())
-    };
-    Some(format!("{} {}", first(&METHOD)?, first(&PATH)?))
+    let path = ROUTE.value_in(attributes).or_else(|| PATH.value_in(attributes))?;
+    Some(format!("{} {}", METHOD.value_in(attributes)?.text(), path.text()))
 }

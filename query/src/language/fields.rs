@@ -1,7 +1,9 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
+use indexmap::IndexSet;
 use needle_sql::steps::StoredField;
 use needle_storage::TableColumn;
+use needle_storage::model::conventions::{self, Convention, SAME_ATTRIBUTE};
 use needle_storage::model::{ORIGINAL_KEY, Signal, Within};
 use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 
@@ -29,49 +31,6 @@ pub(super) enum Target {
     Is,
 }
 
-/// Old and new names of the same attribute in the OpenTelemetry semantic conventions (registry,
-/// "deprecated"). A query by one name of a line also finds the others.
-const SAME_ATTRIBUTE: [&[&str]; 34] = [
-    &["http.request.method", "http.method"],
-    &["http.response.status_code", "http.status_code"],
-    &["url.full", "http.url"],
-    &["url.scheme", "http.scheme"],
-    &["http.request.body.size", "http.request_content_length"],
-    &["http.response.body.size", "http.response_content_length"],
-    &["user_agent.original", "http.user_agent"],
-    &["client.address", "http.client_ip"],
-    &["server.address", "net.peer.name", "net.host.name", "http.host"],
-    &["server.port", "net.peer.port", "net.host.port"],
-    &["network.peer.address", "net.sock.peer.addr", "net.peer.ip"],
-    &["network.peer.port", "net.sock.peer.port"],
-    &["network.protocol.name", "net.protocol.name", "http.flavor"],
-    &["network.protocol.version", "net.protocol.version"],
-    &["network.transport", "net.transport"],
-    &["db.system.name", "db.system"],
-    &["db.namespace", "db.name"],
-    &["db.query.text", "db.statement"],
-    &["db.operation.name", "db.operation"],
-    &["db.collection.name", "db.sql.table", "db.mongodb.collection", "db.cassandra.table"],
-    &["rpc.system.name", "rpc.system"],
-    &["rpc.response.status_code", "rpc.grpc.status_code"],
-    &["messaging.operation.name", "messaging.operation"],
-    &[
-        "messaging.consumer.group.name",
-        "messaging.kafka.consumer.group",
-        "messaging.consumer_group",
-    ],
-    &["messaging.client.id", "messaging.client_id"],
-    &["service.peer.name", "peer.service"],
-    &["deployment.environment.name", "deployment.environment"],
-    &["code.function.name", "code.function"],
-    &["code.file.path", "code.filepath"],
-    &["code.line.number", "code.lineno"],
-    &["faas.invocation_id", "faas.execution"],
-    &["gen_ai.provider.name", "gen_ai.system"],
-    &["scope.name", "otel.scope.name", "otel.library.name"],
-    &["scope.version", "otel.scope.version", "otel.library.version"],
-];
-
 /// Names under which JSON logs may contain a field that every log has. Ingest moves the value to
 /// that field, and records of released versions have no attribute with this name.
 const JSON_LOG_NAMES: [(&[&str], Field); 4] = [
@@ -85,31 +44,28 @@ const JSON_LOG_NAMES: [(&[&str], Field); 4] = [
 /// values to that field, and queries for them match nearly every record.
 const NEVER_ATTRIBUTES: [&str; 5] = ["timestamp", "level", "message", "service", "service.name"];
 
-/// What `status_code` means.
-const STATUS_CODES_BY_NAME: [&str; 6] = [
-    "status_code",
-    "http.response.status_code",
-    "http.status_code",
-    "statusCode",
-    "res.statusCode",
-    "response_code",
+/// The names of the conventions of a record.
+pub(super) const OF_RECORD: [(&str, Convention); 7] = [
+    ("method", conventions::METHOD),
+    ("path", conventions::PATH),
+    ("route", conventions::ROUTE),
+    ("url", conventions::URL),
+    ("status_code", conventions::STATUS),
+    ("needle.peer", conventions::PEER),
+    ("needle.statement", conventions::STATEMENT),
 ];
 
-/// Short names of attributes.
-const SHORT_NAMES: [(&str, &[&str]); 13] = [
-    ("env", &["env", "deployment.environment.name", "deployment.environment"]),
-    ("environment", &["environment", "deployment.environment.name", "deployment.environment"]),
-    ("host", &["host", "host.name"]),
-    ("hostname", &["hostname", "host.name"]),
-    ("pod", &["pod", "k8s.pod.name"]),
-    ("namespace", &["namespace", "k8s.namespace.name", "service.namespace"]),
-    ("instance", &["instance", "service.instance.id"]),
-    ("version", &["version", "service.version"]),
-    ("status_code", &STATUS_CODES_BY_NAME),
-    ("method", &["method", "http.request.method", "http.method", "req.method"]),
-    ("path", &["path", "url.path", "http.target"]),
-    ("route", &["route", "http.route"]),
-    ("url", &["url", "url.full", "http.url"]),
+/// The names of the conventions of a process. An attribute with one of their other keys may be about
+/// another process, so it counts only if the resource has none of the keys.
+pub(super) const OF_PROCESS: [(&str, Convention); 8] = [
+    ("instance", conventions::INSTANCE),
+    ("pod", conventions::POD),
+    ("namespace", conventions::NAMESPACE),
+    ("host", conventions::HOST),
+    ("hostname", conventions::HOST),
+    ("version", conventions::VERSION),
+    ("env", conventions::ENVIRONMENT),
+    ("environment", conventions::ENVIRONMENT),
 ];
 
 /// The values of `kind:` and `status:`, for suggestions.
@@ -150,12 +106,9 @@ pub(crate) const NAMES: [&str; 27] = [
 
 /// Whether a name is a field, even if no record has an attribute with this name.
 pub(super) fn is_known(name: &str) -> bool {
-    let lower = name.to_ascii_lowercase();
     match target(name) {
         Target::Fields(fields) => match fields.as_slice() {
-            [Field::Anywhere(keys)] => {
-                keys.len() > 1 || SHORT_NAMES.iter().any(|(short, _)| *short == lower)
-            }
+            [Field::Anywhere(keys)] => keys.len() > 1,
             [Field::Anywhere(_), Field::Within(..)] => false,
             _ => true,
         },
@@ -236,11 +189,40 @@ pub(super) fn target(name: &str) -> Target {
         "span" | "span_id" | "spanid" | "span.id" => Target::Id(IdKind::Span),
         "request" | "request_id" | "requestid" | "request.id" | "x-request-id"
         | "correlation_id" | "correlationid" | "x-correlation-id" => Target::Id(IdKind::Request),
-        _ => one(Field::Anywhere(match SHORT_NAMES.iter().find(|(short, _)| *short == lower) {
-            Some((_, keys)) => beginning_with(name, keys),
-            None => all_names(name),
-        })),
+        _ => Target::Fields(attribute_places(name, &lower)),
     }
+}
+
+/// The places of a name that is no field of the record itself.
+fn attribute_places(name: &str, lower: &str) -> Vec<Field> {
+    let anywhere = |keys: &[&str]| {
+        Field::Anywhere(beginning_with(name, [lower].into_iter().chain(keys.iter().copied())))
+    };
+    if let Some((_, convention)) = OF_RECORD.iter().find(|(own, _)| *own == lower) {
+        // `status` also holds words.
+        return vec![anywhere(&Vec::from_iter(convention.keys().filter(|key| *key != "status")))];
+    }
+    match OF_PROCESS.iter().find(|(own, _)| *own == lower) {
+        Some((_, convention)) => {
+            let others = fallback_keys(lower);
+            let standard = anywhere(convention.standard);
+            vec![standard, Field::Resource(others.clone()), Field::Attribute(others)]
+        }
+        None => vec![Field::Anywhere(all_names(name))],
+    }
+}
+
+/// The keys that a name of [`OF_PROCESS`] reads if a record has neither it nor a standard key.
+pub(crate) fn fallback_keys(name: &str) -> Vec<String> {
+    let named = OF_PROCESS.iter().filter(|(own, _)| own.eq_ignore_ascii_case(name));
+    let others = named.flat_map(|(own, it)| it.others.iter().filter(move |key| *key != own));
+    others.map(|key| (*key).to_owned()).collect()
+}
+
+/// Whether a field has the [`fallback_keys`] of a name.
+pub(crate) fn is_fallback(field: &Field) -> bool {
+    matches!(field, Field::Resource(keys) | Field::Attribute(keys)
+        if OF_PROCESS.iter().any(|(name, _)| *keys == fallback_keys(name)))
 }
 
 /// The places of the value that groups, functions, facets and SQL read under a name: the first one
@@ -323,9 +305,9 @@ pub(super) fn may_be_no_id(name: &str) -> bool {
 /// Whether a list of fields shows the attribute with this key under the key alone.
 pub(crate) fn is_attribute(name: &str) -> bool {
     let is_variant = |short: &str| short != name && short.eq_ignore_ascii_case(name);
-    !SHORT_NAMES.iter().any(|(short, _)| is_variant(short))
+    !OF_RECORD.iter().chain(&OF_PROCESS).any(|(short, _)| is_variant(short))
         && matches!(target(name), Target::Fields(fields)
-            if matches!(fields.as_slice(), [Field::Anywhere(keys)] if keys[0] == name))
+            if matches!(fields.as_slice(), [Field::Anywhere(_)] | [Field::Anywhere(_), _, _]))
 }
 
 /// The fields of scopes, events and links that are not attributes.
@@ -381,13 +363,14 @@ fn all_names(key: &str) -> Vec<String> {
         return vec![only.to_owned()];
     }
     let same = SAME_ATTRIBUTE.into_iter().find(|names| names.contains(&key));
-    beginning_with(key, same.unwrap_or_default())
+    beginning_with(key, same.unwrap_or_default().iter().copied())
 }
 
-/// A key as written, followed by the others of some keys.
-fn beginning_with(written: &str, keys: &[&str]) -> Vec<String> {
-    let others = keys.iter().copied().filter(|key| *key != written);
-    std::iter::once(written).chain(others).map(str::to_owned).collect()
+/// A key as written, followed by some keys. Each stands once.
+fn beginning_with<'k>(written: &'k str, keys: impl Iterator<Item = &'k str>) -> Vec<String> {
+    IndexSet::<_>::from_iter(std::iter::once(written).chain(keys).map(str::to_owned))
+        .into_iter()
+        .collect()
 }
 
 /// How a query names the attribute with this key, and none with another name for the same.
@@ -415,28 +398,16 @@ pub(super) fn unit_of_key_ns(key: &str) -> Option<f64> {
 
 /// The attributes that contain HTTP status codes, for `status` as the query writes it.
 pub(super) fn status_code_keys(written: &str) -> Vec<String> {
-    beginning_with(written, &STATUS_CODES)
+    let keys = conventions::STATUS.keys().map(|key| -> &str { key });
+    beginning_with(written, ["status", "status_code"].into_iter().chain(keys))
 }
-
-/// By the semantic conventions, and as Express, pino-http, Envoy and others write them into logs.
-const STATUS_CODES: [&str; 9] = [
-    "status",
-    "status_code",
-    "http.response.status_code",
-    "http.status_code",
-    "statusCode",
-    "res.statusCode",
-    "response.status",
-    "response_code",
-    "http.status",
-];
 
 /// Whether a condition is the part of `status:error` that searches the status codes of logs.
 pub(crate) fn is_on_status_of_logs(predicate: &Predicate) -> bool {
     matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [
         Predicate::Signal(Signal::Logs),
         Predicate::Field { field: Field::Anywhere(keys), .. },
-    ] if *keys == STATUS_CODES))
+    ] if *keys == status_code_keys("status")))
 }
 
 #[cfg(test)]

@@ -160,11 +160,22 @@ fn in_json_log(name: &str, field: &Field, operand: &Operand) -> Result<Predicate
     Ok(Predicate::And(all))
 }
 
-/// One of the fields has to pass.
+/// One of the fields has to pass. A fallback counts only if the fields before it are absent.
 fn on_fields(fields: &[Field], operand: &Operand) -> Result<Predicate, LanguageError> {
+    let lacks = |field: &Field| {
+        Predicate::Not(Box::new(Predicate::Field { field: field.clone(), test: FieldTest::Exists }))
+    };
     let test = |operand: &Operand| {
-        let tests = fields.iter().map(|field| field_predicate(field, operand));
-        let tests = tests.collect::<Result<Vec<_>, _>>()?;
+        let tests = fields.iter().enumerate().map(|(at, field)| {
+            let test = field_predicate(field, operand)?;
+            if at == 0 || operand.is_any() || !fields::is_fallback(field) {
+                return Ok(test);
+            }
+            Ok(Predicate::And(
+                std::iter::once(test).chain(fields[..at].iter().map(lacks)).collect(),
+            ))
+        });
+        let tests = tests.collect::<Result<Vec<_>, LanguageError>>()?;
         Ok(joined(tests, Predicate::Or).expect("a target has at least one field"))
     };
     if operand.operator != Operator::NotEqual || fields.len() < 2 {

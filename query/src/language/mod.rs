@@ -43,7 +43,8 @@ pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
 pub(crate) use fields::{
-    NAMES, facet, has_other_meaning, is_attribute, is_on_status_of_logs, places,
+    NAMES, facet, fallback_keys, has_other_meaning, is_attribute, is_fallback,
+    is_on_status_of_logs, places,
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
@@ -52,7 +53,7 @@ pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
 pub use traceql::{AttributeScope, SpanAttribute, TempoSeries, TraceQl};
-pub(crate) use values::{LEVELS, lowercase_words};
+pub(crate) use values::{LEVELS, interval_ns, lowercase_words};
 pub(crate) use writing::listed;
 pub use writing::{condition_text, quoted_text, regex_text};
 pub use zone::zone_of;
@@ -66,9 +67,4 @@ pub(crate) fn parse(query: &str) -> Result<needle_storage::predicate::Predicate,
 /// Parses a duration such as `1m30s`. The error describes the format.
 pub fn duration_of(text: &str) -> Result<std::time::Duration, String> {
     values::interval_ns(text).map(std::time::Duration::from_nanos)
-}
-
-/// Parses an interval such as `1m` into nanoseconds.
-pub(crate) fn interval_ns(text: &str) -> Result<u64, String> {
-    values::interval_ns(text)
 }

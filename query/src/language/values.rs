@@ -1,6 +1,6 @@
 //! Parses values: numbers, durations, times, levels, wildcards and regular expressions.
 
-use needle_storage::model::{Severity, UnixNanos, ends_with_word, words_lowercase};
+use needle_storage::model::{Severity, UnixNanos, conventions, ends_with_word, words_lowercase};
 use needle_storage::predicate::{
     self, Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, duration_ns,
 };
@@ -135,7 +135,7 @@ fn class_of_status(field: &Field, operand: &Operand) -> Result<Option<Predicate>
         [digit @ b'1'..=b'5', b'x' | b'X', b'x' | b'X'] => char::from(*digit),
         _ => return Ok(None),
     };
-    if !keys.iter().any(|key| key == "http.response.status_code") {
+    if !keys.iter().any(|key| key == conventions::STATUS.standard[0]) {
         return Ok(None);
     }
     operand.equality("a class of status codes")?;
@@ -366,12 +366,12 @@ fn bad_time(text: &str) -> String {
 }
 
 /// Parses an interval such as `1m`. The minimum is one nanosecond.
-pub(super) fn interval_ns(text: &str) -> Result<u64, String> {
-    let nanos = duration_ns(text).ok_or_else(|| bad_duration(text))?;
-    if (1.0..u64::MAX as f64).contains(&nanos) {
-        Ok(nanos as u64)
-    } else {
-        Err(format!("`{text}` is too short: use 1ns or more"))
+pub(crate) fn interval_ns(text: &str) -> Result<u64, String> {
+    match predicate::length_of_time(text).map(|length| u64::try_from(length.as_nanos())) {
+        Some(Ok(nanos @ 1..)) => Ok(nanos),
+        Some(Err(_)) => Err(format!("`{}` is too long: use less than 584 years", shown(text))),
+        None if duration_ns(text).is_none() => Err(bad_duration(text)),
+        _ => Err(format!("`{text}` is too short: use 1ns or more")),
     }
 }
 

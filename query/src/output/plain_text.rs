@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use needle_storage::model::conventions::EXCEPTION_MESSAGE;
 use needle_storage::model::{Record, Span, StatusCode, UnixNanos, Value};
 
 use super::human_duration::human_duration;
@@ -50,10 +51,9 @@ fn span_message(span: &Span) -> String {
     if span.status == StatusCode::ERROR {
         message += " failed";
     }
-    let mut attributes = span.events.iter().flat_map(|event| event.attributes.iter());
-    let thrown = attributes.find(|(key, _)| key.as_str() == "exception.message");
+    let thrown = span.events.iter().find_map(|event| EXCEPTION_MESSAGE.value_in(&event.attributes));
     let stated = span.status_message.clone().filter(|stated| !stated.is_empty());
-    if let Some(reason) = stated.or_else(|| thrown.map(|(_, value)| value.text())) {
+    if let Some(reason) = stated.or_else(|| thrown.map(Value::text)) {
         let _ = write!(message, ": {reason}");
     }
     message

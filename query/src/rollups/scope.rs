@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use indexmap::IndexSet;
+use needle_storage::model::conventions::ENVIRONMENT;
 use needle_storage::model::{
     Attributes, ColumnValue, CommonFields, DictionaryView, Log, Record, RecordsView, Severity,
     Signal, Span, SpanKind, StatusCode, Value, column,
@@ -12,9 +13,11 @@ use needle_storage::model::{
 use needle_storage::predicate::{Field, Predicate};
 use serde::{Deserialize, Serialize};
 
-/// The keys of attributes and resources that name an environment.
-pub(crate) const ENVIRONMENT_KEYS: [&str; 4] =
-    ["env", "environment", "deployment.environment.name", "deployment.environment"];
+/// The keys of [`ENVIRONMENT`], in the order in which a stored scope has them.
+pub(crate) const ENVIRONMENT_KEYS: [&str; 4] = match (ENVIRONMENT.others, ENVIRONMENT.standard) {
+    (&[short, long], &[current, old]) => [short, long, current, old],
+    _ => panic!("with other keys, the files of rollups need new names"),
+};
 
 /// Which fields the scopes of a table have, besides the environment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

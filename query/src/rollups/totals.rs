@@ -11,8 +11,9 @@ use super::reader::Reader;
 use super::sketch::SketchBuilder;
 use crate::rollups::{Cells, Dimensions, Scope, Slots, encode};
 
-/// Wide slots without operations, with all durations.
-pub(crate) const SERVICES_FILE: &str = "services.1";
+/// Wide slots without operations, with all durations: the file of logs, and that of spans. Older
+/// rollups of logs have the second, which lacks the durations of Envoy, Caddy, Traefik and `rt`.
+pub(crate) const SERVICES_FILES: [&str; 2] = ["services.2", "services.1"];
 /// Minutes, with operations unless there are too many. Only requests have durations there.
 pub(crate) const MINUTES_FILE: &str = "minutes.1";
 
@@ -27,9 +28,14 @@ pub(crate) fn serves_request(kind: SpanKind) -> bool {
     matches!(kind, SpanKind::SERVER | SpanKind::CONSUMER)
 }
 
+fn services_file(signal: Signal) -> &'static str {
+    SERVICES_FILES[usize::from(signal == Signal::Spans)]
+}
+
 /// Whether a file has the durations of a scope.
 pub(crate) fn has_durations(file: &str, signal: Signal, scope: &Scope) -> bool {
-    file == SERVICES_FILE || (signal == Signal::Spans && serves_request(SpanKind(scope.kind)))
+    file == services_file(signal)
+        || (signal == Signal::Spans && serves_request(SpanKind(scope.kind)))
 }
 
 /// The payload of a cell.
@@ -94,19 +100,19 @@ pub(crate) fn write(
     files: &mut RollupContent,
 ) -> Result<(), ReadError> {
     let operations = Dimensions { name: signal == Signal::Spans, ..DIMENSIONS };
-    let services = table(reader, SERVICES_FILE, Cells::new(DIMENSIONS, slots))?;
+    let services = table(reader, services_file(signal), Cells::new(DIMENSIONS, slots))?;
     let mut minutes = table(reader, MINUTES_FILE, Cells::new(operations, slots.minutes()))?;
     if minutes.is_none() && operations.name {
         minutes = table(reader, MINUTES_FILE, Cells::new(DIMENSIONS, slots.minutes()))?;
     }
-    files.extend(services.map(|file| (SERVICES_FILE.to_owned(), file)));
+    files.extend(services.map(|file| (services_file(signal).to_owned(), file)));
     files.extend(minutes.map(|file| (MINUTES_FILE.to_owned(), file)));
     Ok(())
 }
 
 fn table(reader: &Reader<'_>, file: &str, mut cells: Cells) -> Result<Option<Vec<u8>>, ReadError> {
     let mut totals: Vec<(u64, Option<SketchBuilder>)> = Vec::new();
-    let columns = (&[column::DURATION][..], (file == SERVICES_FILE).then_some(&HAS_DURATION));
+    let columns = (&[column::DURATION][..], (file != MINUTES_FILE).then_some(&HAS_DURATION));
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         for cell in totals.len()..cells.len() {
             let has_sketch = has_durations(file, view.signal, cells.scope(cell as u32));
@@ -125,7 +131,7 @@ fn table(reader: &Reader<'_>, file: &str, mut cells: Cells) -> Result<Option<Vec
     };
     cells.scan(reader, &Predicate::All, columns, &mut add)?;
     let payload = |(cell, (rows, sketch)): (usize, (u64, Option<SketchBuilder>))| {
-        let times = (file == SERVICES_FILE).then(|| cells.times(cell));
+        let times = (file != MINUTES_FILE).then(|| cells.times(cell));
         encode(&Total { rows, times, sketch: &sketch.unwrap_or_default().finish() })
     };
     let payloads: Vec<Vec<u8>> = totals.into_iter().enumerate().map(payload).collect();

@@ -5,7 +5,8 @@
 //! the interval contains 0 (Newcombe, Statistics in Medicine 17 (1998), 873-890, method 10). So a
 //! large difference among few records does not come before a smaller one among many.
 
-use needle_storage::predicate::{Field, Predicate, duration_keys};
+use needle_storage::model::conventions::duration_keys;
+use needle_storage::predicate::{Field, Predicate};
 use needle_storage::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason,
 };

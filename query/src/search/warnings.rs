@@ -7,7 +7,7 @@ use needle_storage::FieldCounts;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
-use crate::language::{LEVELS, NAMES, has_other_meaning, nearest};
+use crate::language::{LEVELS, NAMES, fallback_keys, has_other_meaning, is_fallback, nearest};
 
 /// The warnings for a query whose result `is_empty` or not. `known` returns the existing fields:
 /// first only those that are cheap to read, and all of them before a field is reported as missing.
@@ -20,6 +20,7 @@ pub(crate) fn of(
     let mut named = Vec::new();
     for_each_test(predicate, &mut |leaf| {
         if let Predicate::Field { field, .. } = leaf
+            && !is_fallback(field)
             && name(field).is_some_and(|name| !has_other_meaning(&name))
         {
             named.push(field);
@@ -71,7 +72,7 @@ fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predic
 
 /// The attribute keys of a field. `event.name` is the alternative of another field and does not
 /// count.
-fn keys(field: &Field) -> Option<&[String]> {
+pub(super) fn keys(field: &Field) -> Option<&[String]> {
     match field {
         Field::Any(keys)
         | Field::Anywhere(keys)
@@ -94,7 +95,9 @@ fn name(field: &Field) -> Option<String> {
 }
 
 fn is_absent(field: &Field, known: &FieldCounts) -> bool {
-    let keys = keys(field).unwrap_or_default();
+    let own = keys(field).unwrap_or_default();
+    let named = own.first().filter(|_| matches!(field, Field::Anywhere(_)));
+    let keys = &[own, &named.map(|name| fallback_keys(name)).unwrap_or_default()].concat();
     let is_in = |known: &BTreeMap<String, _>| keys.iter().any(|key| known.contains_key(key));
     let is_within = |within: &Within| known.may_hold_within(*within, keys, true);
     let is_known = match field {
@@ -155,17 +158,6 @@ fn about_nothing(leaf: &Predicate) -> Option<String> {
                 ),
         } => nearest(text, &LEVELS)
             .map(|level| format!("`{text}` is not a level; did you mean {level}?")),
-        Predicate::Field {
-            field,
-            test:
-                FieldTest::Compare(order, Literal { text, number: None, duration_ns: Some(_), .. }),
-        } if *order != Comparison::Equal => {
-            let name = &keys(field).filter(|keys| !has_other_meaning(&keys[0]))?[0];
-            Some(format!(
-                "`{name}` has no unit in its name, so its numbers are not compared with {text}: \
-                 use a number without a unit"
-            ))
-        }
         _ => None,
     }
 }

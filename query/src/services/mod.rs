@@ -17,7 +17,7 @@ use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, ServiceSummary, ServicesAnswer};
 use crate::rollups::durations::{Durations, ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
+use crate::rollups::totals::{SERVICES_FILES, Tally, Total, serves_request, widened};
 use crate::rollups::{Cell, Question, Rest, decode};
 use requests::{RequestStats, RequestSummary, Sent};
 
@@ -136,7 +136,7 @@ impl ServiceStats {
         with_durations: bool,
     ) -> Result<(ServiceStats, Rest<'s>), ReadError> {
         let (mut stats, predicates) = (ServiceStats::default(), [predicate]);
-        let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
+        let question = Question::new(&SERVICES_FILES, &predicates, reader.range());
         let rest = question.ask(reader.snapshot, rollups, reader.cancelled, &mut |cell| {
             let total: Total<'_> = decode(cell.payload);
             let total = Total { sketch: if with_durations { total.sketch } else { &[] }, ..total };

@@ -76,10 +76,9 @@ use std::sync::Arc;
 use needle_storage::model::{CanonicalId, RecordId, TraceId, UnixNanos};
 
 pub(crate) use collect::{
-    ALL_INSTANCE_KEYS, CollectedRecords, EXCEPTION_KEYS, LOG_KEYS, LogBodies, LogHeader, PEER_KEYS,
-    RecordBits, RecordRef, RecordVisitor, SESSION_KEYS, SPAN_KEYS, STATUS_KEYS, SourceInterner,
-    SpanBody, access_lines, collect_beside, collect_records, ids_of_record, is_duration_key,
-    is_weak, joins_nothing, low_half, request_range_of,
+    CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef, RecordVisitor,
+    SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, access_lines, collect_beside,
+    collect_records, ids_of_record, is_weak, joins_nothing, low_half, request_range_of,
 };
 pub(crate) use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub(crate) use infer::clock_observations::OffsetObservation;

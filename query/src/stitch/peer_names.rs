@@ -5,9 +5,6 @@
 
 use std::net::Ipv4Addr;
 
-/// Attributes of a calling span that contain a URL.
-pub(crate) const URL_KEYS: [&str; 2] = ["url.full", "http.url"];
-
 /// The host and port of a URL.
 pub(crate) fn authority_of(url: &str) -> Option<&str> {
     let after_scheme = url.split_once("://")?.1;

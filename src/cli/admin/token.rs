@@ -101,7 +101,7 @@ fn tenant(text: &str) -> Result<Tenant, String> {
 }
 
 fn lifetime(text: &str) -> Result<std::time::Duration, String> {
-    let lifetime = parse_duration(text).map_err(|error| error.to_string())?;
+    let lifetime = parse_duration(text)?;
     if lifetime.is_zero() {
         Err("the lifetime must be longer than zero, for example 90d".to_owned())
     } else {

@@ -13,6 +13,7 @@ use jiff::{Timestamp, Zoned};
 use needle_query::{Query, QueryError, condition_text};
 
 use super::pager;
+use crate::duration::parse_duration;
 use crate::terminal;
 use crate::terminal::{Color, Output};
 
@@ -255,10 +256,6 @@ pub(crate) fn parse_query(text: &str) -> anyhow::Result<Query> {
         QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
         error => anyhow!(error),
     })
-}
-
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    crate::duration::parse_duration(text).map_err(|error| error.to_string())
 }
 
 fn parse_zone(text: &str) -> Result<TimeZone, String> {

@@ -5,6 +5,7 @@ use jiff::civil::{DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Span, Timestamp, ToSpan, Zoned};
 pub(crate) use needle_query::human_duration;
+use needle_storage::predicate::length_of_time;
 
 /// Examples of times for error messages.
 const TIME_FORMS: &str =
@@ -29,7 +30,10 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
     // jiff also reads `09:36:08` as a span (`jiff::fmt::friendly`, the "HH:MM:SS" form). Only a
     // sign or `ago` makes it one here.
     let is_clock = text.contains(':') && !text.starts_with(['+', '-']) && !text.ends_with("ago");
-    if let Some(span) = text.parse::<Span>().ok().filter(|_| !is_clock) {
+    // A span follows the calendar, so it also has months, but no fractions of days.
+    let length = || length_of_time(text.trim_start_matches(['+', '-']).trim_end_matches(" ago"));
+    let span = text.parse::<Span>().ok().or_else(|| length()?.try_into().ok());
+    if let Some(span) = span.filter(|_| !is_clock) {
         return before(now, text, span);
     }
     if let Some(exact) = exact(text, now) {

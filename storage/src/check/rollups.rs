@@ -6,7 +6,7 @@ use crate::read::snapshot::{Summarizer, summarize};
 use crate::shard::{Directory, unpack};
 
 /// The stored files that differ from their records, in a shard whose bytes are intact. A file that
-/// this version does not compute is not read by it either.
+/// this version does not compute has only its checksum.
 pub(crate) fn wrong_rollups(summarizer: Summarizer, path: &str, file: &Bytes) -> Vec<String> {
     let Ok(Some((_, directory))) = Directory::of_file(path, file) else { return Vec::new() };
     let mut faults = Vec::new();

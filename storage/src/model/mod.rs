@@ -2,6 +2,7 @@
 
 mod builders;
 mod column_specs;
+pub mod conventions;
 pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;

@@ -2,61 +2,48 @@
 
 use super::attributes::{AttributeReader, attribute_of};
 use super::literal::{duration_ns, number};
-use crate::model::{ColumnValue, RecordsView, Signal, ValueKind};
-
-/// The attributes in which logs state a duration, by priority, each with the nanoseconds of its
-/// unit. Text such as `12.5ms` has its own unit. A number without any unit is no duration.
-///
-/// nginx writes `$request_time` in seconds (ngx_http_log_module), as do the metrics of the semantic
-/// conventions; pino-http writes `responseTime` in milliseconds.
-const KEYS: [(&str, Option<i64>); 19] = [
-    ("duration_ms", Some(1_000_000)),
-    ("durationMs", Some(1_000_000)),
-    ("elapsed_ms", Some(1_000_000)),
-    ("elapsedMs", Some(1_000_000)),
-    ("latency_ms", Some(1_000_000)),
-    ("latencyMs", Some(1_000_000)),
-    ("took_ms", Some(1_000_000)),
-    ("response_time_ms", Some(1_000_000)),
-    ("responseTime", Some(1_000_000)),
-    ("request_time", Some(1_000_000_000)),
-    ("duration_s", Some(1_000_000_000)),
-    ("duration_seconds", Some(1_000_000_000)),
-    ("http.server.request.duration", Some(1_000_000_000)),
-    ("duration_us", Some(1_000)),
-    ("duration_ns", Some(1)),
-    ("duration", None),
-    ("elapsed", None),
-    ("latency", None),
-    ("took", None),
-];
-
-/// The keys of the attributes in which logs state a duration.
-pub fn duration_keys() -> impl Iterator<Item = &'static str> {
-    KEYS.into_iter().map(|(key, _)| key)
-}
+use crate::model::conventions::DURATIONS;
+use crate::model::{ColumnValue, RecordsView, Signal, Value, ValueKind};
 
 /// Reads the durations of many rows of one view.
 pub struct DurationReader<'q, 'v> {
     view: &'q RecordsView<'v>,
-    /// The keys that occur in the view, with their units.
-    stated: Vec<(AttributeReader<'q, 'v>, Option<i64>)>,
+    stated: Vec<StatedDuration<'q, 'v>>,
+}
+
+/// A key of [`DURATIONS`] that occurs in a view.
+struct StatedDuration<'q, 'v> {
+    values: AttributeReader<'q, 'v>,
+    unit_ns: Option<i64>,
+    beside: Option<AttributeReader<'q, 'v>>,
 }
 
 impl<'q, 'v> DurationReader<'q, 'v> {
     /// A reader for a view that has the columns of [`Field::Duration`](super::Field::Duration).
     pub fn new(view: &'q RecordsView<'v>) -> DurationReader<'q, 'v> {
-        let occurs = |(key, _): &(&str, _)| view.signal == Signal::Logs && view.has_attribute(key);
-        let reader = |(key, unit_ns)| (AttributeReader::new([key], view), unit_ns);
-        DurationReader { view, stated: KEYS.into_iter().filter(occurs).map(reader).collect() }
+        let occurs = |key: &&str| view.signal == Signal::Logs && view.has_attribute(key);
+        let mut stated = Vec::new();
+        for row in
+            DURATIONS.iter().filter(|it| it.beside.is_empty() || it.beside.iter().any(occurs))
+        {
+            let beside = || AttributeReader::new(row.beside.iter().copied(), view);
+            stated.extend(row.keys.iter().copied().filter(occurs).map(|key| StatedDuration {
+                values: AttributeReader::new([key], view),
+                unit_ns: row.unit_ns,
+                beside: (!row.beside.is_empty()).then(beside),
+            }));
+        }
+        DurationReader { view, stated }
     }
 
     /// The duration of a row in nanoseconds.
     #[inline]
     pub fn get(&self, row: usize) -> Option<i64> {
-        let mut stated = self.stated.iter();
-        let of_log = || stated.find_map(|(values, unit_ns)| nanos(values.get(row)?, *unit_ns));
-        self.view.duration_ns(row).or_else(of_log)
+        let read = |stated: &StatedDuration<'_, '_>| {
+            let nanos = nanos(stated.values.get(row)?, stated.unit_ns)?;
+            stated.beside.as_ref().is_none_or(|it| it.get(row).is_some()).then_some(nanos)
+        };
+        self.view.duration_ns(row).or_else(|| self.stated.iter().find_map(read))
     }
 
     /// Whether a row of the view may have a duration.
@@ -67,8 +54,27 @@ impl<'q, 'v> DurationReader<'q, 'v> {
 
 /// The duration of a single row in nanoseconds.
 pub(super) fn duration_of(view: &RecordsView<'_>, row: usize) -> Option<i64> {
-    let stated = |(key, unit_ns)| nanos(attribute_of(key, view, row)?, unit_ns);
-    view.duration_ns(row).or_else(|| KEYS.into_iter().find_map(stated))
+    view.duration_ns(row).or_else(|| first_stated(|key| attribute_of(key, view, row)))
+}
+
+/// The duration that the attributes of a log state, in nanoseconds.
+pub fn stated_duration(attributes: &[(String, Value)]) -> Option<i64> {
+    first_stated(|key| {
+        Some(match &attributes.iter().find(|(name, _)| name == key)?.1 {
+            Value::Int(number) => ColumnValue::Int(*number),
+            Value::Double(number) => ColumnValue::Double(*number),
+            other => ColumnValue::Text(ValueKind::String, other.as_str().unwrap_or_default()),
+        })
+    })
+}
+
+fn first_stated<'v>(value_of: impl Fn(&str) -> Option<ColumnValue<'v>>) -> Option<i64> {
+    DURATIONS.iter().find_map(|row| {
+        let nanos = row.keys.iter().find_map(|key| nanos(value_of(key)?, row.unit_ns))?;
+        let is_meant =
+            row.beside.is_empty() || row.beside.iter().any(|key| value_of(key).is_some());
+        is_meant.then_some(nanos)
+    })
 }
 
 fn nanos(value: ColumnValue<'_>, unit_ns: Option<i64>) -> Option<i64> {

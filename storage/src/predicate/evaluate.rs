@@ -8,6 +8,7 @@ use super::texts::some_text;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
+use crate::model::conventions::EXCEPTION_KEYS;
 use crate::model::{
     CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, SENDER_KEY, Severity, Signal, SpanKind,
     StatusCode, TraceId, UnixNanos, Value, ValueKind, words_lowercase,
@@ -40,10 +41,6 @@ pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -
         Predicate::Among(records) => records.contains(view.record_id(row)),
     }
 }
-
-/// Attributes of which a log of an exception has at least one (OpenTelemetry's semantic
-/// conventions, "exceptions in logs").
-const EXCEPTION_KEYS: [&str; 3] = ["exception.type", "exception.message", "exception.stacktrace"];
 
 fn text_holds(test: &TextTest, view: &RecordsView<'_>, row: usize) -> bool {
     some_text(view, row, |text| text_matches(test, text))

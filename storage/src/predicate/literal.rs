@@ -1,6 +1,7 @@
 //! Parses the text that a field is compared with.
 
 use std::cmp::Ordering;
+use std::time::Duration;
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 use serde::{Deserialize, Serialize};
@@ -90,6 +91,17 @@ pub fn duration_ns(text: &str) -> Option<f64> {
     total.is_finite().then_some(if negative { -total } else { total })
 }
 
+/// The length of a time range or an interval: a duration, or one in the words that jiff reads, such
+/// as `2 hours` and `PT5M`. A day has 24 hours. Months and years have no fixed length.
+pub fn length_of_time(text: &str) -> Option<Duration> {
+    let in_words = || {
+        let span: jiff::Span = text.parse().ok()?;
+        span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
+    };
+    let nanos = duration_ns(text).filter(|it| text != "0" && (0.0..u64::MAX as f64).contains(it));
+    nanos.map(|nanos| Duration::from_nanos(nanos as u64)).or_else(in_words)
+}
+
 /// No double is exactly 4.1, so 4.1 times 1e9 is slightly less than the integer that is meant.
 fn without_rounding_error(nanos: f64) -> f64 {
     let whole = nanos.round();
@@ -106,6 +118,7 @@ pub fn unit_ns(unit: &str) -> Option<f64> {
         "m" | "min" => 60e9,
         "h" => 3_600e9,
         "d" => 86_400e9,
+        "w" => 604_800e9,
         _ => return None,
     })
 }

@@ -32,6 +32,7 @@ use std::sync::Arc;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
+use crate::model::conventions::duration_keys;
 use crate::model::field_stats::FieldCounts;
 use crate::model::{
     CanonicalId, ColumnValue, IdHash, IdTerm, Record, RecordField, RecordsView, Severity, Signal,
@@ -39,13 +40,13 @@ use crate::model::{
     terms_of_word,
 };
 
-pub use durations::{DurationReader, duration_keys};
+pub use durations::{DurationReader, stated_duration};
 pub(crate) use evaluate::resource_test_holds;
 use evaluate::{severity_number_holds, word_holds};
 pub(crate) use facet::FacetValues;
 pub use facet::{Facet, deciding};
 pub(crate) use id_values::identity;
-pub use literal::{Literal, duration_ns, number, time, unit_ns};
+pub use literal::{Literal, duration_ns, length_of_time, number, time, unit_ns};
 pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub(crate) use reader::FieldReader;
 pub use record_filter::RecordFilter;

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::facet::deciding;
 use super::within::places_of;
-use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest, duration_keys};
+use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
+use crate::model::conventions::keys_for_durations;
 use crate::model::field_stats::FieldCounts;
 use crate::model::{
     IdField, IdTerm, ORIGINAL_KEY, Signal, Within, attribute_key, column, is_object_of,
@@ -269,7 +270,7 @@ impl RequiredColumns {
             Field::Name => self.add(&[column::NAME]),
             Field::Duration => {
                 self.add(&[column::DURATION]);
-                let keys: Vec<String> = duration_keys().map(str::to_owned).collect();
+                let keys: Vec<String> = keys_for_durations().map(str::to_owned).collect();
                 self.add_for_logs(|columns| columns.add_attributes(&keys));
             }
             Field::Signal => {}

@@ -218,7 +218,7 @@ pub enum Function {
     Bytes,
     /// The network of an address, with a prefix of so many bits.
     Subnet,
-    /// The group of an error, from the values of [`ErrorText::FIELDS`](crate::ErrorText::FIELDS).
+    /// The group of an error, from the values of [`ErrorText::fields`](crate::ErrorText::fields).
     ErrorGroup,
     /// The field with this name in a column of [`Step::Parse`].
     Member(String),

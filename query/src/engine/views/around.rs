@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use needle_storage::Search;
-use needle_storage::model::{Attributes, Record, RecordId, Tenant};
+use needle_storage::model::{Attributes, Record, RecordId, Tenant, conventions};
 use needle_storage::predicate::Predicate;
 
 use super::field_values::first_text;
@@ -14,15 +14,15 @@ use crate::language::{Query, listed};
 use crate::output::completeness::completeness;
 use crate::response::{ContextAnswer, ContextRequest, RecordSource};
 
-const FILE: &[&str] = &["log.file.path", "log.file.name"];
-const POD: &[&str] = &["pod", "kubernetes.pod_name"];
-const NAMESPACE: &[&str] = &["namespace", "kubernetes.namespace_name"];
-const INSTANCE: &[&str] = &["instance"];
-/// In many logs, the attribute `host` is the header of a request.
-const HOST: &[&str] = &["host.name", "hostname", "host"];
-const SERVICE: &[&str] = &["service"];
-
+/// The fields of a source. Except for a file, they are names of conventions.
 type Names = &'static [&'static str];
+
+const FILE: Names = &["log.file.path", "log.file.name"];
+const POD: Names = &["pod"];
+const NAMESPACE: Names = &["namespace"];
+const INSTANCE: Names = &["instance"];
+const HOST: Names = &[conventions::HOST.standard[0], "hostname"];
+const SERVICE: Names = &["service"];
 
 /// Each source, the narrowest first: its field, and the fields within which its name is unique.
 const SOURCES: [(&str, Names, &[Names]); 5] = [
@@ -65,9 +65,9 @@ fn around(
     let fields = context.fields_of(std::slice::from_ref(&record), &names)?.concat();
     let sources = sources(&record, &fields);
     let is_wanted =
-        |source: &&RecordSource| request.same.as_ref().is_none_or(|it| it == source.same);
+        |source: &&RecordSource| request.same.as_ref().is_none_or(|it| *it == source.same);
     let Some(RecordSource { same, query, .. }) = sources.iter().find(is_wanted).cloned() else {
-        let known = Vec::from_iter(sources.iter().map(|source| source.same)).join(", ");
+        let known = Vec::from_iter(sources.iter().map(|source| source.same.as_str())).join(", ");
         let same = request.same.as_deref().unwrap_or_default();
         return Err(QueryError::Parameter(format!("same is {same:?}: this record has {known}")));
     };
@@ -106,7 +106,16 @@ fn sources(record: &Record, fields: &Attributes) -> Vec<RecordSource> {
         let all = [kind.to_owned(), own].into_iter().chain(within.iter().filter_map(condition));
         let value = first_text(fields, names).unwrap_or_default().1;
         let within = within.iter().filter_map(|names| Some(first_text(fields, names)?.1)).collect();
-        Some(RecordSource { same, value, within, query: Vec::from_iter(all).join(" ") })
+        Some(RecordSource {
+            same: same.to_owned(),
+            value,
+            within,
+            query: Vec::from_iter(all).join(" "),
+        })
     };
-    SOURCES.into_iter().filter_map(source).collect()
+    // A record without an instance of its own has its pod or its host as that.
+    let places = [POD, HOST].map(|names| first_text(fields, names).map(|(_, value)| value));
+    let is_new =
+        |it: &RecordSource| it.same != "instance" || !places.contains(&Some(it.value.clone()));
+    SOURCES.into_iter().filter_map(source).filter(is_new).collect()
 }

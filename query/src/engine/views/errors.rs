@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use needle_sql::steps::{RecordPage, RecordRow};
 use needle_sql::{ErrorText, FRAME_START, MemoryCharge};
+use needle_storage::model::conventions::VERSION;
 use needle_storage::model::{Record, RecordId, Tenant, UnixNanos};
 use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, VariableKind, readable};
 use regex::Regex;
@@ -211,7 +212,8 @@ fn add_history(
         return Ok(());
     }
     let start = errors.start.map(|start| start.saturating_add_signed(-FIRST_SEEN_HISTORY_NS));
-    let steps = "min(timestamp), first(service.version) by service, error_group()";
+    let versions = Vec::from_iter(VERSION.keys()).join(", ");
+    let steps = &format!("min(timestamp), first(coalesce({versions})) by service, error_group()");
     let table = context.table(&Scope { start, ..errors.clone() }.table(steps)?)?;
     context.report.add_failures(table.completeness.reasons.clone());
     for row in table.rows() {
@@ -242,7 +244,7 @@ fn described(
     };
     let groups = Vec::from_iter(groups.into_iter().filter(|group| !examples(group).is_empty()));
     let newest = Vec::from_iter(groups.iter().map(|group| examples(group)[0].clone()));
-    let fields = context.fields_of(&newest, &ErrorText::FIELDS.concat())?;
+    let fields = context.fields_of(&newest, &ErrorText::fields().concat())?;
     // Where the stored records begin, every error is seen for the first time.
     let has_past = errors
         .start
@@ -250,7 +252,8 @@ fn described(
         .is_some_and(|(start, (first, _))| first < start);
     let mut described = Vec::new();
     for ((group, example), fields) in groups.into_iter().zip(newest).zip(fields) {
-        let parts = ErrorText::FIELDS.map(|names| first_text(&fields, names).unwrap_or_default().1);
+        let parts =
+            ErrorText::fields().map(|names| first_text(&fields, &names).unwrap_or_default().1);
         let text = ErrorText::of(parts.each_ref().map(String::as_str));
         let mut journeys = Vec::new();
         for id in examples(&group).into_iter().filter_map(journey_id) {

@@ -1,7 +1,8 @@
-//! Finds the times at which services began to report another `service.version`.
+//! Finds the times at which services began to report another version.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_storage::model::conventions::VERSION;
 use needle_storage::model::{Tenant, UnixNanos};
 
 use crate::engine::QueryEngine;
@@ -23,6 +24,8 @@ struct Run {
     last: UnixNanos,
     count: f64,
     version: String,
+    /// The attribute that has the version.
+    key: &'static str,
 }
 
 impl Run {
@@ -99,7 +102,7 @@ impl QueryEngine {
             environment.as_ref().map_or("-env:*".to_owned(), |it| format!("env:{}", listed(it)));
         let (service, version) = (listed(service), listed(&older.version));
         let own =
-            scope.with(&format!("service:{service} {environment} service.version:{version}"))?;
+            scope.with(&format!("service:{service} {environment} {}:{version}", older.key))?;
         let since = Scope { start: Some(middle), ..own };
         let table = self.aggregate(tenant, since.table("min(timestamp)")?).await?;
         let is_after_pause = |back: &UnixNanos| {
@@ -117,23 +120,29 @@ impl QueryEngine {
         scope: Scope,
         completeness: &mut Completeness,
     ) -> Result<BTreeMap<Place, Vec<Run>>, QueryError> {
-        let steps = "min(timestamp), max(timestamp), count() by service, env, service.version";
-        let table =
-            self.aggregate(tenant, scope.narrowed("service.version:*")?.table(steps)?).await?;
         let mut runs: BTreeMap<_, Vec<Run>> = BTreeMap::new();
-        for row in table.rows() {
-            let [service, env, version, first, last, count] = row.as_slice() else { continue };
-            let run = || {
-                Some(Run {
-                    first: first.time()?,
-                    last: last.time()?,
-                    count: count.number()?,
-                    version: version.text()?,
-                })
-            };
-            runs.entry((service.text().unwrap_or_default(), env.text())).or_default().extend(run());
+        let mut without = String::new();
+        for key in VERSION.keys() {
+            let steps = format!("min(timestamp), max(timestamp), count() by service, env, {key}");
+            let records = scope.narrowed(&format!("{key}:*{without}"))?;
+            let table = self.aggregate(tenant, records.table(&steps)?).await?;
+            for row in table.rows() {
+                let [service, env, version, first, last, count] = row.as_slice() else { continue };
+                let run = || {
+                    Some(Run {
+                        first: first.time()?,
+                        last: last.time()?,
+                        count: count.number()?,
+                        version: version.text()?,
+                        key,
+                    })
+                };
+                let place = (service.text().unwrap_or_default(), env.text());
+                runs.entry(place).or_default().extend(run());
+            }
+            completeness.include(table.completeness);
+            without = format!("{without} -{key}:*");
         }
-        completeness.include(table.completeness);
         Ok(runs)
     }
 }

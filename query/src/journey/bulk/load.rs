@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::ops::Range;
 
 use needle_sql::steps::Seeds;
+use needle_storage::model::conventions::duration_keys;
 use needle_storage::model::{
     Attributes, CanonicalId, RecordId, RecordsView, Signal, UnixNanos, Value, column,
 };
@@ -12,7 +13,7 @@ use needle_storage::{ColumnScan, IdScan, ReadError, RecordPlace};
 use super::id_graph::{GraphRecord, IdGraph, RawIds};
 use super::reader::{BulkReader, Reading};
 use crate::limits::CLOSE_ROUNDS_MAX;
-use crate::stitch::{LOG_KEYS, RecordBits, SESSION_KEYS, is_duration_key, request_range_of};
+use crate::stitch::{LOG_KEYS, RecordBits, SESSION_KEYS, request_range_of};
 
 const COLUMNS: [&str; 9] = [
     column::SERVICE_NAME,
@@ -247,6 +248,10 @@ impl<'v, 'a> RowAttributes<'v, 'a> {
         }
         (time, time.saturating_add_signed(view.duration_ns(row).unwrap_or(0).max(0)))
     }
+}
+
+fn is_duration_key(key: &str) -> bool {
+    duration_keys().any(|own| own == key)
 }
 
 fn is_session_key(key: &str) -> bool {

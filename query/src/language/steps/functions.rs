@@ -66,11 +66,11 @@ impl<'a> StepParser<'a> {
             }
             FunctionKind::ErrorGroup => {
                 self.expect_records("error_group", position)?;
-                let first_of = |names: &[&str]| -> Parsed<Expression> {
+                let first_of = |names: Vec<&str>| -> Parsed<Expression> {
                     let values = names.iter().map(|name| self.scope.value(name, position));
                     Ok(Expression::Call(Function::Coalesce, values.collect::<Parsed<_>>()?))
                 };
-                let parts = needle_sql::ErrorText::FIELDS.into_iter().map(first_of);
+                let parts = needle_sql::ErrorText::fields().into_iter().map(first_of);
                 Expression::Call(Function::ErrorGroup, parts.collect::<Parsed<_>>()?)
             }
         })

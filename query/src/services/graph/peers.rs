@@ -2,44 +2,24 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
+use needle_storage::model::conventions::{
+    Convention, DATABASE, DATABASE_SYSTEM, MESSAGING_SYSTEM, PEER, URL,
+};
 use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
 use serde::{Deserialize, Serialize};
 
-use crate::stitch::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
+use crate::stitch::peer_names::{authority_of, host_of, name_similarity};
 
-/// Attributes that name a peer, most specific first, including old names of the semantic
-/// conventions. The host is used from a URL.
-const NAME_KEYS: [&str; 14] = [
-    "service.peer.name",
-    "peer.service",
-    "server.address",
-    "net.peer.name",
-    "http.host",
-    URL_KEYS[0],
-    URL_KEYS[1],
-    "rpc.service",
-    "messaging.destination.name",
-    "peer.hostname",
-    "network.peer.address",
-    "net.peer.ip",
-    "db.namespace",
-    "db.name",
-];
-/// Attributes with the type of the peer. They also name it if no other attribute does.
-const SYSTEM_KEYS: [&str; 3] = ["db.system.name", "db.system", "messaging.system"];
-
-/// All attributes that are read.
-pub(super) const KEYS: [&str; NAME_KEYS.len() + SYSTEM_KEYS.len()] = {
-    let mut keys = [""; NAME_KEYS.len() + SYSTEM_KEYS.len()];
-    let mut at = 0;
-    while at < keys.len() {
-        keys[at] =
-            if at < NAME_KEYS.len() { NAME_KEYS[at] } else { SYSTEM_KEYS[at - NAME_KEYS.len()] };
-        at += 1;
-    }
-    keys
-};
+/// The attributes that name a peer, by priority, and then those with its type. The type also names
+/// it if no other attribute does.
+pub(super) static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    [PEER, DATABASE, DATABASE_SYSTEM, MESSAGING_SYSTEM]
+        .into_iter()
+        .flat_map(Convention::keys)
+        .collect()
+});
 
 /// A called peer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -65,7 +45,7 @@ impl<'v, 'a> PeerReader<'v, 'a> {
     pub(super) fn new(view: &'v RecordsView<'a>) -> Self {
         let column_of = |key| view.attribute_columns().iter().find(|column| column.key == key);
         let columns =
-            KEYS.into_iter().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
+            KEYS.iter().copied().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
         PeerReader { view, columns: columns.collect(), numbers: HashMap::default() }
     }
 
@@ -77,7 +57,7 @@ impl<'v, 'a> PeerReader<'v, 'a> {
     ) -> Option<u32> {
         let (mut texts, mut best) = (PeerTexts::default(), [KEYS.len(); 2]);
         let mut offer = |at: usize, value: ColumnValue<'a>| {
-            let part = usize::from(at >= NAME_KEYS.len());
+            let part = usize::from(at >= PEER.keys().count() + DATABASE.keys().count());
             if at < best[part]
                 && let Some(text) = text_of(KEYS[at], value)
             {
@@ -101,7 +81,7 @@ impl<'v, 'a> PeerReader<'v, 'a> {
 fn text_of<'a>(key: &str, value: ColumnValue<'a>) -> Option<Cow<'a, str>> {
     match value {
         ColumnValue::Text(_, "") => None,
-        _ if !URL_KEYS.contains(&key) => Some(value.text()),
+        _ if !URL.has(key) => Some(value.text()),
         ColumnValue::Text(_, url) => Some(host_of(authority_of(url)?).into()),
         _ => None,
     }

@@ -15,7 +15,7 @@ use crate::rollups::{Cells, Dimensions, Question, Rest, Slots, decode, encode};
 use crate::stitch::access_lines;
 
 /// It has slots of a minute.
-const FILE: &str = "access.1";
+const FILE: &str = "access.2";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 

@@ -23,7 +23,7 @@ use needle_storage::{ColumnScan, ReadError};
 
 use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{SERVICES_FILE, Total, serves_request};
+use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
 use crate::rollups::{Question, decode};
 use access_rollup::{LineQuery, Lines};
 use by_service::{ByService, of_services};
@@ -84,7 +84,7 @@ pub(crate) type Census = BTreeMap<String, Sent>;
 fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadError> {
     let mut sent = ByService::<Sent>::default();
     let predicates = [predicate];
-    let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
+    let question = Question::new(&SERVICES_FILES, &predicates, reader.range());
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
         let (kind, Total { rows, .. }) = (SpanKind(cell.scope.kind), decode(cell.payload));
         sent.get_mut(&cell.scope.service).add_records(cell.signal, kind, rows);

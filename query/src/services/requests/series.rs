@@ -14,7 +14,7 @@ use super::{census, served_spans};
 use crate::limits::SERIES_CELLS_MAX;
 use crate::rollups::durations::{ExactBudget, exact_max};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILE, Total, has_durations};
+use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILES, Total, has_durations};
 use crate::rollups::{Question, Scope, decode};
 
 /// The rows of an aggregation.
@@ -109,7 +109,8 @@ impl Groups {
             (!has_percentiles || has_durations(file, signal, scope))
                 && (!by_operation || scope.name.is_some())
         };
-        let (predicates, files) = ([predicate], [SERVICES_FILE, MINUTES_FILE]);
+        let predicates = [predicate];
+        let files = [&SERVICES_FILES[..], &[MINUTES_FILE]].concat();
         let question = Question::new(&files, &predicates, reader.range());
         let question = Question { buckets: wanted.buckets, is_enough: &is_enough, ..question };
         let mut cells = 0;

@@ -6,48 +6,18 @@
 
 use std::sync::Arc;
 
+use needle_storage::model::conventions::{ENVOY_KEYS, METHOD, PATH, STATUS};
 use needle_storage::model::{Attributes, UnixNanos, Value};
+use needle_storage::predicate::stated_duration;
 
-use super::durations::duration_in;
 use crate::stitch::peer_names::authority_of;
 
 const MILLISECOND_NS: i64 = 1_000_000;
 const SECOND_NS: i64 = 1_000_000_000;
 
-pub(super) const METHOD: [&str; 7] = [
-    "http.request.method",
-    "http.method",
-    "method",
-    "request_method",
-    "RequestMethod",
-    "request.method",
-    "req.method",
-];
-pub(super) const TARGET: [&str; 10] = [
-    "url.path",
-    "http.target",
-    "request_uri",
-    "path",
-    "uri",
-    "RequestPath",
-    "request.uri",
-    "req.url",
-    "x-envoy-origin-path",
-    "url",
-];
 const QUERY: [&str; 1] = ["url.query"];
 /// nginx's `$request`: `GET /cart HTTP/1.1`.
 pub(super) const REQUEST: [&str; 1] = ["request"];
-pub(crate) const STATUS: [&str; 8] = [
-    "http.response.status_code",
-    "http.status_code",
-    "response_code",
-    "DownstreamStatus",
-    "res.statusCode",
-    "statusCode",
-    "status_code",
-    "status",
-];
 /// The statuses of requests that have not failed.
 pub(super) const SUCCESSFUL: std::ops::Range<i64> = 100..500;
 const START: [&str; 2] = ["start_time", "StartUTC"];
@@ -73,72 +43,39 @@ struct Dialect {
     role: Role,
     /// Whether the time of the record is the start of the request, and not its end.
     is_time_start: bool,
-    /// The attribute with the duration as a bare number, and its unit in nanoseconds.
-    duration: Option<(&'static str, f64)>,
 }
 
 /// The first that fits counts. `forms.txt` names the source for the time of each text form.
-const DIALECTS: [Dialect; 8] = [
+const DIALECTS: [Dialect; 7] = [
     // Only the application load balancer writes a protocol before the time: see `dialect_of`.
-    Dialect { marks: &[BALANCER], role: Role::Balancer, is_time_start: true, duration: None },
-    // Envoy. Its only time is %START_TIME%, and %DURATION% is in milliseconds ("Access logging").
-    Dialect {
-        marks: &[
-            "envoy.upstream_cluster",
-            "envoy.response_flags",
-            "envoy.response_code_details",
-            "upstream.address",
-            "upstream_cluster",
-            "upstream_service_time",
-            "response_flags",
-        ],
-        role: Role::Envoy,
-        is_time_start: true,
-        duration: Some(("duration", 1e6)),
-    },
+    Dialect { marks: &[BALANCER], role: Role::Balancer, is_time_start: true },
+    // Envoy's only time is %START_TIME% ("Access logging").
+    Dialect { marks: ENVOY_KEYS, role: Role::Envoy, is_time_start: true },
     // HAProxy, and Traefik's text form.
-    Dialect {
-        marks: &["haproxy.backend", "url.upstream"],
-        role: Role::Proxy,
-        is_time_start: true,
-        duration: None,
-    },
+    Dialect { marks: &["haproxy.backend", "url.upstream"], role: Role::Proxy, is_time_start: true },
     // Traefik's JSON: `time` is the end in whole seconds, `StartUTC` the start (seen with Traefik
     // 3).
-    Dialect {
-        marks: &["DownstreamStatus"],
-        role: Role::Proxy,
-        is_time_start: false,
-        duration: Some(("Duration", 1.0)),
-    },
+    Dialect { marks: &["DownstreamStatus"], role: Role::Proxy, is_time_start: false },
     // nginx with an upstream.
     Dialect {
         marks: &["upstream.name", "proxy_upstream_name", "upstream_addr"],
         role: Role::Proxy,
         is_time_start: false,
-        duration: Some(("rt", 1e9)),
     },
-    Dialect { marks: &["aws.s3.bucket"], role: Role::Server, is_time_start: true, duration: None },
-    // Caddy.
-    Dialect {
-        marks: &["request.remote_ip"],
-        role: Role::Server,
-        is_time_start: false,
-        duration: Some(("duration", 1e9)),
-    },
-    // All others write their line when the request has ended. `rt` is nginx's `$request_time`.
-    Dialect { marks: &[], role: Role::Server, is_time_start: false, duration: Some(("rt", 1e9)) },
+    Dialect { marks: &["aws.s3.bucket"], role: Role::Server, is_time_start: true },
+    // All others write their line when the request has ended.
+    Dialect { marks: &[], role: Role::Server, is_time_start: false },
 ];
 const BALANCER: &str = "aws.elb.name";
 const PROTOCOL: &str = "network.protocol.name";
 
 /// The attributes that are read here.
 pub(super) fn access_keys() -> impl Iterator<Item = &'static str> {
-    let request = [&METHOD[..], &TARGET, &QUERY, &REQUEST, &STATUS, &START, &[PROTOCOL]];
+    let request = [&QUERY[..], &REQUEST, &START, &[PROTOCOL]];
     let peers = [&CLUSTER[..], &AUTHORITY, &UPSTREAM_NAME, &UPSTREAM, &UPSTREAM_LOCAL, &CLIENT];
     let marks = DIALECTS.iter().map(|dialect| dialect.marks);
-    let durations = DIALECTS.iter().filter_map(|dialect| Some(dialect.duration?.0));
-    request.into_iter().chain(peers).chain(marks).flatten().copied().chain(durations)
+    let conventional = METHOD.keys().chain(PATH.keys()).chain(STATUS.keys());
+    request.into_iter().chain(peers).chain(marks).flatten().copied().chain(conventional)
 }
 
 /// What the writer of an access line did with the request.
@@ -187,9 +124,11 @@ pub(crate) struct AccessLine {
 impl AccessLine {
     /// `None` if the record with this time and these attributes is no access line.
     pub(super) fn of(time: UnixNanos, attributes: &Attributes) -> Option<AccessLine> {
-        let text = |keys: &[&str]| text_of(attributes, keys);
-        let status = STATUS.iter().find_map(|key| text(&[*key])?.parse::<i64>().ok())?;
-        let (method, target) = text(&METHOD).zip(text(&TARGET)).or_else(|| {
+        let of_key = |key: &str| text_of(attributes, key);
+        let text = |keys: &[&str]| keys.iter().copied().find_map(of_key);
+        let status = STATUS.keys().find_map(|key| of_key(key)?.parse::<i64>().ok())?;
+        let in_parts = METHOD.keys().find_map(of_key).zip(PATH.keys().find_map(of_key));
+        let (method, target) = in_parts.or_else(|| {
             let request = text(&REQUEST)?;
             let mut words = request.split(' ').map(str::to_owned);
             words.next().zip(words.next())
@@ -201,11 +140,7 @@ impl AccessLine {
         }
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));
         let (dialect, is_time_start) = dialect_of(attributes);
-        let duration_ns = duration_in(attributes).or_else(|| {
-            let (key, unit_ns) = dialect.duration?;
-            let duration_ns = text(&[key])?.parse::<f64>().ok()? * unit_ns;
-            (0.0..1e18).contains(&duration_ns).then_some(duration_ns as i64)
-        });
+        let duration_ns = duration_in(attributes);
         let stated = text(&START).and_then(|start| stated_start(&start, time, duration_ns));
         let before_ns = if is_time_start { 0 } else { duration_ns.unwrap_or(0) };
         let is_envoy = dialect.role == Role::Envoy;
@@ -249,13 +184,16 @@ impl AccessLine {
     }
 }
 
-/// The value of the first of these attributes that has one.
-fn text_of(attributes: &Attributes, keys: &[&str]) -> Option<String> {
-    keys.iter().find_map(|key| {
-        let (_, value) = attributes.iter().find(|(name, _)| name == key)?;
-        let is_plain = matches!(value, Value::String(_) | Value::Int(_) | Value::Double(_));
-        is_plain.then(|| value.text()).filter(|text| !text.is_empty() && text != "-")
-    })
+/// The duration that the attributes of a log record state, unless it is negative or decades long.
+pub(super) fn duration_in(attributes: &Attributes) -> Option<i64> {
+    stated_duration(attributes).filter(|nanos| (0..1_000_000_000 * SECOND_NS).contains(nanos))
+}
+
+/// The value of an attribute, unless it is a placeholder.
+fn text_of(attributes: &Attributes, key: &str) -> Option<String> {
+    let (_, value) = attributes.iter().find(|(name, _)| name == key)?;
+    let is_plain = matches!(value, Value::String(_) | Value::Int(_) | Value::Double(_));
+    is_plain.then(|| value.text()).filter(|text| !text.is_empty() && text != "-")
 }
 
 /// The dialect of a line, and whether its time is the start of the request.

@@ -1,25 +1,27 @@
 //! Selects access lines in storage, by the attributes that [`super::AccessLine`] reads.
 
 use needle_storage::model::Signal;
+use needle_storage::model::conventions::{METHOD, PATH, STATUS};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
-use super::access_line::{CLUSTER, METHOD, REQUEST, STATUS, SUCCESSFUL, TARGET};
+use super::access_line::{CLUSTER, REQUEST, SUCCESSFUL};
 
 /// All access lines.
 pub(crate) fn all() -> Predicate {
     // The line of an HTTP client has a whole URL.
-    let in_parts = Predicate::And(vec![on(&METHOD, FieldTest::Exists), like(&TARGET, "/*")]);
+    let in_parts =
+        Predicate::And(vec![on(METHOD.keys(), FieldTest::Exists), like(PATH.keys(), "/*")]);
     Predicate::And(vec![
         Predicate::Signal(Signal::Logs),
         status(Comparison::Less, 600),
-        Predicate::Or(vec![in_parts, like(&REQUEST, "* /*")]),
+        Predicate::Or(vec![in_parts, like(REQUEST, "* /*")]),
     ])
 }
 
 /// All but those that a proxy of Istio writes for a call to another service.
 pub(crate) fn inbound() -> Predicate {
     let outbound = ["outbound|*", "PassthroughCluster*", "BlackHoleCluster*"];
-    let outbound = Predicate::Or(outbound.map(|pattern| like(&CLUSTER, pattern)).into());
+    let outbound = Predicate::Or(outbound.map(|pattern| like(CLUSTER, pattern)).into());
     Predicate::And(vec![all(), Predicate::Not(Box::new(outbound))])
 }
 
@@ -32,14 +34,14 @@ pub(crate) fn failed() -> Predicate {
 }
 
 fn status(comparison: Comparison, code: i64) -> Predicate {
-    on(&STATUS, FieldTest::Compare(comparison, Literal::of(&code.to_string())))
+    on(STATUS.keys(), FieldTest::Compare(comparison, Literal::of(&code.to_string())))
 }
 
-fn like(keys: &[&str], pattern: &str) -> Predicate {
+fn like(keys: impl IntoIterator<Item = &'static str>, pattern: &str) -> Predicate {
     on(keys, FieldTest::Wildcard(Wildcard::new(pattern)))
 }
 
-fn on(keys: &[&str], test: FieldTest) -> Predicate {
-    let field = Field::Attribute(keys.iter().map(|key| (*key).to_owned()).collect());
+fn on(keys: impl IntoIterator<Item = &'static str>, test: FieldTest) -> Predicate {
+    let field = Field::Attribute(keys.into_iter().map(str::to_owned).collect());
     Predicate::Field { field, test }
 }

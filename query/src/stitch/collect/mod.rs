@@ -8,7 +8,6 @@ mod access_line;
 pub(crate) mod access_lines;
 mod closure;
 mod cut_traces;
-mod durations;
 mod id_sets;
 mod interner;
 mod keys;
@@ -19,18 +18,14 @@ mod second_pass;
 mod unnamed_logs;
 mod weak_ids;
 
-pub(crate) use access_line::{AccessLine, Role, STATUS as STATUS_KEYS};
+pub(crate) use access_line::{AccessLine, Role};
 pub(crate) use closure::{
     CollectedRecords, LogBodies, RecordVisitor, collect_beside, collect_records, joins_nothing,
 };
 pub(crate) use cut_traces::join_cut_traces;
-pub(crate) use durations::is_duration_key;
 pub(crate) use id_sets::{ids_of_record, low_half};
 pub(crate) use interner::SourceInterner;
-pub(crate) use keys::{
-    ADDRESS_KEYS, ALL_INSTANCE_KEYS, DATABASE_KEYS, EXCEPTION_KEYS, LOG_KEYS, PEER_KEYS,
-    SESSION_KEYS, SPAN_KEYS, THREAD_OR_ATTEMPT_KEYS,
-};
+pub(crate) use keys::{EXCEPTION_KEYS, LOG_KEYS, SESSION_KEYS, SPAN_KEYS, THREAD_OR_ATTEMPT_KEYS};
 pub(crate) use record_bits::RecordBits;
 pub(crate) use record_order::{RecordRef, sort_by_time};
 pub(crate) use records::{

@@ -7,14 +7,13 @@
 use std::sync::Arc;
 
 use needle_storage::RecordPlace;
+use needle_storage::model::conventions::{Convention, INSTANCE, MACHINE, STATUS};
 use needle_storage::model::{
     Attributes, CanonicalId, Link, RecordId, Severity, Span, SpanId, SpanKind, StatusCode, TraceId,
     UnixNanos, Value,
 };
 
-use super::access_line::AccessLine;
-use super::durations::duration_in;
-use super::keys::{HOST_KEYS, HTTP_STATUS_KEY, INSTANCE_KEYS, INSTANCE_KEYS_OF_LOGS};
+use super::access_line::{AccessLine, duration_in};
 use crate::response::Inference;
 
 /// The fields of a span that stitching needs.
@@ -95,12 +94,10 @@ impl LogHeader {
 
     /// Whether it is a line without a level about a request that failed with a status of 5xx.
     pub(crate) fn is_failed_request(&self) -> bool {
-        use needle_storage::model::Value::Int;
-        self.severity == Severity::UNSPECIFIED
-            && self
-                .attributes
-                .iter()
-                .any(|(key, value)| key == HTTP_STATUS_KEY && matches!(value, Int(500..600)))
+        let is_failure = |(key, value): &(String, Value)| {
+            STATUS.standard.contains(&key.as_str()) && matches!(value, Value::Int(500..600))
+        };
+        self.severity == Severity::UNSPECIFIED && self.attributes.iter().any(is_failure)
     }
 }
 
@@ -202,18 +199,15 @@ pub(crate) type ServiceProcess = (Arc<str>, Arc<ProcessId>);
 impl ProcessId {
     /// Reads the process from the resource, else from the attributes of a record.
     pub(crate) fn of(resource: &[(String, Value)], attributes: &[(String, Value)]) -> ProcessId {
-        let find = |attributes: &[(String, Value)], keys: &[&str]| {
-            let value_of = |key: &&str| {
+        let find = |convention: Convention, attributes: &[(String, Value)]| {
+            let value_of = |key| {
                 let found = attributes.iter().rev().find(|(name, _)| name == key);
                 found.map(|(_, value)| value.text())
             };
-            keys.iter().filter_map(value_of).find(|text| !text.is_empty())
+            convention.keys().filter_map(value_of).find(|text| !text.is_empty())
         };
-        let instance = find(resource, &INSTANCE_KEYS);
-        let host = find(resource, &HOST_KEYS);
-        ProcessId {
-            instance: instance.or_else(|| find(attributes, &INSTANCE_KEYS_OF_LOGS)),
-            host: host.or_else(|| find(attributes, &HOST_KEYS)),
-        }
+        let first =
+            |convention| find(convention, resource).or_else(|| find(convention, attributes));
+        ProcessId { instance: first(INSTANCE), host: first(MACHINE) }
     }
 }

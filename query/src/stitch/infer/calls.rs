@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use needle_storage::model::conventions::DATABASE_SYSTEM;
 use needle_storage::model::{SpanKind, StatusCode, TraceId, UnixNanos};
 
 use super::peer_resolver::{PeerMatch, PeerResolver, peers_in};
-use crate::stitch::collect::{AccessLine, DATABASE_KEYS, LogHeader};
+use crate::stitch::collect::{AccessLine, LogHeader};
 use crate::stitch::matching::{CallWindow, Interval};
 use crate::stitch::peer_names::{host_of, is_public};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode};
@@ -62,7 +63,7 @@ impl Call {
             is_certain: is_call || node.sends_message() || span.name.starts_with("HTTP "),
             failed: span.status == StatusCode::ERROR,
             callee: None,
-            is_datastore: attributes.iter().any(|(key, _)| DATABASE_KEYS.contains(&key.as_str()))
+            is_datastore: attributes.iter().any(|(key, _)| DATABASE_SYSTEM.has(key))
                 || (!has_kind && node.is_statement()),
             is_external: is_call && peers_in(attributes).any(|peer| is_public(host_of(&peer))),
         })

@@ -6,10 +6,11 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use needle_storage::model::conventions::{ADDRESS, DATABASE_SYSTEM, PEER, URL};
 use needle_storage::model::{Attributes, Value};
 
-use crate::stitch::collect::{ADDRESS_KEYS, AccessLine, LogHeader, PEER_KEYS, RecordSource, Role};
-use crate::stitch::peer_names::{URL_KEYS, authority_of, host_of, name_similarity};
+use crate::stitch::collect::{AccessLine, LogHeader, RecordSource, Role};
+use crate::stitch::peer_names::{authority_of, host_of, name_similarity};
 use crate::stitch::tree::{NodeKind, Tree};
 
 /// The service that the attributes of a call point to.
@@ -62,7 +63,7 @@ impl<'a> PeerResolver<'a> {
         resource: &'a [(String, Value)],
     ) {
         self.services.insert(service);
-        for (_, value) in resource.iter().filter(|(key, _)| ADDRESS_KEYS.contains(&key.as_str())) {
+        for (_, value) in resource.iter().filter(|(key, _)| ADDRESS.has(key)) {
             let here = (service, instance.cloned());
             let address = value.text().to_lowercase();
             let known = self.addresses.entry(address).or_insert_with(|| Some(here.clone()));
@@ -130,10 +131,10 @@ impl<'a> PeerResolver<'a> {
 /// The peers that the attributes of a calling span name, in lower case.
 pub(crate) fn peers_in(attributes: &Attributes) -> impl Iterator<Item = String> + '_ {
     attributes.iter().filter_map(|(key, value)| {
-        let peer = if PEER_KEYS.contains(&key.as_str()) {
-            value.text().to_lowercase()
-        } else if URL_KEYS.contains(&key.as_str()) {
+        let peer = if URL.has(key) {
             authority_of(&value.text())?.to_lowercase()
+        } else if PEER.has(key) || DATABASE_SYSTEM.has(key) {
+            value.text().to_lowercase()
         } else {
             return None;
         };

@@ -4,6 +4,7 @@
 //! log an error or an exception in the span (the form that OpenTelemetry recommends since 2026, see
 //! the semantic conventions, "Exceptions in logs"). All of them look the same in the answer.
 
+use needle_storage::model::conventions::EXCEPTION_KEYS;
 use needle_storage::model::{Attributes, Log, Record, Severity, Span, StatusCode, Value};
 
 use crate::response::{Failure, FailureSource, Node, RecordedException};
@@ -81,9 +82,7 @@ fn exception_of(
     time: needle_storage::model::UnixNanos,
     attributes: &Attributes,
 ) -> Option<RecordedException> {
-    let (kind, message) =
-        (text(attributes, "exception.type"), text(attributes, "exception.message"));
-    let stacktrace = text(attributes, "exception.stacktrace");
+    let [kind, message, stacktrace] = EXCEPTION_KEYS.map(|key| text(attributes, key));
     (kind.is_some() || message.is_some()).then_some(RecordedException {
         source,
         time,

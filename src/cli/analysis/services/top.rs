@@ -8,11 +8,12 @@ use jiff::{SignedDuration, Timestamp};
 use needle_api::{ServiceSummary, ServicesAnswer};
 
 use super::{Numbers, query_parameter, table};
-use crate::cli::arguments::{ServerArguments, TimeRange, parse_duration};
+use crate::cli::arguments::{ServerArguments, TimeRange};
 use crate::cli::client::Client;
 use crate::cli::output::rows::{self, Parsed};
 use crate::cli::output::{shown, verdict};
 use crate::cli::response_reader::Received;
+use crate::duration::parse_duration;
 use crate::exit::ExitStatus;
 use crate::terminal;
 use crate::terminal::{Color, Output, cut};

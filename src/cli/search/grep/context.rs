@@ -1,15 +1,27 @@
-//! `-A`, `-B`, `-C`: prints the records of the same service and instance around a match.
+//! `-A`, `-B`, `-C`: prints the records of the same source around a match.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use needle_api::{Completeness, RecordSource, lenient};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::{Hits, PrintSummary, just_after};
-use crate::cli::arguments::TimeRange;
-use crate::cli::client::{Client, Search};
+use super::{Hits, PrintSummary};
+use crate::cli::client::Client;
 use crate::cli::output::{LineKind, Printer};
 use crate::cli::response_reader::Record;
+
+/// An answer of `GET /api/v1/context`, with its records as they came.
+#[derive(Deserialize)]
+struct Around {
+    before: Vec<Box<RawValue>>,
+    after: Vec<Box<RawValue>>,
+    #[serde(deserialize_with = "lenient")]
+    sources: Vec<RecordSource>,
+    #[serde(deserialize_with = "lenient")]
+    completeness: Completeness,
+}
 
 /// A record in a window, and whether it matches.
 struct Line {
@@ -19,13 +31,11 @@ struct Line {
     hit: bool,
 }
 
-/// Consecutive records of one service and instance.
-struct Window {
-    lines: Vec<Line>,
-}
+/// Consecutive records of one source.
+type Window = Vec<Line>;
 
-/// Prints every match with its context. Overlapping windows of one service and instance are merged;
-/// `--` separates windows.
+/// Prints every match with its context. Overlapping windows of one source are merged; `--` separates
+/// windows.
 pub(crate) fn print(
     client: &Client,
     printer: &mut Printer,
@@ -36,15 +46,15 @@ pub(crate) fn print(
     let matches = hits.records.len();
     printer.align(hits.records.iter().map(|(raw, _)| &**raw));
     let mut windows: Vec<Window> = Vec::new();
-    let mut latest: BTreeMap<(String, Option<String>), usize> = BTreeMap::new();
+    let mut latest: BTreeMap<Option<String>, usize> = BTreeMap::new();
+    let mut completeness = hits.completeness;
     for (raw, record) in hits.records {
-        let stream = (record.service.clone(), record.instance().map(str::to_owned));
-        let lines = window(client, raw, &record, before, after)?;
-        match latest.get(&stream).map(|index| &mut windows[*index]) {
+        let (lines, source) = window(client, raw, &record, (before, after), &mut completeness)?;
+        match latest.get(&source).map(|index| &mut windows[*index]) {
             Some(window) if overlaps(window, &lines) => join(window, lines),
             _ => {
-                latest.insert(stream, windows.len());
-                windows.push(Window { lines });
+                latest.insert(source, windows.len());
+                windows.push(lines);
             }
         }
     }
@@ -52,140 +62,53 @@ pub(crate) fn print(
         if index > 0 {
             printer.aside("--")?;
         }
-        for line in &window.lines {
+        for line in window {
             printer.record(&line.raw, if line.hit { LineKind::Hit } else { LineKind::Context })?;
         }
     }
-    Ok(PrintSummary {
-        matches,
-        cut_off: hits.cut_off,
-        completeness: hits.completeness,
-        notes: hits.notes,
-    })
+    Ok(PrintSummary { matches, cut_off: hits.cut_off, completeness, notes: hits.notes })
 }
 
+/// A match with the records around it, and the query for their source.
 fn window(
     client: &Client,
     raw: Box<RawValue>,
     hit: &Record,
-    before: usize,
-    after: usize,
-) -> anyhow::Result<Vec<Line>> {
-    let mut lines = neighbours(client, hit, before, true)?;
-    lines.reverse();
-    lines.push(Line { raw, time: hit.timestamp, key: hit.key(), hit: true });
-    lines.extend(neighbours(client, hit, after, false)?);
-    Ok(lines)
-}
-
-/// Up to `count` records of the same service and instance on one side of a match, nearest first.
-fn neighbours(
-    client: &Client,
-    hit: &Record,
-    count: usize,
-    earlier: bool,
-) -> anyhow::Result<Vec<Line>> {
-    let mut lines = Vec::new();
-    if count == 0 {
-        return Ok(lines);
-    }
-    // Records with the same time are ordered by record id, which a time range cannot express. So
-    // the search includes the time of the match, and skips records up to the match.
-    let range = if earlier {
-        TimeRange { start: None, end: Some(just_after(hit.timestamp)) }
-    } else {
-        TimeRange { start: Some(hit.timestamp), end: None }
-    };
-    let search = Search { query: stream_query(hit), range, newest_first: earlier };
-    let key = hit.key();
-    let mut passed = false;
-    for raw in client.search(&search, Some(count + 2)) {
-        let raw = raw?;
+    (before, after): (usize, usize),
+    completeness: &mut Completeness,
+) -> anyhow::Result<(Vec<Line>, Option<String>)> {
+    let parameters = vec![
+        ("record_id", hit.key()),
+        ("time", hit.timestamp.to_string()),
+        ("before", before.to_string()),
+        ("after", after.to_string()),
+    ];
+    let around: Around = client.ask("/api/v1/context", &parameters)?;
+    completeness.include(around.completeness);
+    let line = |raw: Box<RawValue>| {
         let record: Record = serde_json::from_str(raw.get())?;
-        if !passed && record.timestamp == hit.timestamp {
-            passed = record.key() == key;
-            continue;
-        }
-        passed = true;
-        lines.push(Line { raw, time: record.timestamp, key: record.key(), hit: false });
-        if lines.len() == count {
-            break;
-        }
-    }
-    Ok(lines)
+        Ok(Line { raw, time: record.timestamp, key: record.key(), hit: false })
+    };
+    let own = Ok(Line { raw, time: hit.timestamp, key: hit.key(), hit: true });
+    let lines = around.before.into_iter().map(line).chain([own]);
+    let lines = lines.chain(around.after.into_iter().map(line)).collect::<anyhow::Result<_>>()?;
+    Ok((lines, around.sources.into_iter().next().map(|source| source.query)))
 }
 
-/// The records of the same kind, service and instance.
-fn stream_query(record: &Record) -> String {
-    let mut query =
-        format!("kind:{} service:{}", record.kind, needle_query::quoted_text(&record.service));
-    if let Some(instance) = record.instance() {
-        query.push_str(&format!(
-            " resource.service.instance.id:{}",
-            needle_query::quoted_text(instance)
-        ));
-    }
-    query
-}
-
-fn overlaps(window: &Window, lines: &[Line]) -> bool {
-    lines.iter().any(|line| window.lines.iter().any(|known| known.key == line.key))
+fn overlaps(window: &[Line], lines: &[Line]) -> bool {
+    lines.iter().any(|line| window.iter().any(|known| known.key == line.key))
 }
 
 /// Merges lines into a window. A match that was context before is marked.
 fn join(window: &mut Window, lines: Vec<Line>) {
     for line in lines {
-        match window.lines.iter_mut().find(|known| known.key == line.key) {
+        match window.iter_mut().find(|known| known.key == line.key) {
             // Steps can give a match other fields, and `expand` makes several of one record.
             Some(known) if line.hit && !known.hit => *known = line,
             Some(_) if !line.hit => {}
-            _ => window.lines.push(line),
+            _ => window.push(line),
         }
     }
     // Both lists are sorted; a stable sort keeps the order of records with the same time.
-    window.lines.sort_by_key(|line| line.time);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn lines(keys: &[(&str, i64, bool)]) -> Vec<Line> {
-        keys.iter()
-            .map(|(key, second, hit)| Line {
-                raw: RawValue::from_string("{}".to_owned()).unwrap(),
-                time: Timestamp::from_second(*second).unwrap(),
-                key: (*key).to_owned(),
-                hit: *hit,
-            })
-            .collect()
-    }
-
-    #[test]
-    fn overlapping_windows_are_merged_and_keep_their_marks() {
-        let mut window =
-            Window { lines: lines(&[("a", 1, false), ("b", 2, true), ("c", 3, false)]) };
-        let next = lines(&[("b", 2, false), ("c", 3, true), ("d", 4, false)]);
-        assert!(overlaps(&window, &next));
-        join(&mut window, next);
-        let joined: Vec<_> =
-            window.lines.iter().map(|line| (line.key.as_str(), line.hit)).collect();
-        assert_eq!(joined, [("a", false), ("b", true), ("c", true), ("d", false)]);
-        assert!(!overlaps(&window, &lines(&[("e", 5, true)])));
-    }
-
-    #[test]
-    fn a_stream_is_a_service_and_its_instance() {
-        let mut record = Record {
-            kind: "log".to_owned(),
-            service: "pay \"v2\"".to_owned(),
-            ..Record::default()
-        };
-        assert_eq!(stream_query(&record), "kind:log service:\"pay \\\"v2\\\"\"");
-        record.resource.insert("service.instance.id".to_owned(), "a-1".into());
-        assert_eq!(
-            stream_query(&record),
-            "kind:log service:\"pay \\\"v2\\\"\" resource.service.instance.id:\"a-1\""
-        );
-    }
+    window.sort_by_key(|line| line.time);
 }

@@ -374,8 +374,3 @@ fn print_ids(
         notes,
     })
 }
-
-/// A bound of a search, moved by one nanosecond so that the moment itself is inside.
-fn just_after(time: Timestamp) -> Timestamp {
-    time.checked_add(1.nanosecond()).unwrap_or(Timestamp::MAX)
-}

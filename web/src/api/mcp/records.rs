@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use needle_query::model::Record;
+use needle_query::model::conventions::{HOST, POD, VERSION};
 use needle_query::{
     AggregateRequest, PatternsRequest, SearchRequest, cell_text, journey_id, record_message,
     time_text,
@@ -13,7 +14,7 @@ use crate::error::ApiError;
 
 const RECORDS_DEFAULT: usize = 20;
 /// Of the resource. The other keys would fill the answer with repetitions; `fields` lists them.
-pub(super) const ORIGIN_KEYS: [&str; 3] = ["service.version", "k8s.pod.name", "host.name"];
+pub(super) const ORIGIN_KEYS: [&str; 3] = [VERSION.standard[0], POD.standard[0], HOST.standard[0]];
 const ROWS_DEFAULT: usize = 200;
 const PATTERNS_DEFAULT: usize = 30;
 
