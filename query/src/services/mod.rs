@@ -14,7 +14,7 @@ use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
 
 use crate::limits::SERVICES_MAX;
 use crate::output::completeness::completeness;
-use crate::response::{CompletenessState, ServiceSummary, ServicesAnswer};
+use crate::response::{CompletenessState, RequestSource, ServiceSummary, ServicesAnswer};
 use crate::rollups::durations::{Durations, ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Tally, Total, serves_request, widened};
@@ -42,10 +42,10 @@ pub(crate) fn answer(
 
     let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
     let mut requests = RequestStats::new(TimeBuckets::ONE, exact_max);
-    for (name, number) in &stats.numbers {
-        requests.add_served(name, std::mem::take(&mut stats.services[*number].served));
-    }
     requests.add_other_sources(&reader, predicate, census)?;
+    for (name, number) in &stats.numbers {
+        requests.take_served(name, &mut stats.services[*number].served);
+    }
     let mut requests = requests.summaries(&reader);
 
     let mut completeness = completeness(&reader.coverage());
@@ -236,7 +236,7 @@ impl Service {
         let duration_ns = view.duration_ns(row);
         if view.kind(row).is_some_and(serves_request) {
             self.served.add(time, failed, duration_ns, budget);
-        } else if let Some(duration_ns) = duration_ns.filter(|_| !self.sent.served_spans) {
+        } else if let Some(duration_ns) = duration_ns.filter(|_| self.sent.served_spans == 0) {
             self.durations.add(duration_ns, budget);
         }
     }
@@ -244,7 +244,7 @@ impl Service {
     fn add_cell(&mut self, cell: &Cell<'_>, total: Total<'_>, budget: &mut ExactBudget) {
         let kind = SpanKind(cell.scope.kind);
         self.last_seen = total.times.map_or(self.last_seen, |(_, last)| last.max(self.last_seen));
-        self.sent.add_records(cell.signal, kind, total.rows);
+        self.sent.add_cell(cell, total.rows);
         if cell.signal == Signal::Logs {
             self.logs += total.rows;
             self.errors += if Severity(cell.scope.severity).is_error() { total.rows } else { 0 };
@@ -255,24 +255,24 @@ impl Service {
         self.errors += if failed { total.rows } else { 0 };
         if serves_request(kind) {
             self.served.add_total(total, failed, budget);
-        } else if !self.sent.served_spans {
+        } else if self.sent.served_spans == 0 {
             self.durations.add_sketch(total.sketch, budget);
         }
     }
 
     /// The number of durations that its percentiles are of.
     fn shown_durations(&self) -> u64 {
-        if self.sent.served_spans { self.served.durations.len() } else { self.durations.len() }
+        if self.sent.served_spans > 0 { self.served.durations.len() } else { self.durations.len() }
     }
 
     fn summary(self, name: String, seconds: f64, requests: RequestSummary) -> ServiceSummary {
         // A rate over less than a second would not be meaningful.
         const SECONDS_MIN: f64 = 1.0;
         let records = self.spans + self.logs;
-        let Percentiles { p50_ns, p95_ns, p99_ns, exact } = if self.sent.served_spans {
-            requests.percentiles
-        } else {
-            self.durations.percentiles()
+        let Percentiles { p50_ns, p95_ns, p99_ns, exact } = match requests.source {
+            _ if self.sent.served_spans == 0 => self.durations.percentiles(),
+            Some(RequestSource::ServerSpans) => requests.percentiles,
+            _ => self.served.durations.percentiles(),
         };
         ServiceSummary {
             name,

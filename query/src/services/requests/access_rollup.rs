@@ -1,6 +1,6 @@
 //! Counts access lines and sketches their durations with a table of a rollup, and scans the rest.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use needle_storage::model::{RecordsView, Signal, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
@@ -108,17 +108,19 @@ pub(super) struct LineQuery<'a> {
 type TotalVisitor<'a> = dyn FnMut(&str, UnixNanos, bool, Total<'_>) + 'a;
 
 impl LineQuery<'_> {
-    /// Those of the services that have such a line.
-    pub(super) fn writers(&self, reader: &Reader<'_>) -> Result<BTreeSet<String>, ReadError> {
-        let mut found = ByService::<()>::default();
+    /// Their number, for each of the services that has any.
+    pub(super) fn count(&self, reader: &Reader<'_>) -> Result<BTreeMap<String, u64>, ReadError> {
+        let mut counts = ByService::<u64>::default();
         if !self.services.is_empty() {
             let rollups = (reader.rollups()?, TimeBuckets::ONE);
-            let rest = self.ask(reader, rollups, &mut |name, _, _, _| *found.get_mut(name) = ())?;
+            let rest = self.ask(reader, rollups, &mut |name, _, _, total| {
+                *counts.get_mut(name) += total.rows;
+            })?;
             self.scan(reader, &rest, &[column::SERVICE_NAME], None, &mut |view, rows| {
-                found.for_each(view, rows, |(), _| {});
+                counts.for_each(view, rows, |count, _| *count += 1);
             })?;
         }
-        Ok(found.into_iter().map(|(name, ())| name).collect())
+        Ok(counts.into_iter().collect())
     }
 
     /// Passes the lines that some rollups have counted to `take`.

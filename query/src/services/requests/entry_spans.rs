@@ -4,13 +4,16 @@
 use std::collections::HashSet;
 
 use needle_storage::model::{RecordsView, SpanId, StatusCode, TraceId, column};
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
 use super::by_service::ByService;
 use super::windows::{MARGIN_NS, Window, end_after};
 use super::{Batch, Request, may_be_entry};
 use crate::rollups::reader::Reader;
+
+/// How long before a window the parent of a span may begin: a day.
+const PARENT_AGE_MAX_NS: i64 = 86_400_000_000_000;
 
 const COLUMNS: [&str; 9] = [
     column::RECORD_ID,
@@ -40,9 +43,19 @@ pub(super) fn within(
         also: None,
     };
     let mut services = ByService::<Spans>::default();
-    reader.run(&scan, &mut |view, rows| {
+    let mut add = |view: &RecordsView<'_>, rows: &[u32]| {
         services.for_each(view, rows, |spans, row| spans.add(view, row, &window));
-    })?;
+    };
+    reader.run(&scan, &mut add)?;
+    // An earlier span is a parent only if it lasts into the window.
+    let margin = Literal::of(&format!("{MARGIN_NS}ns"));
+    let test = FieldTest::Compare(Comparison::GreaterOrEqual, margin);
+    let long =
+        Predicate::And(vec![Predicate::Field { field: Field::Duration, test }, spans.clone()]);
+    let start = Some(window.start().saturating_add_signed(-PARENT_AGE_MAX_NS));
+    if start < scan.start {
+        reader.run(&ColumnScan { predicate: &long, start, end: scan.start, ..scan }, &mut add)?;
+    }
     Ok(services.into_iter().map(|(name, spans)| (name, spans.entries())).collect())
 }
 

@@ -1,8 +1,9 @@
 //! Defines what a request of a service is, and when it has failed.
 //!
 //! One record stands for each request. A service has one *source* of requests in a time range: the
-//! first [`RequestSource`] that it has records for. So a request with a span and an access line
-//! counts once. The source never depends on the filter of a query.
+//! first [`RequestSource`](crate::RequestSource) that it has records for. So a request with a span and an access line
+//! counts once. Spans may be sampled, so logs take their place if they have clearly more requests.
+//! The source never depends on the filter of a query.
 
 pub(crate) mod access_rollup;
 mod by_service;
@@ -10,27 +11,25 @@ mod entry_spans;
 mod log_ids;
 mod resolve;
 mod series;
+mod sources;
 mod stats;
 #[cfg(test)]
 mod tests;
 mod windows;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use needle_storage::model::{RecordId, RecordsView, Signal, SpanKind, UnixNanos, column};
-use needle_storage::predicate::{Comparison, Field, FieldTest, IdKind, Literal, Predicate};
+use needle_storage::model::{RecordId, RecordsView, Severity, Signal, SpanKind, UnixNanos, column};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
-use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
-use crate::rollups::{Question, decode};
-use access_rollup::{LineQuery, Lines};
-use by_service::{ByService, of_services};
+use crate::rollups::{Cell, Question, decode};
+use by_service::ByService;
 pub(crate) use resolve::{is_resolved, resolve};
 pub(crate) use series::series;
 pub(crate) use stats::{RequestStats, RequestSummary};
-use windows::windows;
 
 /// Whether a span of this kind may be a request of a service that states no kinds. OTLP lets a
 /// receiver read an unspecified kind as internal (`SpanKind` in trace.proto).
@@ -50,30 +49,43 @@ fn served_spans(failed: bool) -> Predicate {
     Predicate::And(all)
 }
 
-/// Which kinds of records a service has sent.
+/// How many records of each kind a service has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sent {
-    pub(crate) served_spans: bool,
+    pub(crate) served_spans: u64,
     possible_entries: bool,
-    logs: bool,
+    logs: u64,
+    error_logs: u64,
     records: u64,
 }
 
 impl Sent {
-    /// Adds a row of a view that has the column of span kinds.
+    /// Adds a row of a view that has the columns of span kinds and levels.
     pub(crate) fn add(&mut self, view: &RecordsView<'_>, row: usize) {
-        self.add_records(view.signal, view.kind(row).unwrap_or_default(), 1);
+        match view.signal {
+            Signal::Logs => self.add_logs(view.severity(row), 1),
+            Signal::Spans => self.add_spans(view.kind(row).unwrap_or_default(), 1),
+        }
     }
 
-    /// Adds some logs, or some spans of a kind.
-    pub(crate) fn add_records(&mut self, signal: Signal, kind: SpanKind, count: u64) {
-        self.records += count;
-        if signal == Signal::Logs {
-            self.logs = true;
-        } else {
-            self.served_spans |= serves_request(kind);
-            self.possible_entries |= may_be_entry(kind);
+    /// Adds the records of a cell of a rollup.
+    pub(crate) fn add_cell(&mut self, cell: &Cell<'_>, count: u64) {
+        match cell.signal {
+            Signal::Logs => self.add_logs(Severity(cell.scope.severity), count),
+            Signal::Spans => self.add_spans(SpanKind(cell.scope.kind), count),
         }
+    }
+
+    fn add_logs(&mut self, severity: Severity, count: u64) {
+        self.records += count;
+        self.logs += count;
+        self.error_logs += if severity.is_error() { count } else { 0 };
+    }
+
+    fn add_spans(&mut self, kind: SpanKind, count: u64) {
+        self.records += count;
+        self.served_spans += if serves_request(kind) { count } else { 0 };
+        self.possible_entries |= may_be_entry(kind);
     }
 }
 
@@ -86,10 +98,10 @@ fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadErro
     let predicates = [predicate];
     let question = Question::new(&SERVICES_FILES, &predicates, reader.range());
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
-        let (kind, Total { rows, .. }) = (SpanKind(cell.scope.kind), decode(cell.payload));
-        sent.get_mut(&cell.scope.service).add_records(cell.signal, kind, rows);
+        let Total { rows, .. } = decode(cell.payload);
+        sent.get_mut(&cell.scope.service).add_cell(&cell, rows);
     })?;
-    let columns = &[column::SERVICE_NAME, column::KIND];
+    let columns = &[column::SERVICE_NAME, column::KIND, column::SEVERITY_NUMBER];
     let scan =
         ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
     rest.scan_columns(reader, &scan, &mut |view, rows| {
@@ -110,72 +122,3 @@ struct Request {
 
 /// Some requests, by service.
 type Batch = Vec<(String, Vec<Request>)>;
-
-/// Where the requests of the services without server spans are.
-#[derive(Debug)]
-struct Sources {
-    by_service: BTreeMap<String, RequestSource>,
-    /// The access lines that are requests, with the services that they are requests of.
-    lines: Vec<(Lines, BTreeSet<String>)>,
-}
-
-impl Sources {
-    /// Selects these lines. `None` if there are none.
-    fn access_lines(&self) -> Option<Predicate> {
-        let of_writers = |(lines, writers): &(Lines, _)| {
-            Predicate::And(vec![of_services(writers), lines.predicate()])
-        };
-        (!self.lines.is_empty()).then(|| Predicate::Or(self.lines.iter().map(of_writers).collect()))
-    }
-}
-
-/// Chooses the source of each service. Requests of entry spans and of ids in logs go to `take`.
-fn find<E: From<ReadError>>(
-    reader: &Reader<'_>,
-    census: &Census,
-    take: &mut dyn FnMut(Batch) -> Result<(), E>,
-) -> Result<Sources, E> {
-    let mut by_service = BTreeMap::new();
-    let (mut with_entries, mut with_logs) = (BTreeSet::new(), BTreeSet::new());
-    for (name, sent) in census {
-        if sent.served_spans {
-            by_service.insert(name.clone(), RequestSource::ServerSpans);
-        } else if sent.possible_entries {
-            with_entries.insert(name.clone());
-        }
-    }
-    let records = |names: &BTreeSet<String>| names.iter().map(|name| census[name].records).sum();
-    let mut take_as = |source, batch: Batch, by_service: &mut BTreeMap<_, _>| {
-        let found = batch.iter().filter(|(_, requests)| !requests.is_empty());
-        by_service.extend(found.map(|(name, _)| (name.clone(), source)));
-        take(batch)
-    };
-
-    let spans = Predicate::And(vec![Predicate::Signal(Signal::Spans), of_services(&with_entries)]);
-    for window in windows(reader, &spans, records(&with_entries))? {
-        let batch = entry_spans::within(reader, &spans, window)?;
-        take_as(RequestSource::EntrySpans, batch, &mut by_service)?;
-    }
-
-    let is_open = |(name, sent): &(&String, &Sent)| sent.logs && !by_service.contains_key(*name);
-    with_logs.extend(census.iter().filter(is_open).map(|(name, _)| name.clone()));
-    let mut lines = Vec::new();
-    for wanted in [Lines::Inbound, Lines::All] {
-        let query = LineQuery { services: &with_logs, lines: wanted, predicate: &Predicate::All };
-        let writers = query.writers(reader)?;
-        with_logs.retain(|name| !writers.contains(name));
-        by_service.extend(writers.iter().map(|name| (name.clone(), RequestSource::AccessLines)));
-        if !writers.is_empty() {
-            lines.push((wanted, writers));
-        }
-    }
-
-    let has_id = Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into());
-    let logs =
-        Predicate::And(vec![Predicate::Signal(Signal::Logs), of_services(&with_logs), has_id]);
-    for window in windows(reader, &logs, records(&with_logs))? {
-        let batch = log_ids::within(reader, &logs, window)?;
-        take_as(RequestSource::LogIds, batch, &mut by_service)?;
-    }
-    Ok(Sources { by_service, lines })
-}

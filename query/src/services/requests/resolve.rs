@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use needle_storage::predicate::{Field, Predicate};
 
-use super::{Batch, census, find, served_spans};
+use super::sources::find;
+use super::{Batch, census};
 use crate::error::QueryError;
 use crate::limits::REQUESTS_LISTED_MAX;
 use crate::rollups::reader::Reader;
@@ -41,7 +42,8 @@ pub(crate) fn resolve(reader: &Reader<'_>, filter: &Predicate) -> Result<Resolve
         let records = wanted.map(|(record_id, time, _)| (*record_id, *time));
         let among = (!listed.is_empty()).then(|| Predicate::Among(Arc::new(records.collect())));
         // The first alternative matches nothing. It tells that no user wrote the others.
-        let known = [Predicate::IsRequest { failed: only_failed }, served_spans(only_failed)];
+        let known =
+            [Predicate::IsRequest { failed: only_failed }, sources.server_spans(only_failed)];
         Predicate::Or(known.into_iter().chain(lines).chain(among).collect())
     };
     Ok(Resolved { all: requests(false), failed: requests(true) })
@@ -77,10 +79,12 @@ fn services_of(filter: &Predicate) -> Predicate {
     }
 }
 
-fn is_on_service(predicate: &Predicate) -> bool {
+/// Whether a filter tests nothing but the service.
+pub(super) fn is_on_service(predicate: &Predicate) -> bool {
     match predicate {
         Predicate::And(all) | Predicate::Or(all) => all.iter().all(is_on_service),
         Predicate::Not(inner) => is_on_service(inner),
+        Predicate::All => true,
         other => matches!(other, Predicate::Field { field: Field::Service, .. }),
     }
 }

@@ -12,6 +12,7 @@ use super::by_service::ByService;
 use super::stats::{Buckets, RequestStats};
 use super::{census, served_spans};
 use crate::limits::SERIES_CELLS_MAX;
+use crate::response::RequestSource;
 use crate::rollups::durations::{ExactBudget, exact_max};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILES, Total, has_durations};
@@ -48,26 +49,34 @@ pub(crate) fn series(
     {
         return Ok(None);
     }
-    let served = requests.map(served_spans).into_iter();
-    let records = Predicate::And(served.chain([filter.clone()]).collect());
     let mut groups = Groups::default();
-    if !groups.add_records(reader, &records, wanted)? {
+    let served = |spans: Option<Predicate>| {
+        Predicate::And(spans.into_iter().chain([filter.clone()]).collect())
+    };
+    if !groups.add_records(reader, &served(requests.map(served_spans)), wanted)? {
         return Ok(None);
     }
-    let mut groups: BTreeMap<String, Buckets> = groups.by_value.into_iter().collect();
-    if let Some(only_failed) = requests {
-        let census = census(reader, &filter)?;
-        if wanted.by == TotalsBy::Operation && census.values().any(|sent| !sent.served_spans) {
+    let Some(only_failed) = requests else {
+        return Ok(Some(finish(groups.by_value.into_iter().collect(), wanted)));
+    };
+    let mut others =
+        RequestStats::new(wanted.buckets, if has_percentiles { exact_max(true) } else { 0 });
+    others.add_other_sources(reader, &filter, census(reader, &filter)?)?;
+    let sources = &others.sources;
+    let has_names = sources.by_service.values().all(|it| *it == RequestSource::ServerSpans);
+    if wanted.by == TotalsBy::Operation && !has_names {
+        return Ok(None);
+    }
+    if !sources.sampled.is_empty() {
+        groups = Groups::default();
+        if !groups.add_records(reader, &served(Some(sources.server_spans(only_failed))), wanted)? {
             return Ok(None);
         }
-        let mut others =
-            RequestStats::new(wanted.buckets, if has_percentiles { exact_max(true) } else { 0 });
-        others.add_other_sources(reader, &filter, census)?;
-        for (service, buckets) in others.into_buckets() {
-            let group =
-                groups.entry(if wanted.by == TotalsBy::Service { service } else { String::new() });
-            add_requests(group.or_default(), buckets, only_failed);
-        }
+    }
+    let mut groups: BTreeMap<String, Buckets> = groups.by_value.into_iter().collect();
+    for (service, buckets) in others.into_buckets() {
+        let value = if wanted.by == TotalsBy::Service { service } else { String::new() };
+        add_requests(groups.entry(value).or_default(), buckets, only_failed);
     }
     Ok(Some(finish(groups, wanted)))
 }

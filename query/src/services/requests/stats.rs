@@ -1,6 +1,6 @@
 //! Counts the requests of each service, and computes their rate and percentiles.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use needle_sql::steps::covered_time;
@@ -10,7 +10,9 @@ use needle_storage::{ReadError, TimeBuckets};
 
 use super::access_rollup::LineQuery;
 use super::by_service::{ByService, of_services};
-use super::{Batch, Census, census, find};
+use super::resolve::is_on_service;
+use super::sources::{Sources, find};
+use super::{Batch, Census, census};
 use crate::response::RequestSource;
 use crate::rollups::durations::{ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
@@ -44,7 +46,7 @@ pub(crate) struct RequestStats {
     /// Up to so many durations of access lines are scanned, although rollups have their sketches.
     exact_max: u64,
     budget: ExactBudget,
-    sources: BTreeMap<String, RequestSource>,
+    pub(super) sources: Sources,
 }
 
 impl RequestStats {
@@ -53,9 +55,12 @@ impl RequestStats {
         RequestStats { tallies, buckets, exact_max, budget, sources }
     }
 
-    /// Adds server and consumer spans of the first bucket that the caller has counted.
-    pub(crate) fn add_served(&mut self, service: &str, tally: Tally) {
-        self.tallies.get_mut(service).insert(0, tally);
+    /// Takes the server and consumer spans of the first bucket that the caller has counted, if they
+    /// are the requests of the service. The other sources have been added.
+    pub(crate) fn take_served(&mut self, service: &str, tally: &mut Tally) {
+        if self.sources.by_service.get(service) == Some(&RequestSource::ServerSpans) {
+            self.tallies.get_mut(service).insert(0, std::mem::take(tally));
+        }
     }
 
     /// Counts the requests of all other sources. `matching` is the census of the records that match
@@ -66,11 +71,9 @@ impl RequestStats {
         predicate: &Predicate,
         mut matching: Census,
     ) -> Result<(), ReadError> {
-        let has_filter = !matches!(predicate, Predicate::All);
-        let open = matching.iter().filter(|(_, sent)| has_filter && !sent.served_spans);
-        let open: BTreeSet<String> = open.map(|(name, _)| name.clone()).collect();
-        if !open.is_empty() {
-            matching.extend(census(reader, &of_services(&open))?);
+        let has_filter = !is_on_service(predicate);
+        if has_filter && !matching.is_empty() {
+            matching = census(reader, &of_services(&matching.into_keys().collect()))?;
         }
         let sources = find(reader, &matching, &mut |mut batch: Batch| {
             if has_filter {
@@ -88,7 +91,7 @@ impl RequestStats {
         for (lines, services) in &sources.lines {
             self.add_access_lines(reader, &LineQuery { services, lines: *lines, predicate })?;
         }
-        self.sources = sources.by_service;
+        self.sources = sources;
         Ok(())
     }
 
@@ -145,7 +148,7 @@ impl RequestStats {
             };
             (name, summary)
         };
-        self.sources.into_iter().map(summary).collect()
+        self.sources.by_service.into_iter().map(summary).collect()
     }
 }
 

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 use clap::Args;
-use jiff::{Timestamp, ToSpan, Zoned};
+use jiff::{ToSpan, Zoned};
 use needle_api::Completeness;
 use serde_json::value::RawValue;
 
