@@ -207,6 +207,9 @@ impl QueryEngine {
             } else {
                 selection.page(&request)?
             };
+            if request.cursor.is_none() && answer.completeness.covered.is_none() {
+                selection.count_skipped(search::time_of_page(&request, &answer));
+            }
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
@@ -230,6 +233,9 @@ impl QueryEngine {
         self.answer("count", tenant, move |context| {
             let selection = context.select(&request.query, request.start, request.end)?;
             let (count, coverage) = selection.count()?;
+            if coverage.covered.is_none() {
+                selection.count_skipped((request.start, request.end));
+            }
             let notes = selection.warnings(count == 0 && coverage.covered.is_none());
             Ok(CountAnswer { count, notes, completeness: completeness(&coverage) })
         })
@@ -254,13 +260,7 @@ impl QueryEngine {
 
     /// Runs an SQL statement on the tables `logs` and `spans`.
     pub async fn sql(&self, tenant: &Tenant, statement: String) -> Result<Table, QueryError> {
-        let executor = self.executor.clone();
-        self.run("sql", tenant, move |context| {
-            let mut source = context.source();
-            source.journeys = Some(Arc::new(context));
-            sql::answer(&source, &executor, &statement)
-        })
-        .await
+        self.answer("sql", tenant, move |context| sql::answer(context, &statement)).await
     }
 
     /// Lists the fields of matching records.

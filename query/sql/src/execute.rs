@@ -24,6 +24,7 @@ use crate::error::{self, SqlError, refused};
 use crate::limits::{CANCEL_POLL_MS, DISTRIBUTED_DEPTH_MAX, SQL_SCANS_MAX};
 use crate::rows::{Rows, plain};
 use crate::session::{self, QueryMemoryPool};
+use crate::skipped::ON_OTHER_NODE;
 use crate::table_provider::{QuerySource, RecordsExec};
 
 /// What plans run on.
@@ -86,8 +87,9 @@ pub(crate) fn run(
                     source.note(source.snapshot.coverage_of_parts());
                     return Ok(rows);
                 }
-                other => other.err(),
+                other => other.err().filter(|error| !error.to_string().contains(ON_OTHER_NODE)),
             };
+            source.scans.lock().clear();
             // Every node can read every shard, and says what it cannot read.
             let rows = rows(&context, plan, source, memory, text).await?;
             failure.inspect(|error| peers.failed(error));
@@ -162,6 +164,7 @@ async fn physical_plan(
     source: &QuerySource,
     text: &str,
 ) -> Result<Arc<dyn ExecutionPlan>, SqlError> {
+    source.skips.lock().end_run();
     let failed = |error| error::of(&error, text);
     let plan = state
         .optimize(plan)

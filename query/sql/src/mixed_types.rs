@@ -6,7 +6,7 @@
 //! but takes a number, it gets the number, and other values count as NULL. So do operations that
 //! only order their operands. `ORDER BY` puts the numbers first, and then the texts.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field};
@@ -27,9 +27,31 @@ use crate::numbers::{self, NumberType, Widening};
 /// Key in the metadata of a mixed column: whether its numbers are known to include doubles.
 const MIXED_KEY: &str = "needle.mixed";
 
-/// The metadata that marks a column as mixed.
-pub(crate) fn mark(has_doubles: bool) -> HashMap<String, String> {
-    [(MIXED_KEY.to_owned(), if has_doubles { "double" } else { "int" }.to_owned())].into()
+/// Key in the same metadata: the name of the column in its table.
+const NAME_KEY: &str = "needle.mixed.name";
+
+/// The metadata that marks a column of a table as mixed.
+pub(crate) fn mark(name: &str, has_doubles: bool) -> HashMap<String, String> {
+    let entries = [(MIXED_KEY, if has_doubles { "double" } else { "int" }), (NAME_KEY, name)];
+    entries.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
+/// The mixed columns of tables that a plan reads as numbers. A sort does not, as it keeps texts.
+pub(crate) fn read_as_numbers(plan: &LogicalPlan) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    _ = plan.apply_with_subqueries(|step| {
+        let schema = merge_schema(&step.inputs());
+        let mut note = |part: &Expr| {
+            if numbers::is_in_text(part) && !matches!(step, LogicalPlan::Sort(_)) {
+                let columns = part.column_refs().into_iter();
+                let fields = columns.filter_map(|it| schema.qualified_field_from_column(it).ok());
+                names.extend(fields.filter_map(|(_, it)| it.metadata().get(NAME_KEY).cloned()));
+            }
+            Ok(TreeNodeRecursion::Continue)
+        };
+        step.apply_expressions(|expression| expression.apply(&mut note))
+    });
+    names
 }
 
 /// Whether a column is marked as mixed.

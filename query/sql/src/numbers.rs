@@ -56,6 +56,11 @@ pub(crate) fn in_text(text: Expr, number_type: NumberType) -> Expr {
     function(Operation::Parse(number_type)).call(vec![text])
 }
 
+/// Whether an expression is the result of [`in_text`].
+pub(crate) fn is_in_text(expression: &Expr) -> bool {
+    matches!(expression, Expr::ScalarFunction(call) if call.name().ends_with("_in_text"))
+}
+
 /// The functions that other nodes need to run a part of a plan.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     let parsers = [NumberType::Int, NumberType::Double, NumberType::Decimal].map(Operation::Parse);

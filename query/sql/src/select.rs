@@ -7,7 +7,7 @@ use datafusion::prelude::{SQLOptions, SessionContext};
 use datafusion::sql::parser::Statement;
 use needle_storage::model::Signal;
 use needle_storage::predicate::Predicate;
-use needle_storage::{FieldCounts, ReadError};
+use needle_storage::{FieldCounts, ReadError, TableScan};
 
 use crate::columns::{self, ColumnKind, KeyPlace, NamedColumn};
 use crate::error::{self, SqlError};
@@ -20,15 +20,27 @@ use crate::rows::{Rows, kind_of};
 use crate::statement::{self, AttributeKeys, StatementKind, TableUse};
 use crate::status_codes::{self, STATUS, STATUS_CODE};
 use crate::table_provider::{QuerySource, RecordsTable};
-use crate::{hidden_names, planning, session, size, syntax, window_functions};
+use crate::{hidden_names, mixed_types, planning, session, size, syntax, window_functions};
 
-/// Runs a statement. Returns its rows, and notes on what its names mean.
+/// The result of a statement.
+#[derive(Debug)]
+pub struct StatementResult {
+    /// Its rows.
+    pub rows: Rows,
+    /// Notes on what its names mean.
+    pub notes: Vec<String>,
+    /// Its scans, each with only the columns whose texts it reads as numbers. It has skipped the
+    /// texts that are no numbers.
+    pub numbers: Vec<TableScan>,
+}
+
+/// Runs a statement.
 pub fn run_statement(
     source: &QuerySource,
     executor: &Executor,
     text: &str,
     resolver: NameResolver,
-) -> Result<(Rows, Vec<String>), SqlError> {
+) -> Result<StatementResult, SqlError> {
     stacker::grow(SQL_STACK_BYTES, || answer(source, executor, text, resolver))
 }
 
@@ -37,7 +49,7 @@ fn answer(
     executor: &Executor,
     text: &str,
     resolver: NameResolver,
-) -> Result<(Rows, Vec<String>), SqlError> {
+) -> Result<StatementResult, SqlError> {
     let described = match statement::read(text)? {
         StatementKind::Rows(statement) => {
             return rows(source, executor, text, *statement, resolver);
@@ -53,7 +65,7 @@ fn answer(
         StatementKind::Columns(signal) => columns_of(source, signal, resolver)?,
         StatementKind::NodeColumns => journey_tables::describe_nodes(),
     };
-    Ok((described, Vec::new()))
+    Ok(StatementResult { rows: described, notes: Vec::new(), numbers: Vec::new() })
 }
 
 /// The names and types of a table's columns: those of all records, then the attribute keys in use.
@@ -80,8 +92,9 @@ fn rows(
     text: &str,
     mut statement: Statement,
     resolver: NameResolver,
-) -> Result<(Rows, Vec<String>), SqlError> {
+) -> Result<StatementResult, SqlError> {
     syntax::replace_arrows(&mut statement);
+    syntax::restore_distinct_from(&mut statement);
     statement::query_of(&mut statement).map(size::check_calls).transpose()?;
     status_codes::replace(&mut statement);
     let (mut keys, tables) = (statement::keys(&mut statement), statement::tables(&mut statement));
@@ -97,7 +110,9 @@ fn rows(
     ];
     let columns_of = |signal| table_columns(signal, &keys, &tables, &known, resolver);
     let mut widening = Widening::default();
-    loop {
+    let mut as_numbers = BTreeSet::new();
+    let rows = loop {
+        source.scans.lock().clear();
         let rows = execute::run(source, executor, text, async || {
             let failed = |error| error::of(&error, text);
             let context = session::context(&executor.memory).map_err(failed)?;
@@ -110,13 +125,21 @@ fn rows(
                 .with_allow_statements(false);
             reads.verify_plan(&plan).map_err(failed)?;
             window_functions::check(&plan)?;
+            as_numbers = mixed_types::read_as_numbers(&plan);
             Ok((context, plan))
         });
         match rows.as_ref().err().and_then(|error| widening.after(error)) {
             Some(wider) => widening = wider,
-            None => return Ok((rows?, notes.into_iter().flatten().collect())),
+            None => break rows?,
         }
+    };
+    let mut columns = Signal::ALL.map(columns_of).concat();
+    columns.retain(|column| as_numbers.contains(&column.name));
+    let mut numbers = std::mem::take(&mut *source.scans.lock());
+    for scan in &mut numbers {
+        scan.columns.retain(|read| columns.iter().any(|column| column.column == *read));
     }
+    Ok(StatementResult { rows, notes: notes.into_iter().flatten().collect(), numbers })
 }
 
 /// The existing fields, if the statement uses attributes.

@@ -9,6 +9,9 @@ use datafusion::sql::sqlparser::ast::{
     ShowStatementFilterPosition, ShowStatementIn, ShowStatementOptions, Statement as SqlStatement,
     Subscript, TableFactor, Value, VisitMut,
 };
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::ParserError;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Whitespace};
 use needle_storage::model::Signal;
 
 use crate::columns::{self, KeyPlace};
@@ -43,7 +46,8 @@ pub(crate) fn read(text: &str) -> Result<StatementKind, SqlError> {
         )));
     }
     size::check_brackets(text)?;
-    let parsed = DFParserBuilder::new(text)
+    let tokens = tokens(text).map_err(|error| error::of(&error.into(), text))?;
+    let parsed = DFParserBuilder::new(tokens)
         .with_recursion_limit(SQL_DEPTH_MAX)
         .build()
         .and_then(|mut parser| parser.parse_statements());
@@ -58,6 +62,35 @@ pub(crate) fn read(text: &str) -> Result<StatementKind, SqlError> {
         }
         (Some(statement), true) => statement_kind(statement),
     }
+}
+
+/// The operators that stand for `IS DISTINCT FROM` and `IS NOT DISTINCT FROM` while a statement is
+/// parsed.
+pub(crate) const DISTINCT_FROM: [&str; 2] = ["IS DISTINCT FROM", "IS NOT DISTINCT FROM"];
+
+/// The tokens of a statement, with one operator for the words of `IS [NOT] DISTINCT FROM`.
+///
+/// After these words, sqlparser reads a whole expression (`parse_infix` in its parser/mod.rs), so it
+/// takes `a IS DISTINCT FROM x AND b` for `a IS DISTINCT FROM (x AND b)`. A custom operator binds
+/// less than comparisons and more than NOT, as these words do in PostgreSQL.
+fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, ParserError> {
+    let mut tokens = Tokenizer::new(&GenericDialect, text).tokenize_with_location()?;
+    let is_blank = |token: &TokenWithSpan| matches!(token.token, Token::Whitespace(_));
+    let places = Vec::from_iter((0..tokens.len()).filter(|at| !is_blank(&tokens[*at])));
+    for first in 0..places.len() {
+        for words in DISTINCT_FROM {
+            let Some(own) = places.get(first..first + words.split(' ').count()) else { continue };
+            let is_word = |(at, wanted): (&usize, &str)| {
+                matches!(&tokens[*at].token, Token::Word(word)
+                    if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
+            };
+            if own.iter().zip(words.split(' ')).all(is_word) {
+                own.iter().for_each(|at| tokens[*at].token = Token::Whitespace(Whitespace::Space));
+                tokens[own[0]].token = Token::CustomBinaryOperator(words.to_owned());
+            }
+        }
+    }
+    Ok(tokens)
 }
 
 fn statement_kind(mut statement: Statement) -> Result<StatementKind, SqlError> {

@@ -7,8 +7,25 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use crate::json;
-use crate::statement::query_of;
+use crate::statement::{DISTINCT_FROM, query_of};
 use crate::walk::{Part, take, walk};
+
+/// Replaces the operators of [`DISTINCT_FROM`] by what they stand for.
+pub(crate) fn restore_distinct_from(statement: &mut Statement) {
+    let Some(query) = query_of(statement) else { return };
+    walk(query, &mut |part| {
+        let Part::Expression(whole) = part else { return };
+        let Expr::BinaryOp { left, op: BinaryOperator::Custom(words), right } = whole else {
+            return;
+        };
+        let restored = match DISTINCT_FROM.iter().position(|known| known == words) {
+            Some(0) => Expr::IsDistinctFrom,
+            Some(_) => Expr::IsNotDistinctFrom,
+            None => return,
+        };
+        *whole = restored(take(left).into(), take(right).into());
+    });
+}
 
 /// Replaces `a -> 'k'` and `a ->> 'k'` by JSON functions.
 ///
@@ -39,8 +56,6 @@ fn first_operand(mut expression: &mut Expr) -> &mut Expr {
             Expr::BinaryOp { left: first, .. }
             | Expr::IsNull(first)
             | Expr::IsNotNull(first)
-            | Expr::IsDistinctFrom(first, _)
-            | Expr::IsNotDistinctFrom(first, _)
             | Expr::InList { expr: first, .. }
             | Expr::InSubquery { expr: first, .. }
             | Expr::Between { expr: first, .. }

@@ -34,6 +34,7 @@ use crate::mixed_types;
 use crate::named_journeys::JourneyTables;
 use crate::pushdown::{self, RowCondition};
 use crate::rows::VALUES_KEY;
+use crate::skipped::{Skipped, Skips};
 
 /// What all tables of a query read from.
 #[derive(Clone)]
@@ -46,12 +47,22 @@ pub struct QuerySource {
     pub journeys: Option<Arc<dyn JourneyTables>>,
     /// The coverage of each scan.
     covered: Arc<Mutex<Vec<Coverage>>>,
+    pub(crate) skips: Arc<Mutex<Skips>>,
+    /// The scans that its tables have planned.
+    pub(crate) scans: Arc<Mutex<Vec<TableScan>>>,
 }
 
 impl QuerySource {
     /// A source that nothing has read yet.
     pub fn new(snapshot: Arc<Snapshot>, cancelled: Arc<AtomicBool>) -> QuerySource {
-        QuerySource { snapshot, cancelled, journeys: None, covered: Arc::default() }
+        QuerySource {
+            snapshot,
+            cancelled,
+            journeys: None,
+            covered: Arc::default(),
+            skips: Arc::default(),
+            scans: Arc::default(),
+        }
     }
 
     /// Whether the client has left, or the time limit has passed.
@@ -73,6 +84,11 @@ impl QuerySource {
             );
         }
         all
+    }
+
+    /// The values that the steps have skipped.
+    pub fn skipped(&self) -> Skipped {
+        self.skips.lock().end_run().clone()
     }
 
     /// Adds the coverage of other reads.
@@ -168,7 +184,7 @@ fn schema(columns: &[NamedColumn]) -> SchemaRef {
             ColumnKind::Json => "json",
             ColumnKind::Duration => "duration",
             ColumnKind::Attribute { doubles, is_mixed: true } => {
-                return field.with_metadata(mixed_types::mark(doubles));
+                return field.with_metadata(mixed_types::mark(&column.name, doubles));
             }
             ColumnKind::Plain | ColumnKind::Attribute { .. } => return field,
         };
@@ -195,6 +211,7 @@ impl TableProvider for RecordsTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let scan = self.table_scan(projection, filters);
+        self.source.scans.lock().push(scan.clone());
         let schema = match projection {
             Some(places) => Arc::new(self.schema.project(places)?),
             None => self.schema.clone(),

@@ -13,13 +13,14 @@ use needle_storage::{
     Search, Snapshot,
 };
 
-use super::report::Report;
+use super::report::{Report, TimeRange};
 use crate::journey::{self, bulk, neighbor_clocks};
 use crate::language::Query;
 use crate::limits::BULK_GRAPH_BYTES_MAX;
 use crate::rollups::reader::Visit;
 use crate::search::prefer_ids::prefer_ids;
 use crate::search::query_ids::add_carried_words;
+use crate::search::skipped::SkippedRecords;
 use crate::search::{self, warnings};
 use crate::services::graph;
 use crate::stitch::{OffsetObservation, RecordVisitor};
@@ -145,6 +146,24 @@ impl QueryContext {
             read.ok().map(|(counts, _)| counts)
         };
         [query.notes.clone(), warnings::of(predicate, is_empty, known)].concat()
+    }
+
+    /// Counts the records with skipped values between two times, for the report. The answer waits
+    /// only so long for the counts.
+    pub(super) fn count_skipped(&self, skipped: SkippedRecords, (start, end): TimeRange) {
+        const WAIT_MAX: Duration = Duration::from_secs(2);
+        let is_cancelled = self.cancelled();
+        let began = Instant::now();
+        let cancelled = || is_cancelled() || self.is_late() || began.elapsed() > WAIT_MAX;
+        for ((name, reason), records) in skipped {
+            match self.snapshot.count(&records, start, end, &cancelled) {
+                Ok((count, _)) => self.report.add_skipped([((name, reason), count)], (start, end)),
+                Err(_) => self.report.add_notes(vec![format!(
+                    "the values of `{name}` that have another type than their comparison could not \
+                     be counted in time: use a shorter time range"
+                )]),
+            }
+        }
     }
 
     /// The source for the SQL tables of this query.

@@ -1,8 +1,10 @@
 //! Collects what the parser and the steps of a query have to say, and adds it to the answer.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use needle_sql::MemoryCharge;
+use needle_sql::{MemoryCharge, Reason, Skipped, notes_on_skipped};
+use needle_storage::model::UnixNanos;
 use needle_storage::{Coverage, ReadError};
 use parking_lot::Mutex;
 
@@ -14,6 +16,9 @@ use crate::response::{
     SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
 };
 
+/// The start and the end of a read.
+pub(super) type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
+
 /// The report of one query. Its clones share it.
 #[derive(Clone, Default)]
 pub(super) struct Report(Arc<Mutex<Entries>>);
@@ -21,6 +26,8 @@ pub(super) struct Report(Arc<Mutex<Entries>>);
 #[derive(Default)]
 struct Entries {
     notes: Vec<String>,
+    /// A page reads its time in slices, and other answers read one time range several times.
+    skipped: BTreeMap<TimeRange, Skipped>,
     coverage: Coverage,
     /// Why the steps have stopped a scan.
     error: Option<QueryError>,
@@ -32,8 +39,27 @@ impl Report {
         add_new(&mut self.0.lock().notes, notes);
     }
 
+    /// Adds the values that a read of a time range has skipped.
+    pub(super) fn add_skipped(
+        &self,
+        skipped: impl IntoIterator<Item = ((String, Reason), u64)>,
+        range: TimeRange,
+    ) {
+        let mut entries = self.0.lock();
+        for (key, count) in skipped {
+            let known = entries.skipped.entry(range).or_default().entry(key).or_default();
+            *known = count.max(*known);
+        }
+    }
+
+    /// Takes the notes, with those on skipped values.
     pub(super) fn take_notes(&self) -> Vec<String> {
-        std::mem::take(&mut self.0.lock().notes)
+        let mut entries = self.0.lock();
+        let mut all = Skipped::new();
+        for (key, count) in std::mem::take(&mut entries.skipped).into_values().flatten() {
+            *all.entry(key).or_default() += count;
+        }
+        entries.notes.drain(..).chain(notes_on_skipped(all)).collect()
     }
 
     pub(super) fn add_failures(&self, failures: Vec<String>) {
@@ -56,7 +82,8 @@ impl Report {
         &self,
         answer: Result<T, QueryError>,
     ) -> Result<T, QueryError> {
-        let Entries { mut notes, mut coverage, error, .. } = std::mem::take(&mut *self.0.lock());
+        let mut notes = self.take_notes();
+        let Entries { mut coverage, error, .. } = std::mem::take(&mut *self.0.lock());
         let mut answer = error.map_or(answer, Err)?;
         let (own_notes, completeness) = answer.remarks();
         add_new(&mut notes, std::mem::take(own_notes));

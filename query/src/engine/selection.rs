@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 
-use needle_sql::steps::{Inputs, Pipeline, RecordPage, RecordRow};
+use needle_sql::steps::{Expression, Inputs, Part, Pipeline, RecordPage, RecordRow, Step};
 use needle_sql::{MemoryCharge, SqlError};
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Predicate, RecordSet};
@@ -15,9 +15,11 @@ use needle_storage::{
 };
 
 use super::context::QueryContext;
+use super::report::TimeRange;
 use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
+use crate::search::skipped::{as_duration, skipped_records};
 
 /// The records of a query in a time range.
 #[derive(Clone)]
@@ -45,6 +47,27 @@ impl QueryContext {
         self.resolve_ids(&query, &mut filter)?;
         self.report.add_notes(query.notes.clone());
         Ok(Selection { context: self.clone(), query, filter, start, end })
+    }
+
+    /// Counts the stored values that the filter and the steps of a query skip.
+    pub(super) fn count_skipped_by(&self, query: &Query, filter: &Predicate, range: TimeRange) {
+        let mut in_steps = Vec::new();
+        for step in query.steps.iter().filter(|step| !matches!(step, Step::Append(_))) {
+            step.visit(&mut |part| {
+                match part {
+                    Part::Predicate(predicate) => in_steps.push(predicate.clone()),
+                    Part::Value(Expression::Stored(field)) if field.name == "duration" => {
+                        in_steps.push(as_duration());
+                    }
+                    // A relation reads other records.
+                    Part::Value(value) => return !matches!(value, Expression::Related(_)),
+                }
+                true
+            });
+        }
+        let mut records = skipped_records(&Predicate::Or(in_steps), filter);
+        records.extend(skipped_records(filter, &Predicate::All));
+        self.count_skipped(records, range);
     }
 }
 
@@ -80,6 +103,11 @@ impl Selection {
     pub(super) fn warnings(&self, is_empty: bool) -> Vec<String> {
         let named = if self.query.has_steps() { &self.query.tested_fields() } else { &self.filter };
         self.context.notes(&self.query, named, is_empty)
+    }
+
+    /// Counts the stored values that the comparisons of the query skip in a part of its time range.
+    pub(super) fn count_skipped(&self, range: TimeRange) {
+        self.context.count_skipped_by(&self.query, &self.filter, range);
     }
 
     /// The number of rows.
@@ -124,6 +152,7 @@ impl Selection {
         let inputs = Inputs { source: &source, executor: &context.executor, journeys: context };
         let notes = pipeline.records(inputs, page, take);
         context.report.add_notes(notes.map_err(|error| query_error(error, query.text()))?);
+        context.report.add_skipped(source.skipped(), (*start, *end));
         context.report.add_failures(source.coverage().failures);
         Ok(())
     }

@@ -53,6 +53,8 @@ impl QueryContext {
         let pipeline = Pipeline { filter, steps, start: *start, end: *end, zone: zone.clone() };
         let inputs = Inputs { source: &source, executor: &self.executor, journeys: self };
         let (rows, notes) = pipeline.table(inputs).map_err(|error| query_error(error, ""))?;
+        self.report.add_skipped(source.skipped(), (*start, *end));
+        self.count_skipped_by(query, &pipeline.filter, (*start, *end));
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
         Ok(table)

@@ -9,10 +9,11 @@ pub(crate) mod latency;
 pub(crate) mod patterns;
 pub(crate) mod prefer_ids;
 pub(crate) mod query_ids;
+pub(crate) mod skipped;
 pub(crate) mod usage;
 pub(crate) mod warnings;
 
-use needle_storage::model::RecordId;
+use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{CoveredTime, FoundRecords, ReadError, Search, Snapshot};
 
@@ -86,6 +87,19 @@ pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
         records: found.records,
         notes: Vec::new(),
         completeness: completeness(&found.coverage),
+    }
+}
+
+/// The part of its time range that the first page of a search covers.
+pub(crate) fn time_of_page(
+    request: &SearchRequest,
+    page: &SearchAnswer,
+) -> (Option<UnixNanos>, Option<UnixNanos>) {
+    let last = page.records.last().map(|record| record.common().time);
+    match (page.next_cursor.as_ref().and(last), request.order) {
+        (None, _) => (request.start, request.end),
+        (Some(last), Order::Ascending) => (request.start, Some(last.saturating_add_signed(1))),
+        (Some(last), Order::Descending) => (Some(last), request.end),
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Severity, UnixNanos};
+use crate::model::{Number, Scalar, Severity, UnixNanos};
 
 /// The value that a field is compared with, and its typed forms.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -42,9 +42,14 @@ impl Literal {
 
 /// A finite number; `inf` and `nan` are words.
 pub fn number(text: &str) -> Option<f64> {
-    let starts_well =
-        text.trim_start_matches(['-', '+']).starts_with(|c: char| c.is_ascii_digit() || c == '.');
-    text.parse().ok().filter(|number: &f64| starts_well && number.is_finite())
+    text.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+/// The number, the duration or the time that a text is, as conditions read it.
+pub fn quantity_in(text: &str) -> Option<Scalar<'static>> {
+    let duration = || Some(Scalar::Duration(Number::Double(duration_ns(text)?).narrowed()));
+    let moment = || Some(Scalar::Time(time(text)?.saturating_i64()));
+    Number::parse(text).map(Scalar::Number).or_else(moment).or_else(duration)
 }
 
 /// Compares two integers of any length; none if a text is not an integer. The columns store

@@ -46,7 +46,7 @@ use evaluate::{severity_number_holds, word_holds};
 pub(crate) use facet::FacetValues;
 pub use facet::{Facet, deciding};
 pub(crate) use id_values::identity;
-pub use literal::{Literal, duration_ns, length_of_time, number, time, unit_ns};
+pub use literal::{Literal, duration_ns, length_of_time, number, quantity_in, time, unit_ns};
 pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub(crate) use reader::FieldReader;
 pub use record_filter::RecordFilter;
@@ -111,6 +111,15 @@ pub enum Predicate {
 impl Predicate {
     /// No record matches.
     pub(crate) const NOTHING: Predicate = Predicate::Or(Vec::new());
+
+    /// The value of a field is below, at or above a literal. A value of another type is not.
+    pub fn comparable(field: &Field, literal: &Literal) -> Predicate {
+        let compare = |order| Predicate::Field {
+            field: field.clone(),
+            test: FieldTest::Compare(order, literal.clone()),
+        };
+        Predicate::Or([Comparison::Less, Comparison::GreaterOrEqual].map(compare).into())
+    }
 
     /// The matching ones among some rows, ascending.
     pub fn select(&self, view: &RecordsView<'_>, rows: &[u32]) -> Vec<u32> {

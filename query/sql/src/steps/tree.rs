@@ -198,6 +198,8 @@ pub enum Function {
     Lower,
     /// A text in upper case.
     Upper,
+    /// A URL without its escapes.
+    UrlDecode,
     /// The bytes of a text.
     Length,
     /// Replaces all matches of this regular expression by the second argument.

@@ -5,25 +5,57 @@ mod tests;
 #[cfg(test)]
 mod value_tests;
 
-use needle_sql::{Executor, QuerySource, SqlError, run_statement};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use needle_sql::{Executor, QuerySource, SqlError, StatementResult, run_statement};
+use needle_storage::predicate::{Facet, Predicate};
+use needle_storage::{TableColumn, TableScan};
+
+use super::context::QueryContext;
+use super::report::TimeRange;
 use crate::error::QueryError;
 use crate::language::{LanguageError, in_query, nearest, places};
 use crate::output::completeness::completeness;
 use crate::output::table::Table;
+use crate::search::skipped::{as_number, skipped_records};
 
-/// Runs a statement.
-pub(crate) fn answer(
+/// Runs a statement, and counts the values that it skips.
+pub(super) fn answer(context: &QueryContext, text: &str) -> Result<Table, QueryError> {
+    let mut source = context.source();
+    source.journeys = Some(Arc::new(context.clone()));
+    let (table, numbers) = run(&source, &context.executor, text)?;
+    // The scans of one time range are counted together, so that a record counts once.
+    let mut by_range: BTreeMap<TimeRange, BTreeMap<_, Vec<Predicate>>> = BTreeMap::new();
+    for TableScan { predicate, start, end, columns } in numbers {
+        let places = columns.into_iter().flat_map(|column| match column {
+            TableColumn::Text(Facet::First(places)) => places,
+            _ => Vec::new(),
+        });
+        let numeric = Predicate::Or(places.map(as_number).collect());
+        for (key, records) in skipped_records(&numeric, &predicate) {
+            by_range.entry((start, end)).or_default().entry(key).or_default().push(records);
+        }
+    }
+    for (range, skipped) in by_range {
+        let skipped = skipped.into_iter().map(|(key, any)| (key, Predicate::Or(any)));
+        context.count_skipped(skipped.collect(), range);
+    }
+    Ok(table)
+}
+
+/// The table of a statement, and its scans that read texts as numbers.
+fn run(
     source: &QuerySource,
     executor: &Executor,
     text: &str,
-) -> Result<Table, QueryError> {
-    let (rows, notes) =
-        run_statement(source, executor, text, |name| places(name).unwrap_or_default())
-            .map_err(|error| query_error(error, text))?;
+) -> Result<(Table, Vec<TableScan>), QueryError> {
+    let result = run_statement(source, executor, text, |name| places(name).unwrap_or_default());
+    let StatementResult { rows, notes, numbers } =
+        result.map_err(|error| query_error(error, text))?;
     let mut table = Table::new(rows, completeness(&source.coverage()));
     table.notes.extend(notes);
-    Ok(table)
+    Ok((table, numbers))
 }
 
 /// Converts an error in the statement `text`.

@@ -9,6 +9,15 @@ use proptest::prelude::*;
 use super::*;
 use crate::tests::test_store::{Row, SECOND, START, TestStore, any_row, texts};
 
+/// Runs a statement on a source.
+pub(super) fn answer(
+    source: &QuerySource,
+    executor: &Executor,
+    text: &str,
+) -> Result<Table, QueryError> {
+    run(source, executor, text).map(|(table, _)| table)
+}
+
 fn memory() -> Executor {
     Executor::new(64 << 20)
 }

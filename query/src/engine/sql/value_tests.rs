@@ -1,6 +1,7 @@
 //! Tests the values that SQL statements compute with: mixed types, large integers, the names of the
 //! query language, and JSON.
 
+use super::tests::answer;
 use super::*;
 use crate::tests::name_tests::{CAPITALISED_KEYS, log, span};
 use crate::tests::test_store::{Row, TestStore, texts};

@@ -90,7 +90,7 @@ impl StepParser<'_> {
             true => self.scanner.name("count() as errors")?.to_owned(),
             false => name,
         };
-        Ok(Output { name, column: self.new_column(), value })
+        Ok(Output { name, column: self.column_with_unit(self.unit_of(&value)), value })
     }
 
     /// Reads one of the clauses after the functions. They may stand in any order.

@@ -1,5 +1,6 @@
 //! Parses expressions, and the conditions within steps. Each can contain the other.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_sql::steps::{
@@ -28,6 +29,8 @@ pub(super) struct StepParser<'a> {
     columns: usize,
     /// The number of values of relations that have to be computed.
     relations: usize,
+    /// The unit of the numbers of each column that has one, in nanoseconds.
+    pub(super) units: HashMap<ColumnId, f64>,
     /// The first part whose value depends on other records, and its position.
     pub(super) first_dependent: Option<(&'a str, usize)>,
 }
@@ -52,6 +55,7 @@ impl<'a> StepParser<'a> {
             call_target: CallTarget::Column,
             columns: 0,
             relations: 0,
+            units: HashMap::new(),
             first_dependent: None,
         }
     }
@@ -293,7 +297,7 @@ impl<'a> StepParser<'a> {
         }
         let (call, _) =
             self.within(rows, CallTarget::Column, |parser| parser.arguments(function, name))?;
-        let column = self.new_column();
+        let column = self.column_with_unit(self.unit_of_call(&call));
         match &mut self.call_target {
             CallTarget::Relation(..) if call.ago_ns != 0 || function == AggregateFunction::Rate => {
                 let message = "a relation has no time range for `rate` or `ago`: use count()";
@@ -325,6 +329,10 @@ impl<'a> StepParser<'a> {
         let argument = match word {
             "" if is_alone || self.scanner.rest().is_empty() => None,
             _ if is_keyword && !is_alone => None,
+            "*" if function == Count => {
+                self.scanner.take(word.len(), MarkKind::Field);
+                None
+            }
             // A field that stands alone may have any name, also `$x` or `-x`.
             _ if is_alone && literal(word).is_none() && !word.starts_with('\'') => {
                 Some(self.field_or_call("p95(duration)")?.1)
@@ -463,13 +471,14 @@ impl StepContext for StepParser<'_> {
     }
 
     fn test(&self, subject: Subject<'_>, operand: &Operand, position: usize) -> Parsed<Condition> {
-        let condition = match subject {
+        let mut condition = match subject {
             Subject::Name(name) => self.scope.test(name, operand, position)?,
             Subject::Value(value) => {
                 self.scanner.progress.count_copy(value, position)?;
                 Condition::Test(value.clone(), value_test("", operand)?)
             }
         };
+        self.convert_to_unit(&mut condition);
         if !matches!(condition, Condition::Stored(_)) {
             self.scanner.progress.count_part(position)?;
         }
@@ -477,6 +486,16 @@ impl StepContext for StepParser<'_> {
     }
 
     fn search(&self, words: Predicate, position: usize) -> Parsed<Condition> {
+        // Without this error, `isnull(amount)` would search for two words.
+        let scanner = Scanner { at: position, ..self.scanner };
+        let word = scanner.word();
+        let is_name = word.starts_with(char::is_alphabetic)
+            && word.chars().all(|c| c.is_alphanumeric() || c == '_');
+        if is_name && scanner.rest()[word.len()..].starts_with('(') {
+            let mut error = unknown_name(word, "a function", position);
+            error.message += " (quote the text to search for it)";
+            return Err(error);
+        }
         let condition = self.scope.search(words, position)?;
         let tests = match &condition {
             Condition::Stored(_) => 0,

@@ -8,6 +8,7 @@ pub(crate) mod names;
 pub(super) mod pattern;
 mod scanner;
 mod scope;
+mod units;
 
 use needle_sql::steps::{
     Appended, Condition, Direction, Expression, JOURNEY_COLUMNS, Output, Step, TextFormat,
@@ -189,7 +190,8 @@ impl StepParser<'_> {
 
     /// Gives a name a new value, for what follows.
     fn assigned(&mut self, name: &str, value: Expression) -> Output {
-        let (name, column) = (self.scope.own_name(name).to_owned(), self.new_column());
+        let name = self.scope.own_name(name).to_owned();
+        let column = self.column_with_unit(self.unit_of(&value));
         self.scope.add_column(&name, column);
         Output { name, column, value }
     }

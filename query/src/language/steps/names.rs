@@ -109,7 +109,7 @@ pub(crate) enum FunctionKind {
     First(Within),
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 31] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 32] = {
     use FunctionKind::*;
     use Within::{Events, Links};
     [
@@ -119,6 +119,7 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 31] = {
         entry("lower(user)", Plain(Function::Lower, 1, 1), "a text in lower case"),
         entry("upper(user)", Plain(Function::Upper, 1, 1), "a text in upper case"),
         entry("length(body)", Plain(Function::Length, 1, 1), "the bytes of a text"),
+        entry("url_decode(path)", Plain(Function::UrlDecode, 1, 1), "a URL without its escapes"),
         entry(r"replace(path, /\d+/, 'N')", Replace, "a text with all matches replaced"),
         entry("abs(offset)", Plain(Function::Abs, 1, 1), "a number without its sign"),
         entry("round(share, 2)", Plain(Function::Round, 1, 2), "a rounded number"),

@@ -11,7 +11,7 @@ use super::buckets::{BUCKET, Grouping, UNTIL};
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
 use super::step::show;
-use crate::steps::compute::{FoldFunction, Operation, Windows};
+use crate::steps::compute::{FoldFunction, Operation, Reading, Windows};
 use crate::steps::tree::{
     AggregateCall, AggregateFunction, Aggregation, Expression, Step, TIME_COLUMN,
 };
@@ -201,7 +201,12 @@ impl Planner<'_> {
             (Some(Expression::Stored(field)), _) if !field.is_time() => {
                 return Ok((self.stored_numbers(plan, field)?, field.is_duration()));
             }
-            (Some(argument), _) => Value { is_ordered: false, ..self.value(plan, argument)? },
+            (Some(argument), _) => match self.value(plan, argument)? {
+                value @ Value { kind: Kind::Text, .. } => {
+                    self.quantities(plan, argument, value, Reading::Numbers)
+                }
+                value => Value { is_ordered: false, ..value },
+            },
         };
         Ok((value, false))
     }
@@ -214,7 +219,14 @@ impl Planner<'_> {
         measured: &mut Measured,
     ) -> Planned<()> {
         use AggregateFunction::{Count, Deviation, Distinct, First, Greatest, Last, Least, Rate};
-        let (value, is_duration) = self.argument(plan, call)?;
+        let mut filter = call.filter.as_ref().map(|it| self.condition(plan, it)).transpose()?;
+        let (value, is_duration) = match filter.as_mut().filter(|_| call.argument.is_some()) {
+            Some(filter) => {
+                *filter = plan.extend(filter.clone());
+                Self::guarded(plan, filter.clone(), |plan| self.argument(plan, call))?
+            }
+            None => self.argument(plan, call)?,
+        };
         let mut arguments =
             vec![if call.argument.is_some() { measured.input(value.expr) } else { value.expr }];
         match (call.function, context.time) {
@@ -236,7 +248,6 @@ impl Planner<'_> {
         let fold =
             FoldFunction { returns_state: context.is_staged, ..FoldFunction::of(call.function) };
         let mut function = built_in.unwrap_or_else(|| fold.call(arguments));
-        let filter = call.filter.as_ref().map(|filter| self.condition(plan, filter)).transpose()?;
         let period = context.has_periods.then(|| ident(PERIOD).eq(lit(call.ago_ns)));
         let filter = filter.map(|filter| measured.input(filter)).into_iter().chain(period);
         // `ExprFunctionExt::filter` would make `count_distinct` a plain count.

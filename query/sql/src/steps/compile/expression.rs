@@ -9,8 +9,10 @@ use needle_storage::{ColumnPredicate, FieldCounts, RecordColumn, TableColumn, Va
 
 use super::plan::{Input, Kind, Plan, Value};
 use super::planner::{Planned, Planner};
+use super::skips::may_skip;
 use crate::columns::kinds;
-use crate::steps::compute::{FoldFunction, Operation, Values, literal};
+use crate::names::is_number;
+use crate::steps::compute::{FoldFunction, Operation, Reading, SPELLING, Values, literal};
 use crate::steps::tree::{
     AggregateFunction, Condition, Expression, Function, Related, StoredField,
 };
@@ -32,8 +34,13 @@ impl Planner<'_> {
             Expression::Column(column) => plan.columns[column].clone(),
             Expression::Call(function, arguments) => self.call(plan, function, arguments)?,
             Expression::If(parts) => {
-                let condition = self.condition(plan, &parts.0)?;
-                let (then, otherwise) = (self.value(plan, &parts.1)?, self.value(plan, &parts.2)?);
+                let mut condition = self.condition(plan, &parts.0)?;
+                if may_skip(&parts.1) || may_skip(&parts.2) {
+                    condition = plan.extend(condition);
+                }
+                let then = Self::guarded(plan, condition.clone(), |it| self.value(it, &parts.1))?;
+                let otherwise =
+                    Self::guarded(plan, !condition.clone(), |it| self.value(it, &parts.2))?;
                 Value::of(Operation::If.of(vec![condition, then.expr, otherwise.expr]), then.kind)
             }
             Expression::Total(value) => self.total(plan, value)?,
@@ -54,25 +61,24 @@ impl Planner<'_> {
         function: &Function,
         arguments: &[Expression],
     ) -> Planned<Value> {
-        use Function::*;
-        let is_of_numbers = matches!(
-            function,
-            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2 | Power
-        );
-        let compile = |argument| match is_of_numbers {
+        let compile = |argument| match function.is_of_numbers() {
             true => self.number(plan, argument),
             false => self.value(plan, argument),
         };
         let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
         let kind = kind_of_call(function, values.last().map(|value| value.kind));
-        let arguments = values.into_iter().map(|value| value.expr).collect();
-        Ok(Value::of(Operation::Call(function.clone()).of(arguments), kind))
+        let values = values.into_iter().map(|value| value.expr).collect();
+        Ok(Value::of(
+            self.checked(plan, Operation::Call(function.clone()), arguments, values),
+            kind,
+        ))
     }
 
     /// The value of an expression where a number is expected: `status` is then a status code.
     pub(super) fn number(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
         match expression {
             Expression::Stored(field) if field.groups_as_text() && !field.numbers.is_empty() => {
+                self.note_list(field)?;
                 Ok(Value::of(plan.read(TableColumn::Scalar(field.numbers.clone())), Kind::Double))
             }
             other => self.value(plan, other),
@@ -81,16 +87,35 @@ impl Planner<'_> {
 
     /// The numbers of a stored field without their unit, in an Arrow type where one holds them all.
     pub(super) fn stored_numbers(&self, plan: &mut Plan, field: &StoredField) -> Planned<Value> {
-        let (value_type, kind) = match self.are_integers(&field.numbers)? {
-            true => (ValueType::Int, Kind::Int),
-            // A double would round a large integer.
-            false if has_integers_and_texts(&field.numbers, self.known_fields()?) => {
-                let scalars = plan.read(TableColumn::Scalar(field.numbers.clone()));
-                return Ok(Value::of(scalars, Kind::Double));
-            }
-            false => (ValueType::Double, Kind::Double),
+        let fields = &field.numbers;
+        let mut typed = |value_type, kind| {
+            Ok(Value::ordered(plan.read(TableColumn::Value(fields.clone(), value_type)), kind))
         };
-        Ok(Value::ordered(plan.read(TableColumn::Value(field.numbers.clone(), value_type)), kind))
+        if self.are_integers(fields)? {
+            return typed(ValueType::Int, Kind::Int);
+        }
+        let known = self.known_fields()?;
+        if fields.iter().all(|field| has_only_numbers(field, known)) {
+            return typed(ValueType::Double, Kind::Double);
+        }
+        // A double would round a large integer.
+        let is_exact = has_integers_and_texts(fields, known);
+        let reading = if is_exact { Reading::Numbers } else { Reading::Doubles };
+        let operand = Expression::Stored(field.clone());
+        let scalars = self.number(plan, &operand)?;
+        Ok(self.quantities(plan, &operand, scalars, reading))
+    }
+
+    /// Notes a field whose values may lie in a list. A record then has only the first of them.
+    fn note_list(&self, field: &StoredField) -> Planned<()> {
+        for (at, _) in field.name.match_indices('.') {
+            let list = [field.name[..at].to_owned()];
+            if kinds(&list, &self.known_fields()?.attributes).any(|it| it == ValueKind::Array) {
+                let [list] = list;
+                self.doubts.borrow_mut().lists.insert(field.name.clone(), list);
+            }
+        }
+        Ok(())
     }
 
     /// Whether all values of some fields are integers.
@@ -123,7 +148,7 @@ impl Planner<'_> {
                 _ => (values, None),
             });
         }
-        let value = self.value(plan, expression)?;
+        let value = self.value(plan, &as_spelled(expression))?;
         if value.is_ordered && !plan.has_records() {
             return Ok((value.expr, None));
         }
@@ -150,6 +175,7 @@ impl Planner<'_> {
             (plan.input, plan.is_local) = (Input::Computed(table), true);
         }
         let value = self.number(plan, expression)?;
+        let value = self.quantities(plan, expression, value, Reading::Numbers);
         let column = plan.extend(value.expr);
         let sum = FoldFunction::of(AggregateFunction::Sum).call(vec![column]);
         let summed = plan.build(self.inputs.source)?.aggregate(Vec::<Expr>::new(), [sum])?;
@@ -174,19 +200,21 @@ impl Planner<'_> {
             }
             Condition::Stored(predicate) => lit(predicate.matches_value(&Scalar::Null)),
             Condition::Test(value, test) => {
-                Operation::Test(test.clone()).of(vec![self.value(plan, value)?.expr])
+                let values = vec![self.value(plan, value)?.expr];
+                self.checked(plan, Operation::Test(test.clone()), [value], values)
             }
-            Condition::TestParsed(value, tests) => {
+            Condition::TestParsed(operand, tests) => {
                 let [of_value, of_record] = tests.as_ref().clone();
-                let value = self.value(plan, value)?.expr;
+                let value = self.value(plan, operand)?.expr;
                 let value = plan.extend(value);
-                let passes = Operation::Test(of_value).of(vec![value.clone()]);
+                let passes =
+                    self.checked(plan, Operation::Test(of_value), [operand], vec![value.clone()]);
                 let matches = self.condition(plan, &Condition::Stored(of_record))?;
                 value.clone().is_not_null().and(passes).or(value.is_null().and(matches))
             }
             Condition::Compare(left, comparison, right) => {
                 let values = vec![self.value(plan, left)?.expr, self.value(plan, right)?.expr];
-                Operation::Compare(*comparison).of(values)
+                self.checked(plan, Operation::Compare(*comparison), [left, right], values)
             }
             Condition::Holds(value) => Operation::Holds.of(vec![self.value(plan, value)?.expr]),
         })
@@ -224,6 +252,26 @@ fn stored(plan: &mut Plan, field: &StoredField) -> Value {
     Value::of(plan.read(column), Kind::Text)
 }
 
+/// An expression in which a parsed number is its text if that has more digits. So `1.10` and `1.1`
+/// are two groups.
+fn as_spelled(expression: &Expression) -> Expression {
+    match expression {
+        Expression::Call(Function::Coalesce, values) => {
+            Expression::Call(Function::Coalesce, values.iter().map(as_spelled).collect())
+        }
+        Expression::Call(Function::Member(name), fields) => {
+            let text = Function::Member(format!("{SPELLING}{name}"));
+            let both = vec![Expression::Call(text, fields.clone()), expression.clone()];
+            Expression::Call(Function::Coalesce, both)
+        }
+        other => other.clone(),
+    }
+}
+
+fn has_only_numbers(field: &Field, known: &FieldCounts) -> bool {
+    !known.more && kinds_of(field, known).is_some_and(|kinds| kinds.into_iter().all(is_number))
+}
+
 fn has_only_integers(field: &Field, known: &FieldCounts) -> bool {
     !known.more
         && kinds_of(field, known).is_some_and(|kinds| {
@@ -257,7 +305,9 @@ pub(super) fn kind_of_call(function: &Function, last_argument: Option<Kind>) -> 
     use Function::*;
     match function {
         Coalesce => last_argument.unwrap_or(Kind::Text),
-        Concat | Lower | Upper | Replace(_) | Subnet | ErrorGroup | Member(_) => Kind::Text,
+        Concat | Lower | Upper | UrlDecode | Replace(_) | Subnet | ErrorGroup | Member(_) => {
+            Kind::Text
+        }
         MemberNamed | Type | Labels | StreamLabels | Fail | ValuesWithin(_) | FirstWithin(..) => {
             Kind::Text
         }

@@ -15,6 +15,7 @@ mod rarest;
 mod relations;
 mod result;
 mod same;
+mod skips;
 mod step;
 mod summary;
 mod totals;

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BinaryViewArray, RecordBatch};
+use arrow::array::{ArrayRef, BinaryViewArray, BooleanArray, RecordBatch};
 use arrow::compute::{SortColumn, SortOptions, lexsort_to_indices, take_record_batch};
 use datafusion::common::Result;
 use needle_storage::model::ScalarBuilder;
@@ -38,7 +38,7 @@ impl Planner<'_> {
     ) -> Planned<Option<PlainSummary>> {
         let Some(plain) = PlainSteps::of(steps) else { return Ok(None) };
         let batch = self.summarized(plain.aggregation, range)?;
-        Ok(batch.map(|batch| plain.apply(&batch)).transpose()?)
+        Ok(batch.map(|batch| plain.apply(self, &batch)).transpose()?)
     }
 }
 
@@ -73,7 +73,7 @@ impl<'s> PlainSteps<'s> {
     }
 
     /// `batch` has the columns time, group and calls.
-    fn apply(&self, batch: &RecordBatch) -> Result<PlainSummary> {
+    fn apply(&self, planner: &Planner<'_>, batch: &RecordBatch) -> Result<PlainSummary> {
         let Aggregation { buckets, groups, calls, .. } = self.aggregation;
         let time = buckets.iter().map(|buckets| (TIME_COLUMN, buckets.column, Kind::Time));
         let groups = groups.iter().map(|group| (group.name.as_str(), group.column, Kind::Text));
@@ -83,7 +83,11 @@ impl<'s> PlainSteps<'s> {
         let mut columns: HashMap<ColumnId, Column> =
             given.zip(batch.columns()).map(|((id, kind), it)| (id, (it.clone(), kind))).collect();
         for Output { name, column, value } in &self.outputs {
-            let (values, kind) = computed(value, &columns, batch.num_rows())?;
+            let name_of = |id| shown.iter().find(|it| it.1 == id).map(|it| it.0.to_owned());
+            let counting = |operation, operands: &[Expression]| {
+                planner.counting(operation, operands, &name_of)
+            };
+            let (values, kind) = computed(value, &columns, batch.num_rows(), &counting)?;
             columns.insert(*column, (values, kind));
             match shown.iter_mut().find(|(other, ..)| other == name) {
                 Some(known) => *known = (name, *column, kind),
@@ -118,6 +122,7 @@ fn computed(
     expression: &Expression,
     columns: &HashMap<ColumnId, Column>,
     rows: usize,
+    counting: &dyn Fn(Operation, &[Expression]) -> Operation,
 ) -> Result<Column> {
     Ok(match expression {
         Expression::Column(column) => columns[column].clone(),
@@ -126,11 +131,15 @@ fn computed(
             (0..rows).for_each(|_| values.append(value));
             (values.finish(), kind_of(value))
         }
-        Expression::Call(function, arguments) => {
-            let arguments = arguments.iter().map(|argument| computed(argument, columns, rows));
-            let (arguments, kinds): (Vec<_>, Vec<_>) = arguments.collect::<Result<_>>()?;
-            let kind = kind_of_call(function, kinds.last().copied());
-            (Operation::Call(function.clone()).apply(arguments, rows)?, kind)
+        Expression::Call(function, operands) => {
+            let arguments = operands.iter().map(|it| computed(it, columns, rows, counting));
+            let (mut arguments, kinds): (Vec<_>, Vec<_>) = arguments.collect::<Result<_>>()?;
+            let mut operation = Operation::Call(function.clone());
+            if operation.may_skip() {
+                operation = counting(operation, operands);
+                arguments.push(Arc::new(BooleanArray::from(vec![true; rows])));
+            }
+            (operation.apply(arguments, rows)?, kind_of_call(function, kinds.last().copied()))
         }
         _ => unreachable!("a plain summary has no other expression"),
     })

@@ -43,6 +43,8 @@ pub(super) struct Plan {
     pub(super) is_local: bool,
     /// Whether it selects the records of a relation.
     pub(super) is_within_relation: bool,
+    /// The rows for which the value that is being compiled is wanted, if not all.
+    pub(super) guard: Option<Expr>,
 }
 
 /// From `start` on, inclusive, up to `end`, exclusive.
@@ -123,6 +125,7 @@ impl Plan {
             shown: Vec::new(),
             related: HashMap::new(),
             is_within_relation: false,
+            guard: None,
         }
     }
 
@@ -145,6 +148,12 @@ impl Plan {
 
     pub(super) fn record_time(&mut self) -> Expr {
         self.read(TableColumn::Record(RecordColumn::Time))
+    }
+
+    /// The name that the query has given to a column.
+    pub(super) fn name_of(&self, column: ColumnId) -> Option<String> {
+        let wanted = &self.columns.get(&column)?.expr;
+        self.shown.iter().rfind(|(_, value)| value.expr == *wanted)?.0.clone()
     }
 
     pub(super) fn has_records(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Holds what all plans of one query share, and runs them.
 
 use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -35,19 +36,22 @@ pub(in crate::steps) struct Planner<'a> {
     pub(in crate::steps) totals: Option<Vec<TotalsRow>>,
 }
 
-/// How many values of relations are less certain than the others.
+/// What is less certain than the rest of a result.
 #[derive(Default)]
 pub(super) struct Doubts {
     /// A related record was found only through an inferred parent.
     pub(super) inferred: usize,
     /// No related record was found, in a journey that is still arriving or lacks parents.
     pub(super) open: usize,
+    /// The fields whose values may lie in a list, with the name of that list.
+    pub(super) lists: BTreeMap<String, String>,
 }
 
 impl Doubts {
     pub(super) fn add(&mut self, other: &Doubts) {
         self.inferred += other.inferred;
         self.open += other.open;
+        self.lists.extend(other.lists.clone());
     }
 }
 
@@ -73,6 +77,17 @@ impl<'a> Planner<'a> {
         let (known, coverage) = source.snapshot.known_fields(&|| source.is_cancelled())?;
         source.note(coverage);
         Ok(self.known_fields.get_or_init(|| known))
+    }
+
+    /// Computes something until it has read all fields that have only durations or times in texts.
+    pub(super) fn with_units<T>(&self, compute: impl Fn() -> Planned<T>) -> Planned<T> {
+        loop {
+            let result = compute()?;
+            if !self.inputs.source.skips.lock().begins_again() {
+                return Ok(result);
+            }
+            self.doubts.take();
+        }
     }
 
     /// The result of a plan. Other nodes take a part of it, unless it `is_local`.

@@ -19,6 +19,10 @@ use crate::steps::pipeline::{RecordPage, RecordRow, RecordVisitor};
 
 impl Planner<'_> {
     pub(in crate::steps) fn table(&self) -> Planned<(Rows, Vec<String>)> {
+        self.with_units(|| self.table_once())
+    }
+
+    fn table_once(&self) -> Planned<(Rows, Vec<String>)> {
         let (steps, range) = (self.pipeline.steps, self.range());
         if let Some((rows, columns)) = self.plain_summary(steps, range)? {
             return Ok((typed(rows, &columns), Vec::new()));
@@ -37,7 +41,7 @@ impl Planner<'_> {
         page: RecordPage,
         take: &mut RecordVisitor<'_>,
     ) -> Planned<Vec<String>> {
-        let mut plan = self.plan(self.pipeline.steps, self.range())?;
+        let mut plan = self.with_units(|| self.plan(self.pipeline.steps, self.range()))?;
         let order = match page {
             RecordPage::First { limit, ascending, after } => {
                 if let Some((time, record_id)) = after.filter(|_| plan.order.is_empty()) {
@@ -70,7 +74,7 @@ impl Planner<'_> {
     }
 
     fn notes(&self) -> Vec<String> {
-        let Doubts { inferred, open } = *self.doubts.borrow();
+        let Doubts { inferred, open, lists } = self.doubts.take();
         let records =
             |count| if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
         let inferred = (inferred > 0).then(|| {
@@ -79,7 +83,12 @@ impl Planner<'_> {
         let open = (open > 0).then(|| {
             format!("for {}, a relation found nothing in a journey that is still arriving or lacks parents", records(open))
         });
-        inferred.into_iter().chain(open).collect()
+        let lists = lists.into_iter().map(|(name, list)| {
+            format!(
+                "of a list, only the first `{name}` counts: `| expand {list}` reads all of them"
+            )
+        });
+        inferred.into_iter().chain(open).chain(lists).collect()
     }
 }
 

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use needle_storage::model::{Number, Scalar};
-use needle_storage::predicate::{Comparison, duration_ns, time};
+use needle_storage::predicate::{Comparison, quantity_in};
 
 use super::column::wide;
 use crate::steps::tree::Function;
@@ -43,30 +43,18 @@ pub(super) fn quantity(value: &Scalar<'_>) -> Option<(Unit, Number)> {
     }
 }
 
-/// The numbers of two values. Beside a time or a duration, a text may be one, too.
-fn quantities(left: &Scalar<'_>, right: &Scalar<'_>) -> Option<[(Unit, Number); 2]> {
-    let of_text = |value: &Scalar<'_>| {
-        let Scalar::Text(text) = value else { return None };
-        let moment = time(text).map(|time| (Unit::Time, Number::Int(time.saturating_i64())));
-        moment.or_else(|| Some((Unit::Duration, Number::Double(duration_ns(text)?).narrowed())))
-    };
-    match (quantity(left), quantity(right)) {
-        (Some(left), Some(right)) => Some([left, right]),
-        (Some(left), None) if left.0 != Unit::None => Some([left, of_text(right)?]),
-        (None, Some(right)) if right.0 != Unit::None => Some([of_text(left)?, right]),
-        _ => None,
+/// The number of a value, also of a duration or a time that is written as text.
+pub(super) fn quantity_with_unit(value: &Scalar<'_>) -> Option<(Unit, Number)> {
+    match value {
+        Scalar::Text(text) => quantity(&quantity_in(text)?),
+        other => quantity(other),
     }
 }
 
-/// `left + right` and the other operators; none for wrong types and for a division by 0.
-pub(super) fn calculate(
-    operator: &Function,
-    left: &Scalar<'_>,
-    right: &Scalar<'_>,
-) -> Option<Scalar<'static>> {
+/// The unit of the result of an operator; none if it does not take operands with these units.
+pub(super) fn unit_of(operator: &Function, left: Unit, right: Unit) -> Option<Unit> {
     use Function::{Add, Divide, Multiply, Remainder, Subtract};
-    let [(left_unit, left), (right_unit, right)] = quantities(left, right)?;
-    let unit = match (operator, left_unit, right_unit) {
+    Some(match (operator, left, right) {
         (_, Unit::None, Unit::None) | (Divide, Unit::Duration, Unit::Duration) => Unit::None,
         (Add | Subtract | Remainder, Unit::Duration, Unit::Duration)
         | (Subtract, Unit::Time, Unit::Time)
@@ -77,7 +65,19 @@ pub(super) fn calculate(
             Unit::Time
         }
         _ => return None,
-    };
+    })
+}
+
+/// `left + right` and the other operators; none for wrong types and for a division by 0.
+pub(super) fn calculate(
+    operator: &Function,
+    left: &Scalar<'_>,
+    right: &Scalar<'_>,
+) -> Option<Scalar<'static>> {
+    use Function::{Add, Divide, Multiply, Subtract};
+    let (left_unit, left) = quantity_with_unit(left)?;
+    let (right_unit, right) = quantity_with_unit(right)?;
+    let unit = unit_of(operator, left_unit, right_unit)?;
     // A double has too few digits for the nanoseconds of a time.
     let whole = |number: Number| match number {
         Number::Double(nanos) if unit == Unit::Time => Number::Double(nanos.round()).narrowed(),
@@ -109,7 +109,7 @@ pub(super) fn of_number(
     value: &Scalar<'_>,
     decimals: Option<&Scalar<'_>>,
 ) -> Option<Scalar<'static>> {
-    let (unit, number) = quantity(value).filter(|(unit, _)| *unit != Unit::Time)?;
+    let (unit, number) = quantity_with_unit(value).filter(|(unit, _)| *unit != Unit::Time)?;
     Some(unit.of(match (function, number, decimals) {
         (Function::Log2, ..) => return Some(Unit::None.of(Number::Double(number.as_f64().log2()))),
         (Function::Round, _, Some(decimals)) => {
@@ -124,19 +124,29 @@ pub(super) fn of_number(
     }))
 }
 
-/// Whether two values are in an order: as numbers if both are numbers, as texts if neither is.
-pub(super) fn compare(left: &Scalar<'_>, comparison: Comparison, right: &Scalar<'_>) -> bool {
+/// The order of two values: as numbers, durations or times if both are, as texts if neither is a
+/// number. None if their types do not allow the comparison.
+pub(super) fn order(
+    left: &Scalar<'_>,
+    comparison: Comparison,
+    right: &Scalar<'_>,
+) -> Option<Ordering> {
     let as_texts = || Some(left.text()?.cmp(&right.text()?));
-    let order: Option<Ordering> = match (left, right) {
+    let as_quantities = || {
+        let (left_unit, left_number) = quantity_with_unit(left)?;
+        let (right_unit, right_number) = quantity_with_unit(right)?;
+        // A plain number counts nanoseconds beside a duration, but not beside a text such as `12s`.
+        let are_nanos = left_unit.max(right_unit) == Unit::Duration
+            && quantity(left).and(quantity(right)).is_some();
+        (left_unit == right_unit || are_nanos).then(|| left_number.order(right_number))
+    };
+    match (left, right) {
         (Scalar::Bool(_), _) | (_, Scalar::Bool(_)) if comparison != Comparison::Equal => None,
         // Two ids of many digits may be one double.
         (Scalar::Text(_), Scalar::Text(_)) if comparison == Comparison::Equal => as_texts(),
-        _ if quantity(left).is_none() && quantity(right).is_none() => as_texts(),
-        _ => quantities(left, right)
-            .filter(|[left, right]| (left.0 == Unit::Time) == (right.0 == Unit::Time))
-            .map(|[left, right]| left.1.order(right.1)),
-    };
-    order.is_some_and(|order| comparison.matches(order))
+        _ => as_quantities()
+            .or_else(|| quantity(left).or(quantity(right)).is_none().then(as_texts)?),
+    }
 }
 
 /// Whether a value is neither null, false, 0 nor empty.
@@ -160,11 +170,11 @@ pub(super) fn identity<'a>(value: &'a Scalar<'_>) -> Option<Cow<'a, str>> {
     }
 }
 
-/// Bytes whose order is that of the values: numbers as numbers, also in a text, and then the other
-/// texts. Null has none.
+/// Bytes whose order is that of the values: numbers as numbers, also in a text, then the durations and
+/// the times in texts, and then the other texts. Null has none.
 pub(crate) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
-    let Some((_, number)) = quantity(value) else {
-        return Some([&[1], value.text()?.as_bytes()].concat());
+    let Some((unit, number)) = quantity_with_unit(value) else {
+        return Some([&[u8::MAX], value.text()?.as_bytes()].concat());
     };
     // With these bits flipped, doubles are ordered as unsigned integers (IEEE 754, totalOrder).
     let nearest = number.as_f64() + 0.0;
@@ -175,8 +185,11 @@ pub(crate) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
         Number::Double(_) => 0,
     };
     let rest = u16::try_from(rest + 1_024).expect("a double has 53 of 63 bits");
-    let text = if let Scalar::Text(text) = value { text.as_bytes() } else { &[] };
-    Some([&[0][..], &bits.to_be_bytes(), &rest.to_be_bytes(), text].concat())
+    let (class, text) = match value {
+        Scalar::Text(text) => (unit as u8, text.as_bytes()),
+        _ => (0, &[][..]),
+    };
+    Some([&[class][..], &bits.to_be_bytes(), &rest.to_be_bytes(), text].concat())
 }
 
 #[cfg(test)]

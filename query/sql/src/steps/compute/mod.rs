@@ -10,6 +10,7 @@ mod labels;
 mod operation;
 mod operation_function;
 mod packed_values;
+mod skips;
 mod text_format;
 mod text_functions;
 
@@ -19,6 +20,6 @@ pub(super) use column::Values;
 pub(super) use fold::{Fold, Sample};
 pub(crate) use fold_function::FoldFunction;
 pub use labels::{Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, stream_labels};
-pub(super) use operation::{Operation, RelatedValues, literal};
+pub(super) use operation::{Operation, Reading, RelatedValues, literal};
 pub(crate) use operation_function::OperationFunction;
-pub(super) use text_format::parsed_fields;
+pub(super) use text_format::{SPELLING, parsed_fields};

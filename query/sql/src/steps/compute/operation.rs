@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
 use arrow::array::{
-    ArrayRef, BinaryViewArray, BinaryViewBuilder, BooleanArray, Int64Builder, ListArray,
-    ListBuilder, StringViewBuilder, TimestampNanosecondArray, TimestampNanosecondBuilder,
+    ArrayRef, AsArray as _, BinaryViewArray, BinaryViewBuilder, BooleanArray, Float64Array,
+    Int64Builder, ListArray, ListBuilder, StringViewBuilder, TimestampNanosecondArray,
+    TimestampNanosecondBuilder,
 };
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Field, TimeUnit};
@@ -18,7 +19,9 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::arithmetic::{Unit, calculate, compare, holds, identity, of_number, sort_key};
+use super::arithmetic::{
+    Unit, calculate, holds, identity, of_number, order, quantity_with_unit, sort_key,
+};
 use super::calendar::{Calendar, Windows};
 use super::column::Values;
 use super::label_parser::LabelWriter;
@@ -27,6 +30,7 @@ use super::{labels, text_functions};
 use crate::error::COMPUTED_VALUES;
 use crate::error_group::ErrorText;
 use crate::limits::COMPUTED_BYTES_MAX;
+use crate::skipped::{Counter, ON_OTHER_NODE, Seen};
 use crate::steps::tree::{Function, LabelFormat, TextFormat};
 
 /// A function of the values of one row. Unless it says otherwise, it returns scalars.
@@ -61,9 +65,27 @@ pub(crate) enum Operation {
     BucketsBetween(Windows),
     /// The rate of a count: in the bucket with a start, or in the whole time range.
     Rate(Windows),
+    /// The values that a function over rows computes with.
+    Quantity(Reading),
+    /// An operation that counts the values which it skips. The last argument is whether a row
+    /// counts. Another node has no counter.
+    Counted(Box<Operation>, #[serde(skip)] Option<Counter>),
     /// The value of a relation, by record id or by key. It exists on one node only.
     #[serde(skip)]
     Lookup(Arc<RelatedValues>),
+}
+
+/// How a function over rows reads its values.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Reading {
+    /// As they are. The function ignores those that are no numbers.
+    Numbers,
+    /// As doubles of Arrow.
+    Doubles,
+    /// Only the durations, also those in texts.
+    Durations,
+    /// Only the times, also those in texts.
+    Times,
 }
 
 /// The values of a relation.
@@ -105,7 +127,9 @@ impl Compiled {
 
     pub(super) fn return_type(&self) -> DataType {
         let time = DataType::Timestamp(TimeUnit::Nanosecond, Some("UTC".into()));
-        match self.operation {
+        match &self.operation {
+            Operation::Counted(inner, _) => Compiled::of((**inner).clone()).return_type(),
+            Operation::Quantity(Reading::Doubles) => DataType::Float64,
             Operation::Test(_) | Operation::Compare(_) | Operation::Holds => DataType::Boolean,
             Operation::Identity => DataType::Utf8View,
             Operation::Members => DataType::new_list(DataType::BinaryView, true),
@@ -121,7 +145,7 @@ impl Compiled {
 pub(super) struct Arguments(pub(super) Vec<(ArrayRef, usize)>);
 
 impl Arguments {
-    fn get(&self, argument: usize, row: usize) -> Scalar<'_> {
+    pub(super) fn get(&self, argument: usize, row: usize) -> Scalar<'_> {
         let (array, factor) = &self.0[argument];
         Values(array).get(row * factor)
     }
@@ -130,7 +154,12 @@ impl Arguments {
         if let Scalar::Time(time) = self.get(argument, row) { Some(time) } else { None }
     }
 
-    fn all(&self, row: usize) -> impl Iterator<Item = Scalar<'_>> {
+    /// Whether none of them is null in a row.
+    pub(super) fn are_valid(&self, row: usize) -> bool {
+        self.0.iter().all(|(array, factor)| array.is_valid(row * factor))
+    }
+
+    pub(super) fn all(&self, row: usize) -> impl Iterator<Item = Scalar<'_>> {
         (0..self.0.len()).map(move |argument| self.get(argument, row))
     }
 }
@@ -162,8 +191,22 @@ impl Compiled {
         };
         Ok(match &self.operation {
             Operation::Test(test) => truths(&|row| test.matches_value(&first(row))),
-            Operation::Compare(order) => {
-                truths(&|row| compare(&first(row), *order, &arguments.get(1, row)))
+            Operation::Compare(wanted) => truths(&|row| {
+                order(&first(row), *wanted, &arguments.get(1, row))
+                    .is_some_and(|it| wanted.matches(it))
+            }),
+            Operation::Counted(inner, counter) => {
+                counted(inner, counter.as_ref(), arguments, rows)?
+            }
+            Operation::Quantity(Reading::Numbers) => {
+                let (values, factor) = &arguments.0[0];
+                let constant =
+                    || ScalarValue::try_from_array(values, 0)?.to_array_of_size(rows.len());
+                if *factor == 0 { constant()? } else { values.clone() }
+            }
+            Operation::Quantity(Reading::Doubles) => {
+                let numbers = rows.map(|row| first(row).number().map(Number::as_f64));
+                Arc::new(numbers.collect::<Float64Array>())
             }
             Operation::Holds => truths(&|row| holds(&first(row))),
             Operation::Identity => {
@@ -217,6 +260,12 @@ impl Compiled {
             Operation::Call(function) => return self.call(function, arguments, row, made),
             Operation::If => Some(arguments.get(if holds(&first()) { 1 } else { 2 }, row)),
             Operation::AsDuration => first().number().map(|nanos| Unit::Duration.of(nanos)),
+            Operation::Quantity(reading) => {
+                let wanted =
+                    if matches!(reading, Reading::Times) { Unit::Time } else { Unit::Duration };
+                let read = quantity_with_unit(&first()).filter(|(unit, _)| *unit == wanted);
+                read.map(|(unit, number)| unit.of(number))
+            }
             Operation::SampleWeight => {
                 let weight = first().text().and_then(|state| text_functions::sample_weight(&state));
                 Some(Scalar::Number(weight.unwrap_or(Number::Int(1))))
@@ -281,6 +330,7 @@ impl Compiled {
             }
             Lower => first.text().map(|value| text(value.to_lowercase())),
             Upper => first.text().map(|value| text(value.to_uppercase())),
+            UrlDecode => first.text().map(|value| text(text_functions::url_decoded(&value))),
             Length => first.text().and_then(|value| value.len().try_into().ok()).map(Scalar::int),
             Replace(pattern) => match first.text().zip(second.as_ref().and_then(Scalar::text)) {
                 Some((value, by)) => {
@@ -351,6 +401,30 @@ impl Compiled {
         }
         Ok(Arc::new(rows.finish()))
     }
+}
+
+/// Applies an operation to all but the last argument, and counts the values that it skips.
+fn counted(
+    operation: &Operation,
+    counter: Option<&Counter>,
+    arguments: &Arguments,
+    rows: std::ops::Range<usize>,
+) -> Result<ArrayRef> {
+    let last = arguments.0.len() - 1;
+    let operands = Arguments(arguments.0[..last].to_vec());
+    let result = Compiled::of(operation.clone()).apply(&operands, rows)?;
+    let (guard, factor) = &arguments.0[last];
+    let guard = guard.as_boolean();
+    let count = |seen: &mut Seen| {
+        operation.count_skips(&operands, &result, |row| guard.value(row * factor), seen);
+        seen.skipped.is_empty()
+    };
+    match counter {
+        Some(counter) => _ = count(&mut counter.lock()),
+        None if count(&mut Seen::default()) => {}
+        None => return Err(DataFusionError::Execution(ON_OTHER_NODE.to_owned())),
+    }
+    Ok(result)
 }
 
 /// The functions for the languages of other tools.
@@ -456,7 +530,6 @@ fn member_lists<'a>(values: impl Iterator<Item = Scalar<'a>>) -> Result<ArrayRef
 }
 
 fn places(lists: &ArrayRef) -> ArrayRef {
-    use arrow::array::AsArray as _;
     let mut places = ListBuilder::new(Int64Builder::new());
     for length in lists.as_list::<i32>().offsets().lengths() {
         places.append_value((0..).take(length).map(Some));

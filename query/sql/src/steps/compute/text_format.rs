@@ -11,6 +11,9 @@ use super::column::{parts, write_part};
 /// No scalar begins with this letter.
 const FIELDS: u8 = b'm';
 
+/// Before the name of a field, it names the text of a number that the number would not show: `1.10`.
+pub(crate) const SPELLING: &str = "\0";
+
 /// Collects the fields of one text.
 pub(super) struct FieldWriter {
     pub(super) bytes: Vec<u8>,
@@ -25,6 +28,15 @@ impl FieldWriter {
 
     fn add(&mut self, name: &str, value: &Scalar<'_>) {
         self.add_joined(&[name], value);
+    }
+
+    /// Adds a word, as a number if it is one.
+    fn add_word(&mut self, name: &str, word: &str) {
+        let value = of_text(word);
+        if matches!(value, Scalar::Number(Number::Double(_))) && word.ends_with('0') {
+            self.add_joined(&[SPELLING, name], &Scalar::Text(word.into()));
+        }
+        self.add(name, &value);
     }
 
     /// Adds a field whose name has several parts.
@@ -60,17 +72,14 @@ impl FieldWriter {
     pub(super) fn logfmt(&mut self, mut text: &str) {
         while let Some((before, after)) = text.split_once('=') {
             let key = before.rsplit(char::is_whitespace).next().unwrap_or(before);
-            let (value, length) = match quoted(after) {
-                Some((value, length)) => (Scalar::Text(value.into()), length),
-                None => {
-                    let word = after.split(char::is_whitespace).next().unwrap_or(after);
-                    (of_text(word), word.len())
-                }
-            };
-            if !key.is_empty() {
-                self.add(key, &value);
+            let word = after.split(char::is_whitespace).next().unwrap_or(after);
+            let quoted = quoted(after);
+            text = &after[quoted.as_ref().map_or(word.len(), |(_, length)| *length)..];
+            match quoted {
+                _ if key.is_empty() => {}
+                Some((value, _)) => self.add(key, &Scalar::Text(value.into())),
+                None => self.add_word(key, word),
             }
-            text = &after[length..];
         }
     }
 
@@ -79,7 +88,7 @@ impl FieldWriter {
         let Some(groups) = regex.captures(text) else { return };
         for (name, group) in names.iter().zip(groups.iter().skip(1)) {
             if let (Some(name), Some(group)) = (name, group) {
-                self.add(name, &of_text(group.as_str()));
+                self.add_word(name, group.as_str());
             }
         }
     }
@@ -87,7 +96,8 @@ impl FieldWriter {
 
 /// The fields that a [`FieldWriter`] has collected. Of two with one name, the last counts.
 pub(crate) fn parsed_fields(bytes: &[u8]) -> impl Iterator<Item = (&[u8], Scalar<'_>)> {
-    encoded_fields(bytes).map(|(name, value)| (name, Scalar::decode(value)))
+    let fields = encoded_fields(bytes).filter(|(name, _)| !name.starts_with(SPELLING.as_bytes()));
+    fields.map(|(name, value)| (name, Scalar::decode(value)))
 }
 
 fn encoded_fields(bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {

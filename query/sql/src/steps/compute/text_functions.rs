@@ -74,6 +74,16 @@ pub(super) fn subnet(text: &str, bits: Number) -> Option<String> {
     Some(format!("{network}/{bits}"))
 }
 
+/// A URL or a part of one without its escapes. A `+` is a blank, except in a path (WHATWG URL,
+/// "application/x-www-form-urlencoded"). Bytes that are no UTF-8 become U+FFFD.
+pub(super) fn url_decoded(text: &str) -> String {
+    let first = text.split('?').next().unwrap_or(text);
+    let has_path = first.starts_with('/') || first.contains("://");
+    let (path, query) = text.split_at(if has_path { first.len() } else { 0 });
+    let escaped = path.to_owned() + &query.replace('+', " ");
+    percent_encoding::percent_decode_str(&escaped).decode_utf8_lossy().into_owned()
+}
+
 /// 1 divided by the probability with which a span was sampled, if its trace state says it.
 ///
 /// `th` in the entry `ot` is the share of rejected spans as up to 14 hex digits after the point
