@@ -56,7 +56,7 @@ pub use read::table::{
 };
 pub use read::templates::{
     LogTemplate, RecentRecord, TemplateCounts, TemplateStats, VariableKind, is_masked, mask,
-    readable, split, template_of,
+    operation_of, readable, short_message, split, template_of, unwrapped, without_head,
 };
 pub use repair::{RepairReport, repair, repair_cluster};
 pub use retention::{Retention, ServiceRetention, TenantRetention};

@@ -1,6 +1,6 @@
 //! Defines the JSON format of logs and spans. Absent single values are omitted.
 
-use needle_storage::model;
+use needle_storage::{model, short_message};
 use serde::de::IgnoredAny;
 use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;
@@ -9,7 +9,7 @@ use crate::time::Rfc3339Time;
 pub use crate::value::{AnyValue, Attributes};
 
 /// A log record or a span.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct Record {
     /// The type of the record.
     pub kind: RecordKind,
@@ -43,6 +43,11 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<AnyValue>,
+    /// Logs only: the body without the time, level, logger and ids at its start. Absent if it has no
+    /// such head.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub short_body: Option<String>,
     /// The line that the application wrote, without any envelope. Absent if that is the attribute
     /// `log.record.original`, or else the body.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -128,10 +133,11 @@ pub struct Record {
 }
 
 /// The type of a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RecordKind {
     /// A log record.
+    #[default]
     Log,
     /// A span.
     Span,
@@ -203,11 +209,14 @@ impl Record {
         let message = body.as_ref().and_then(model::Value::as_str);
         let app_line = app_line.filter(|line| message != Some(line) || has_original());
         let number = severity.0;
+        let short_body = message.map(|message| short_message(&common, message));
+        let short_body = short_body.filter(|short| Some(short.as_str()) != message.map(str::trim));
         let short_name = Some(severity.name()).filter(|name| !name.is_empty()).map(str::to_owned);
         Record {
             severity: severity_text.or(short_name),
             severity_number: (number > 0).then_some(number),
             body: body.map(AnyValue),
+            short_body,
             app_line,
             event_name,
             observed_timestamp: observed_time.map(Rfc3339Time),
@@ -263,38 +272,20 @@ impl Record {
             record_id,
         } = common;
         Record {
-            fields: None,
             kind,
             timestamp: time.into(),
             service,
             trace_id: trace_id.map(|id| id.to_string()),
             span_id: span_id.map(|id| id.to_string()),
-            parent_span_id: None,
             request_ids,
-            severity: None,
-            severity_number: None,
-            body: None,
-            app_line: None,
-            name: None,
-            span_kind: None,
-            status: None,
-            status_message: None,
-            start: None,
-            duration_ns: None,
             attributes: Attributes(attributes.into()),
             resource: Attributes(resource),
             scope: Attributes(scope),
-            events: None,
-            links: None,
-            event_name: None,
-            observed_timestamp: None,
             original_time: original_time.map(|nanos| nanos.to_string()),
-            trace_state: None,
             flags,
             dropped_attributes_count,
-            dropped_events_count: 0,
-            dropped_links_count: 0,
             record_id: record_id.0.to_string(),
+            ..Record::default()
         }
     }
 }

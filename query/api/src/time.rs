@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;
 
 /// A time in RFC 3339, UTC, always with nine decimals.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ToSchema)]
 #[schema(value_type = String, format = DateTime, example = "2026-03-01T03:00:00.123456789Z")]
 #[schema(as = Time)]
 pub struct Rfc3339Time(pub UnixNanos);

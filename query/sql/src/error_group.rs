@@ -8,10 +8,9 @@ use std::sync::LazyLock;
 
 use needle_storage::model::MESSAGE_KEY;
 use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STACK_TRACE};
-use needle_storage::{readable, template_of};
+use needle_storage::{operation_of, readable, template_of, unwrapped, without_head};
 use regex::Regex;
 
-use crate::message_head::{unwrapped, without_head};
 use crate::stack_trace::StackTrace;
 
 /// The start of the line of each frame in the text of a group.
@@ -21,9 +20,6 @@ pub const FRAME_START: &str = "\n  at ";
 static CODE: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\b(?:E[A-Z]{3,}|ERR_[A-Z_]+|ORA-\d{5})\b").expect("a constant expression")
 });
-
-static MAIL_ADDRESS: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"[\w.+-]+@[\w-]+\.[\w.-]*\w").expect("a constant expression"));
 
 /// The id of a trace, a span or a request, with its label.
 static LABELLED_ID: LazyLock<Regex> = LazyLock::new(|| {
@@ -71,11 +67,12 @@ impl<'a> ErrorText<'a> {
 
     /// The text of the group.
     pub fn group(&self) -> String {
-        let (kind, pattern) = (self.exception_type().unwrap_or_default(), masked(&self.summary()));
+        let kind = self.exception_type().unwrap_or_default();
+        let pattern = readable(&template_of(&self.summary()));
         let Some(trace) = self.trace() else {
             let is_only_code = pattern.is_empty() && kind != self.status_code;
             let code = if is_only_code { self.status_code.to_owned() } else { self.code(&pattern) };
-            return joined([&without_ids(self.operation), kind, &code, &pattern]);
+            return joined([&operation_of(self.operation), kind, &code, &pattern]);
         };
         let head = if kind.is_empty() { pattern } else { joined([kind, &self.code("")]) };
         [vec![head], trace.frames()].concat().join(FRAME_START)
@@ -125,24 +122,6 @@ fn first_line(text: &str) -> &str {
 fn joined<const N: usize>(parts: [&str; N]) -> String {
     let parts = Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty()));
     parts.join(": ").replace(char::is_control, " ")
-}
-
-fn masked(text: &str) -> String {
-    readable(&template_of(&MAIL_ADDRESS.replace_all(text, "<mail>")))
-}
-
-/// The name of an operation, in whose path each segment that is an id is masked.
-fn without_ids(name: &str) -> String {
-    let is_id = |segment: &str| {
-        segment.bytes().filter(u8::is_ascii_digit).count() * 4 > segment.len()
-            && !segment.starts_with('v')
-    };
-    if !name.contains('/') {
-        return name.to_owned();
-    }
-    let path = name.split('?').next().unwrap_or(name);
-    Vec::from_iter(path.split('/').map(|segment| if is_id(segment) { "<id>" } else { segment }))
-        .join("/")
 }
 
 #[cfg(test)]

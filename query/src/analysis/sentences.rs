@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, HashSet};
 
 use needle_storage::model::Record;
+use needle_storage::short_message;
 
 use super::causes::{
     Comparison, FailureKind, Finding, Measure, Name, REQUESTS_MIN, Step, Suspect, Symptom, Timeline,
 };
-use crate::journey::first_error::{self, without_own_ids};
+use crate::journey::first_error;
 use crate::output::human_duration::human_duration;
 use crate::response::{CauseKind, Verdict, WhyAnswer};
 
@@ -75,7 +76,7 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             let code =
                 statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
             let message = code.or_else(|| {
-                Some(quoted(&without_own_ids(example?, &first_error::text(example?)?)))
+                Some(quoted(&short_message(example?.common(), &first_error::text(example?)?)))
             });
             let lead = if statement.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));

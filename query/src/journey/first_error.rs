@@ -6,9 +6,9 @@
 
 use std::cmp::Reverse;
 
-use needle_storage::ReadError;
 use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STATUS};
 use needle_storage::model::{Attributes, Record, UnixNanos, Value};
+use needle_storage::{ReadError, short_message};
 
 use super::records::first_records;
 use crate::journey::SearchReader;
@@ -39,7 +39,7 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
     let own = errors.iter().filter(|record| record.common().service == first.common().service);
     let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
     let text = match said {
-        Some((record, text)) => without_own_ids(record, &text),
+        Some((record, text)) => short_message(record.common(), &text),
         None => outcome(first),
     };
     Some(JourneyError { service: first.common().service.clone(), text: clip(text) })
@@ -86,15 +86,6 @@ pub(crate) fn text(record: &Record) -> Option<String> {
         }
     };
     text.filter(|text| !text.trim().is_empty())
-}
-
-/// A message without the ids of its record at its start.
-pub(crate) fn without_own_ids(record: &Record, message: &str) -> String {
-    let common = record.common();
-    let ids = [common.trace_id.map(|id| id.to_string()), common.span_id.map(|id| id.to_string())];
-    let ids = Vec::from_iter(ids.iter().flatten().chain(&common.request_ids));
-    let has_id = |part: &str| ids.iter().any(|id| part.contains(id.as_str()));
-    needle_sql::without_head(needle_sql::unwrapped(message).trim_end(), has_id).to_owned()
 }
 
 fn clip(mut text: String) -> String {

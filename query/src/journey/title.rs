@@ -1,11 +1,11 @@
 //! Names a journey that has no spans, by its logs.
 
-use needle_storage::ReadError;
 use needle_storage::model::Record;
 use needle_storage::model::conventions::{METHOD, PATH, ROUTE};
 use needle_storage::predicate::Predicate;
+use needle_storage::{ReadError, short_message};
 
-use super::first_error::{self, without_own_ids};
+use super::first_error;
 use super::records::first_records;
 use crate::journey::SearchReader;
 use crate::output::plain_text::one_line;
@@ -26,7 +26,7 @@ pub(crate) fn of(
     let request = logs.iter().filter(|log| Some(&*log.common().service) == root).find_map(request);
     let message = || {
         let text = logs.iter().find_map(|log| Some((log, first_error::text(log)?)))?;
-        without_own_ids(text.0, &text.1).lines().next().map(str::to_owned)
+        short_message(text.0.common(), &text.1).lines().next().map(str::to_owned)
     };
     Ok(request.or_else(message).map(|title| one_line(&title, TITLE_BYTES_MAX)))
 }

@@ -1,7 +1,7 @@
 //! Numbers the texts that many requests have in common, and names the statement that wrote a log.
 
 use indexmap::IndexSet;
-use needle_storage::{is_masked, mask, readable, split};
+use needle_storage::{is_masked, mask, operation_of, readable, split};
 
 /// The words of a message that identify its statement. Later ones are often data.
 const STATEMENT_WORDS: usize = 8;
@@ -47,18 +47,9 @@ impl Names {
         &self.texts[name.0 as usize]
     }
 
-    /// The name of a span without its ids: `GET /orders/<num>`.
+    /// The name of a span without its ids: `GET /orders/<id>`.
     pub(crate) fn operation(&mut self, name: &str) -> Name {
-        let is_id = |part: &str| {
-            let digits = part.bytes().filter(u8::is_ascii_digit).count();
-            digits > 0 && digits == part.len() || digits >= 4
-        };
-        if !name.split(['/', '?']).skip(1).any(is_id) {
-            return self.of(name);
-        }
-        let path = name.split('?').next().unwrap_or(name).split('/').enumerate();
-        let parts = path.map(|(at, part)| if at > 0 && is_id(part) { "<id>" } else { part });
-        self.of(&parts.collect::<Vec<_>>().join("/"))
+        self.of(&operation_of(name))
     }
 
     /// The first words of a message, without numbers and ids. They stay when its line moves.

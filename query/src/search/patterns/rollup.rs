@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cell, Cells, Dimensions, Question, Slots, decode, encode};
 
-const FILE: &str = "patterns.1";
+const FILE: &str = "patterns.2";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the templates of one rollup. With more, it gets no table.

@@ -1,4 +1,6 @@
-//! Converts a text to its log template, in one pass.
+//! Converts a text to its log template, in one pass, and the name of a span to its operation.
+
+use std::borrow::Cow;
 
 use super::{MASKS, VariableKind};
 
@@ -42,6 +44,23 @@ pub fn mask(text: &str, template: &mut String) {
     }
     let length = masker.template.trim_end_matches(' ').len();
     masker.template.truncate(length);
+}
+
+/// The name of a span without the query and the ids of its path: `GET /orders/<id>`.
+pub fn operation_of(name: &str) -> Cow<'_, str> {
+    let is_id = |segment: &str| {
+        let digits = segment.bytes().filter(u8::is_ascii_digit).count();
+        let is_version = segment.starts_with('v') && digits < 4;
+        let has_many = digits >= 4 || digits >= 2 && digits * 4 > segment.len();
+        !is_version && (has_many || digits > 0 && digits == segment.len())
+    };
+    let Some((before, path)) = name.split_once('/') else { return name.into() };
+    let path = path.split('?').next().unwrap_or(path);
+    if !path.split('/').any(is_id) {
+        return name[..before.len() + 1 + path.len()].into();
+    }
+    let segments = path.split('/').map(|segment| if is_id(segment) { "<id>" } else { segment });
+    Vec::from_iter(std::iter::once(before).chain(segments)).join("/").into()
 }
 
 /// The length of the first chunk of a text. The query string of a path belongs to its chunk.
@@ -242,6 +261,8 @@ fn whole(text: &str) -> Option<VariableKind> {
         Some(VariableKind::Number)
     } else if is_duration(text) {
         Some(VariableKind::Duration)
+    } else if is_mail_address(text) {
+        Some(VariableKind::Mail)
     } else if is_path(text) {
         Some(VariableKind::Path)
     } else {
@@ -333,6 +354,14 @@ fn is_path(text: &str) -> bool {
     let begins = ["/", "./", "../", "~/", "\\"].iter().any(|start| text.starts_with(start));
     let has_name = || text.bytes().any(is_word);
     (begins && has_name()) || text.bytes().filter(|byte| matches!(byte, b'/' | b'\\')).count() > 1
+}
+
+/// `ann+shop@mail.example`.
+fn is_mail_address(text: &str) -> bool {
+    let is_name = |name: &str| name.bytes().all(|byte| is_word(byte) || b"._+-".contains(&byte));
+    text.split_once('@').is_some_and(|(user, domain)| {
+        !user.is_empty() && domain.contains('.') && is_name(user) && is_name(domain)
+    })
 }
 
 /// Four numbers up to 255, optionally with a prefix length.
@@ -433,6 +462,24 @@ mod tests {
             ("", ""),
         ] {
             assert_eq!(template(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn mail_addresses_and_the_ids_of_operations_are_masked() {
+        let mut template = String::new();
+        mask("no mailbox for <ann+7@mail.example>, to=bo@b.io. Ask @ops", &mut template);
+        assert_eq!(
+            super::super::readable(&template),
+            "no mailbox for <<mail>>, to=<mail>. Ask @ops"
+        );
+        for (name, operation) in [
+            ("GET /v1/s3/orders/17?full=1", "GET /v1/s3/orders/<id>"),
+            ("GET /cart?user=7", "GET /cart"),
+            ("/users/a1b2c3/125a4afb-6f55-44ba-ad80-413f09f48a28", "/users/<id>/<id>"),
+            ("SELECT 1", "SELECT 1"),
+        ] {
+            assert_eq!(operation_of(name), operation);
         }
     }
 

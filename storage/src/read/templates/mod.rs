@@ -7,11 +7,13 @@
 //! batches and shards.
 
 mod aggregate;
+mod head;
 mod mask;
 mod rows;
 
 pub use aggregate::{LogTemplate, RecentRecord, TemplateCounts, TemplateStats};
-pub use mask::mask;
+pub use head::{short_message, unwrapped, without_head};
+pub use mask::{mask, operation_of};
 pub(crate) use rows::{RowTemplates, TemplateTable};
 
 /// The kind of a masked value. In a template each is one control character, which is removed from
@@ -36,10 +38,12 @@ pub enum VariableKind {
     Url,
     /// Any text.
     Any,
+    /// A mail address.
+    Mail,
 }
 
 /// Every mask, with its character and its readable name.
-const MASKS: [(VariableKind, char, &str); 9] = [
+const MASKS: [(VariableKind, char, &str); 10] = [
     (VariableKind::Number, '\u{1}', "<num>"),
     (VariableKind::Hex, '\u{2}', "<hex>"),
     (VariableKind::Uuid, '\u{3}', "<uuid>"),
@@ -49,6 +53,7 @@ const MASKS: [(VariableKind, char, &str); 9] = [
     (VariableKind::Path, '\u{7}', "<path>"),
     (VariableKind::Url, '\u{e}', "<url>"),
     (VariableKind::Any, '\u{f}', "<*>"),
+    (VariableKind::Mail, '\u{10}', "<mail>"),
 ];
 
 impl VariableKind {

@@ -1,4 +1,4 @@
-//! Cuts the ids that a logger writes before each message, and the time and level before them.
+//! Cuts the head that a logger writes before each message: its time, level, name and ids.
 //!
 //! The body of an OTLP log is stored as it was sent, so it may still have all of these.
 
@@ -7,15 +7,41 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use crate::model::CommonFields;
+
+const LEVELS: &str = "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
+
 /// A time, a date, a level, or a logger with its line.
 static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
-    let levels = "TRACE|DEBUG|INFO|WARN|WARNING|ERROR|FATAL|SEVERE|CRITICAL";
-    Regex::new(&format!(r"^\[?(?:\d\d:\d\d:\d\d|\d{{4}}-\d\d-\d\d|(?:{levels})\b|\S+\.\S+#\d+$)"))
+    Regex::new(&format!(r"^\[?(?:\d\d:\d\d:\d\d|\d{{4}}-\d\d-\d\d|(?:{LEVELS})\b|\S+\.\S+#\d+$)"))
+        .expect("a constant expression")
+});
+
+/// A head without ids: times and levels, a process between them, and a logger after them.
+static PLAIN_HEAD: LazyLock<Regex> = LazyLock::new(|| {
+    let time = r"\[?(?:\d{4}[-/]\d\d[-/]\d\d[T ]|[A-Z][a-z]{2} +\d+ )?\d\d:\d\d:\d\d[!-~]*";
+    // `Error reading` begins a sentence.
+    let level = format!(r"(?:{LEVELS}|(?i:{LEVELS}):|\[(?i:{LEVELS})\]:?)");
+    let logger = r"[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?";
+    let part = format!(r"{time}[ \t]+\[?\d+\]?[ \t]+{level}|{time}|{level}");
+    Regex::new(&format!(r"(?-u:^(?:(?:{part})[ \t]+)+(?:{logger}[ \t]+)?)"))
         .expect("a constant expression")
 });
 
 /// Of a head before its ids.
 const WORDS_MAX: usize = 8;
+
+/// The message of a record without the head that repeats its fields.
+pub fn short_message(record: &CommonFields, message: &str) -> String {
+    let has_id = |part: &str| {
+        let of_trace = record.trace_id.iter().map(ToString::to_string);
+        let mut ids = of_trace.chain(record.span_id.map(|id| id.to_string()));
+        record.request_ids.iter().any(|id| part.contains(id)) || ids.any(|id| part.contains(&id))
+    };
+    let line = unwrapped(message);
+    let text = without_head(line.trim_end(), has_id);
+    PLAIN_HEAD.find(text).map_or(text, |head| &text[head.end()..]).to_owned()
+}
 
 /// The line within a record of Docker's `json-file` driver, or else the message.
 pub fn unwrapped(message: &str) -> Cow<'_, str> {
@@ -61,6 +87,26 @@ fn after_ids(text: &str, has_id: impl Fn(&str) -> bool) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_message_lacks_what_the_fields_of_its_record_say() {
+        let record =
+            CommonFields { request_ids: vec!["req-1f3a".to_owned()], ..Default::default() };
+        for (message, expected) in [
+            ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi [req-1f3a 113d - -] GET /v2", "GET /v2"),
+            ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi started", "started"),
+            (r#"{"log":"ERROR: \"a\" full\n","stream":"stderr"}"#, "\"a\" full"),
+            ("[warn] disk full", "disk full"),
+            ("May  6 12:00:00 12 items reserved", "12 items reserved"),
+            ("[req-1f3a - -] 12 items reserved", "12 items reserved"),
+            ("Error reading the file", "Error reading the file"),
+            ("charge [a] booked", "charge [a] booked"),
+            ("[req-other] booked", "[req-other] booked"),
+            ("2020-05-06 12:00:00 ", "2020-05-06 12:00:00"),
+        ] {
+            assert_eq!(short_message(&record, message), expected);
+        }
+    }
 
     #[test]
     fn only_a_head_with_ids_is_cut() {
