@@ -10,7 +10,6 @@
 mod auth;
 mod auth_throttle;
 mod body;
-mod cert_expiry;
 mod client_end;
 mod connection;
 mod connection_limit;

@@ -18,8 +18,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 
-use super::cert_expiry;
-
 /// How often the files are checked for changes.
 pub(crate) const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A warning is logged if a loaded certificate expires within this many seconds.
@@ -163,7 +161,7 @@ fn stamps(files: &TlsFiles) -> FileVersions {
 
 fn read(files: &TlsFiles) -> Result<(Arc<ServerConfig>, Option<Timestamp>), String> {
     let chain = certificates("tls_cert", &files.certificate)?;
-    let ends = chain.first().and_then(|certificate| cert_expiry::end_of(certificate));
+    let ends = chain.first().and_then(|certificate| end_of(certificate));
     let key = key(&files.key)?;
     let provider = Arc::new(ring::default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -242,6 +240,13 @@ fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
     }
     let text = fs::read(path).map_err(|error: io::Error| unreadable(&error))?;
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| unreadable(&error))
+}
+
+/// Returns the time at which a certificate expires, or `None` if this is not a certificate.
+fn end_of(certificate: &[u8]) -> Option<jiff::Timestamp> {
+    use x509_cert::der::Decode as _;
+    let validity = x509_cert::Certificate::from_der(certificate).ok()?.tbs_certificate.validity;
+    validity.not_after.to_system_time().try_into().ok()
 }
 
 #[cfg(test)]

@@ -1,12 +1,15 @@
 //! Times without a year or without a date: the order of the lines and the arrival tell what is not
 //! written.
 
+use jiff::SignedDuration;
+use jiff::civil::Date;
 use needle_storage::model::UnixNanos;
 
 use super::lone_clock;
 use super::parts::{Written, WrittenDate};
 use super::written::written;
 
+const EPOCH: Date = Date::constant(1970, 1, 1);
 const HOUR_NS: i64 = 3_600_000_000_000;
 const DAY_NS: i64 = 24 * HOUR_NS;
 /// Zones reach so far from UTC (and a little is left for clocks): a time without a zone may seem to
@@ -169,34 +172,23 @@ pub(super) fn word_starts(line: &str) -> impl Iterator<Item = usize> {
     std::iter::once(0).chain(line.as_bytes().windows(2).enumerate().filter_map(starts_word))
 }
 
-/// Days from 1970 to a date (Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms").
+/// Days from 1970 to a date. 29 February of another year is 1 March.
 pub(super) fn days(year: i32, month: u8, day: u8) -> i64 {
-    let year = i64::from(year) - i64::from(month <= 2);
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * ((i64::from(month) + 9) % 12) + 2) / 5 + i64::from(day) - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
+    first_of(year, month).duration_since(EPOCH).as_hours() / 24 + i64::from(day) - 1
 }
 
 /// The date so many days after 1970.
 pub(super) fn date_of_days(days: i64) -> (i32, u8, u8) {
-    let days = days + 719_468;
-    let era = days.div_euclid(146_097);
-    let day_of_era = days.rem_euclid(146_097);
-    let year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * day_of_year + 2) / 153;
-    let day = (day_of_year - (153 * shifted + 2) / 5 + 1) as u8;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 } as u8;
-    ((year_of_era + era * 400 + i64::from(month <= 2)) as i32, month, day)
+    let date = EPOCH.saturating_add(SignedDuration::from_hours(24 * days));
+    (date.year().into(), date.month().unsigned_abs(), date.day().unsigned_abs())
 }
 
 pub(super) fn days_in_month(year: i32, month: u8) -> u8 {
-    match month {
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    first_of(year, month).days_in_month().unsigned_abs()
+}
+
+/// The first day of a month; the last of all dates if there is no such month.
+fn first_of(year: i32, month: u8) -> Date {
+    let first = || Date::new(year.try_into().ok()?, month.try_into().ok()?, 1).ok();
+    first().unwrap_or(Date::MAX)
 }

@@ -22,7 +22,7 @@ impl LanguageError {
     /// blanks, so that the caret is in the right column.
     pub(crate) fn caret(&self, query: &str) -> String {
         const AROUND_CHARS: usize = 60;
-        let position = floor_char_boundary(query, self.position);
+        let position = query.floor_char_boundary(self.position);
         let line_start = query[..position].rfind('\n').map_or(0, |at| at + 1);
         let line_end = query[position..].find('\n').map_or(query.len(), |at| position + at);
         let before: Vec<char> = query[line_start..position].chars().collect();
@@ -56,22 +56,16 @@ pub(super) fn shown(text: &str) -> std::borrow::Cow<'_, str> {
     }
 }
 
-fn floor_char_boundary(text: &str, position: usize) -> usize {
-    let mut position = position.min(text.len());
-    while !text.is_char_boundary(position) {
-        position -= 1;
-    }
-    position
-}
-
 /// The candidate that the user probably meant: with at most one typing error in a short word, two
 /// in a longer one.
 pub(crate) fn nearest<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
+    const WORD_BYTES_MAX: usize = 64;
     let word = word.to_lowercase();
     let allowed = if word.chars().count() < 5 { 1 } else { 2 };
     candidates
         .iter()
-        .map(|candidate| (edit_distance(&word, candidate), *candidate))
+        .filter(|candidate| word.len().max(candidate.len()) <= WORD_BYTES_MAX)
+        .map(|candidate| (strsim::osa_distance(&word, candidate), *candidate))
         .filter(|(edit_distance, _)| *edit_distance <= allowed)
         .min_by_key(|(edit_distance, _)| *edit_distance)
         .map(|(_, candidate)| candidate)
@@ -83,30 +77,6 @@ pub(super) fn suggestion(word: &str, candidates: &[&str]) -> String {
         Some(candidate) => format!("; did you mean {candidate}?"),
         None => format!("; one of {}", candidates.join(", ")),
     }
-}
-
-/// The number of edits from one word to another: inserted, deleted, replaced or swapped letters
-/// (optimal string alignment distance).
-fn edit_distance(a: &str, b: &str) -> usize {
-    const LETTERS_MAX: usize = 32;
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    if a.len() > LETTERS_MAX || b.len() > LETTERS_MAX {
-        return usize::MAX;
-    }
-    let mut rows = vec![vec![0; b.len() + 1]; a.len() + 1];
-    for i in 0..=a.len() {
-        for j in 0..=b.len() {
-            rows[i][j] = if i == 0 || j == 0 {
-                i + j
-            } else {
-                let replaced = rows[i - 1][j - 1] + usize::from(a[i - 1] != b[j - 1]);
-                let edited = replaced.min(rows[i - 1][j] + 1).min(rows[i][j - 1] + 1);
-                let swapped = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
-                if swapped { edited.min(rows[i - 2][j - 2] + 1) } else { edited }
-            };
-        }
-    }
-    rows[a.len()][b.len()]
 }
 
 #[cfg(test)]

@@ -169,23 +169,9 @@ impl Client {
         headers: &[(&str, String)],
         silence_max: Option<Duration>,
     ) -> anyhow::Result<Response> {
-        let address = self.address(path, parameters)?;
-        let mut request = self
-            .agent
-            .get(address)
-            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
-        for (name, value) in headers
-            .iter()
-            .map(|(name, value)| (*name, value))
-            .chain(self.bearer().as_ref().map(|value| ("authorization", value)))
-        {
-            request = request.header(name, value);
-        }
-        let request = request
-            .config()
-            .timeout_global(self.remaining()?)
-            .timeout_per_read(silence_max)
-            .build();
+        let request = self.agent.get(self.address(path, parameters)?);
+        let request = self.prepared(request, parameters, headers)?;
+        let request = request.config().timeout_per_read(silence_max).build();
         request.call().map_err(|error| self.explain(error))
     }
 
@@ -197,24 +183,8 @@ impl Client {
         headers: &[(&str, String)],
         body: &[u8],
     ) -> anyhow::Result<Response> {
-        let address = self.address(path, parameters)?;
-        let mut request = self
-            .agent
-            .post(address)
-            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
-        for (name, value) in headers
-            .iter()
-            .map(|(name, value)| (*name, value))
-            .chain(self.bearer().as_ref().map(|value| ("authorization", value)))
-        {
-            request = request.header(name, value);
-        }
-        request
-            .config()
-            .timeout_global(self.remaining()?)
-            .build()
-            .send(body)
-            .map_err(|error| self.explain(error))
+        let request = self.agent.post(self.address(path, parameters)?);
+        self.prepared(request, parameters, headers)?.send(body).map_err(|error| self.explain(error))
     }
 
     /// `DELETE path`, parsed.
@@ -223,17 +193,23 @@ impl Client {
         path: &str,
         parameters: &[(&'static str, String)],
     ) -> anyhow::Result<T> {
-        let address = self.address(path, parameters)?;
-        let mut request = self
-            .agent
-            .delete(address)
-            .query_pairs(parameters.iter().map(|(name, value)| (*name, value.as_str())));
-        if let Some(bearer) = self.bearer() {
-            request = request.header("authorization", bearer);
-        }
-        let request = request.config().timeout_global(self.remaining()?).build();
-        let response = request.call().map_err(|error| self.explain(error))?;
-        self.parse(path, response)
+        let request = self.agent.delete(self.address(path, parameters)?);
+        let response = self.prepared(request, parameters, &[])?.call();
+        self.parse(path, response.map_err(|error| self.explain(error))?)
+    }
+
+    /// A request with its parameters and headers, the token, and the time that remains.
+    fn prepared<B>(
+        &self,
+        request: ureq::RequestBuilder<B>,
+        parameters: &[(&'static str, String)],
+        headers: &[(&str, String)],
+    ) -> anyhow::Result<ureq::RequestBuilder<B>> {
+        let bearer = self.bearer().map(|value| ("authorization", value));
+        let headers = headers.iter().chain(&bearer);
+        let request = headers.fold(request, |request, (name, value)| request.header(*name, value));
+        let request = request.query_pairs(parameters.iter().map(|(name, value)| (*name, value)));
+        Ok(request.config().timeout_global(self.remaining()?).build())
     }
 
     /// The JSON body of a successful response, or the error of a failed one.

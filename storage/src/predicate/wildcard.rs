@@ -16,11 +16,6 @@ impl Wildcard {
         Wildcard { pieces: pattern.split('*').map(str::to_owned).collect() }
     }
 
-    /// The text before the first `*`.
-    pub fn literal_prefix(&self) -> &str {
-        &self.pieces[0]
-    }
-
     /// Whether the whole text matches. This takes linear time, because the leftmost position for
     /// each piece is always the best one.
     pub fn matches(&self, text: &str) -> bool {
