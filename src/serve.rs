@@ -390,7 +390,7 @@ impl Server {
                 auth.ingest_routes(ingest.routes()).merge(ingest.open_routes()).merge(further);
         }
         let otlp = roles.ingest.then(|| [addresses[0].1, addresses[1].1]);
-        let refused = RefusedSenders::new(otlp);
+        let refused = RefusedSenders::new(otlp, metrics.clone());
         let kafka = kafka.map(|it| {
             KafkaJob::new(it, ingest.clone(), store.metadata(), refused.of_kafka(), &mut registry)
         });

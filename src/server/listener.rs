@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::middleware;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +15,6 @@ use super::external_url::ExternalUrl;
 use super::idle::ConnectionActivity;
 use super::limits::ServerLimits;
 use super::metrics::{Listener, RejectionLabels, ServerMetrics};
-use super::misdirected::{self, Watch};
 use super::tls::ServerTls;
 
 /// The pause after a failed `accept` without free file descriptors. Otherwise the loop would fail
@@ -47,9 +45,7 @@ impl ListenerConfig {
     ) {
         let acceptor =
             Acceptor { name, limiter: ConnectionLimiter::new(&self.limits), serving: self };
-        let watch = Watch::new(name, acceptor.serving.metrics.clone());
-        let router =
-            routes.into_router().layer(middleware::from_fn_with_state(watch, misdirected::watch));
+        let router = routes.into_router();
         let mut connections = JoinSet::new();
         loop {
             let accepted = tokio::select! {

@@ -1,43 +1,49 @@
 //! Senders whose requests were refused lately, with what they did wrong: a wrong port or protocol
 //! is otherwise silence.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use jiff::Timestamp;
-use needle_ingest::{RejectedRecords, Source};
 use needle_storage::model::Tenant;
 use needle_web::RefusedSender;
 use parking_lot::Mutex;
 
 use super::auth::tenant_of;
 use super::connection_limit::Peer;
+use super::metrics::{Misdirected, ServerMetrics};
+use super::sender_faults::Asked;
 
 /// Senders that are kept apart for each tenant; beyond them the one that was refused longest ago is
 /// dropped.
 const SENDERS_MAX: usize = 50;
-const PATH_CHARACTERS_MAX: usize = 80;
-/// `UNAUTHENTICATED` of gRPC.
-const GRPC_UNAUTHENTICATED: &[u8] = b"16";
+/// Each misdirected path is logged once in this time, and at most so many paths.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+const LOGGED_PATHS_MAX: usize = 20;
+
+/// When a misdirected request was logged, by its listener, its label and its path.
+type Logged = HashMap<(&'static str, &'static str, String), Instant>;
 
 /// The senders that were refused on all listeners.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct RefusedSenders {
     /// Where OTLP is accepted, over gRPC and over HTTP; none if this node accepts no records.
     otlp: Option<[SocketAddr; 2]>,
     senders: Arc<Mutex<Vec<RefusedSender>>>,
+    logged: Arc<Mutex<Logged>>,
+    metrics: ServerMetrics,
 }
 
 impl RefusedSenders {
     /// None yet. `otlp` is where OTLP is accepted, over gRPC and over HTTP.
-    pub(crate) fn new(otlp: Option<[SocketAddr; 2]>) -> RefusedSenders {
-        RefusedSenders { otlp, senders: Arc::default() }
+    pub(crate) fn new(otlp: Option<[SocketAddr; 2]>, metrics: ServerMetrics) -> RefusedSenders {
+        RefusedSenders { otlp, senders: Arc::default(), logged: Arc::default(), metrics }
     }
 
     /// Adds what a listener refuses from now on.
@@ -98,70 +104,17 @@ impl RefusedSenders {
         senders.push(RefusedSender { tenant, peer, listener, reason, requests: 1, last: now });
     }
 
-    /// What a sender did wrong; none when its request was accepted, or was not about sending.
-    fn reason(
-        &self,
-        listener: &str,
-        path: &str,
-        speaks_grpc: bool,
-        response: &Response,
-    ) -> Option<String> {
-        let (source, meant) = (Source::at(path), Source::meant_by(path));
-        let sends = listener != "http" || source.or(meant).is_some();
-        if let Some(RejectedRecords(reason)) = response.extensions().get() {
-            return Some(format!("sent a record that was rejected: {reason}"));
-        }
-        let Some([grpc, http]) = self.otlp.map(|otlp| otlp.map(|address| address.port())) else {
-            return (sends || speaks_grpc).then(|| {
-                "sends to a node that accepts no records: use one with the role ingest".to_owned()
-            });
-        };
-        if listener == "otlp-grpc" && !speaks_grpc {
-            return Some(format!(
-                "sends HTTP to the gRPC port: use port {http}, or the protocol grpc"
-            ));
-        }
-        if listener != "otlp-grpc" && speaks_grpc {
-            return Some(format!(
-                "sends gRPC to an HTTP port: use port {grpc}, or the protocol http/protobuf"
-            ));
-        }
-        let status = match response.headers().get("grpc-status").map(|status| status.as_bytes()) {
-            Some(GRPC_UNAUTHENTICATED) => StatusCode::UNAUTHORIZED,
-            _ => response.status(),
-        };
-        match status {
-            _ if !sends => None,
-            StatusCode::UNAUTHORIZED => {
-                Some("has no valid token: create one with `needle token create`".to_owned())
-            }
-            StatusCode::NOT_FOUND => {
-                let path: String =
-                    path.chars().filter(|c| !c.is_control()).take(PATH_CHARACTERS_MAX).collect();
-                let hint = meant.map_or("use /v1/traces or /v1/logs".to_owned(), Source::hint);
-                Some(format!("sends to {path}: {hint}"))
-            }
-            StatusCode::UNSUPPORTED_MEDIA_TYPE => {
-                Some("sends an unsupported content type or compression".to_owned())
-            }
-            // It is to try again, and does.
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => None,
-            status if status.is_client_error() => Some(format!(
-                "was refused with status {}{}: its own log has the reason",
-                status.as_u16(),
-                source
-                    .filter(|_| listener == "http")
-                    .map_or_else(String::new, |it| format!(" at {}", it.paths[0]))
-            )),
-            _ => None,
-        }
+    /// Returns whether this is the first such request of the minute, among a few.
+    fn is_first(&self, label: &'static str, asked: &Asked, now: Instant) -> bool {
+        let mut logged = self.logged.lock();
+        logged.retain(|_, since| now.saturating_duration_since(*since) < LOG_INTERVAL);
+        let key = (asked.listener, label, asked.path.clone());
+        let is_new = logged.len() < LOGGED_PATHS_MAX && !logged.contains_key(&key);
+        is_new && logged.insert(key, now).is_none()
     }
 }
 
-fn speaks_grpc(headers: &HeaderMap) -> bool {
-    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
-}
-
+/// A layer around all routes of a listener.
 async fn observe(
     State((refused, listener)): State<(RefusedSenders, &'static str)>,
     request: Request,
@@ -169,15 +122,18 @@ async fn observe(
 ) -> Response {
     let peer = request.extensions().get::<Peer>().copied();
     let tenant = tenant_of(&request);
-    let (path, speaks_grpc) = (request.uri().path().to_owned(), speaks_grpc(request.headers()));
+    let asked = Asked::of(listener, &request);
     let response = next.run(request).await;
-    if let Some(reason) = refused.reason(listener, &path, speaks_grpc, &response) {
-        refused.add(
-            (tenant, peer.map_or_else(String::new, |peer| peer.to_string())),
-            listener,
-            reason,
-            Timestamp::now(),
-        );
+    if let Some((reason, fault)) = asked.misdirection(&response, refused.otlp) {
+        refused.metrics.misdirected.get_or_create(&Misdirected { listener, reason }).inc();
+        if refused.is_first(reason, &asked, Instant::now()) {
+            let Asked { method, path, user_agent, .. } = &asked;
+            tracing::warn!(listener, %method, path, user_agent, "a client {fault}");
+        }
+    }
+    if let Some(fault) = asked.refusal(&response, refused.otlp) {
+        let peer = peer.map_or_else(String::new, |peer| peer.to_string());
+        refused.add((tenant, peer), listener, fault, Timestamp::now());
     }
     response
 }
@@ -185,13 +141,18 @@ async fn observe(
 #[cfg(test)]
 mod tests {
     use axum::body::Body;
+    use axum::http::StatusCode;
+    use axum::http::header::CONTENT_TYPE;
     use axum::routing::post;
     use tower::ServiceExt as _;
 
     use super::*;
 
     fn refused() -> RefusedSenders {
-        RefusedSenders::new(Some([4317, 4318].map(|port| ([127, 0, 0, 1], port).into())))
+        RefusedSenders::new(
+            Some([4317, 4318].map(|port| ([127, 0, 0, 1], port).into())),
+            ServerMetrics::default(),
+        )
     }
 
     async fn send(
@@ -212,7 +173,7 @@ mod tests {
     #[tokio::test]
     async fn a_sender_on_the_wrong_port_is_named_with_the_right_one() {
         let refused = refused();
-        send(&refused, "otlp-grpc", "/v1/traces", "application/x-protobuf").await;
+        send(&refused, "otlp-grpc", "/v1/metrics", "application/x-protobuf").await;
         send(
             &refused,
             "otlp-http",
@@ -245,6 +206,21 @@ mod tests {
         send(&refused, "otlp-http", "/v1/traces", "application/x-protobuf").await;
         send(&refused, "http", "/api/v1/sql", "application/json").await;
         assert_eq!(refused.list(), []);
+    }
+
+    #[test]
+    fn each_path_is_logged_once_per_minute_up_to_a_limit() {
+        let refused = refused();
+        let now = Instant::now();
+        let is_first = |path: &str, time| {
+            let asked = Asked::of("http", &Request::post(path).body(Body::empty()).unwrap());
+            refused.is_first("unknown_path", &asked, time)
+        };
+        assert!(is_first("/_bulk", now) && is_first("/loki/api/v1/push", now));
+        assert!(!is_first("/_bulk", now));
+        let logged = (0..100).filter(|n| is_first(&format!("/{n}"), now)).count();
+        assert_eq!(logged, LOGGED_PATHS_MAX - 2);
+        assert!(is_first("/_bulk", now + LOG_INTERVAL));
     }
 
     #[test]
