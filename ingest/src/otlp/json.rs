@@ -81,16 +81,16 @@ fn logs(
     let warnings = budget.warnings.clone();
     let mut place = 0;
     walk(text, &warnings, "resourceLogs", |json| {
-        let group = Group::read(json, &warnings, "scopeLogs")?;
+        let group = Group::read(json, &warnings, "resource", "scopeLogs")?;
         reader.rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
-        find_replaced(is_replaced, &warnings, [json_of(group.resource), &group.schema_url]);
+        find_replaced(is_replaced, &warnings, [json_of(group.head), &group.schema_url]);
         warnings.replacements.end_resource();
-        group.each_scope(|json| {
-            let scope = Scope::read(json, &warnings, "logRecords")?;
-            reader.rows.set_scope(&scope.json(&mut budget)?);
-            find_replaced(is_replaced, &warnings, [json_of(scope.scope), &scope.schema_url]);
+        group.each(|json| {
+            let scope = Group::read(json, &warnings, "scope", "logRecords")?;
+            reader.rows.set_scope(&scope.scope(&mut budget)?);
+            find_replaced(is_replaced, &warnings, [json_of(scope.head), &scope.schema_url]);
             warnings.replacements.end_scope();
-            scope.each_record(|json| {
+            scope.each(|json| {
                 budget.rows(1)?;
                 find_replaced(is_replaced, &warnings, [json.get(), ""]);
                 let record = log_record(json, &mut reader, place, &mut budget);
@@ -120,16 +120,16 @@ fn spans(
     let warnings = budget.warnings.clone();
     let mut place = 0;
     walk(text, &warnings, "resourceSpans", |json| {
-        let group = Group::read(json, &warnings, "scopeSpans")?;
+        let group = Group::read(json, &warnings, "resource", "scopeSpans")?;
         rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
-        find_replaced(is_replaced, &warnings, [json_of(group.resource), &group.schema_url]);
+        find_replaced(is_replaced, &warnings, [json_of(group.head), &group.schema_url]);
         warnings.replacements.end_resource();
-        group.each_scope(|json| {
-            let scope = Scope::read(json, &warnings, "spans")?;
-            rows.set_scope(&scope.json(&mut budget)?);
-            find_replaced(is_replaced, &warnings, [json_of(scope.scope), &scope.schema_url]);
+        group.each(|json| {
+            let scope = Group::read(json, &warnings, "scope", "spans")?;
+            rows.set_scope(&scope.scope(&mut budget)?);
+            find_replaced(is_replaced, &warnings, [json_of(scope.head), &scope.schema_url]);
             warnings.replacements.end_scope();
-            scope.each_record(|json| {
+            scope.each(|json| {
                 budget.rows(1)?;
                 find_replaced(is_replaced, &warnings, [json.get(), ""]);
                 let record = span(json, &mut rows, place, &mut budget);
@@ -192,22 +192,30 @@ fn reject_record(
     }
 }
 
-/// A `ResourceLogs` or `ResourceSpans`. Its resource may come after the scopes.
+/// A `ResourceLogs`, a `ScopeLogs`, or the same of spans. Its head may come after its list.
 #[derive(Default)]
 struct Group<'a> {
-    resource: Option<&'a RawValue>,
-    scopes: Option<&'a RawValue>,
+    /// The resource or the scope.
+    head: Option<&'a RawValue>,
+    /// The scopes or the records.
+    list: Option<&'a RawValue>,
     schema_url: Cow<'a, str>,
 }
 
 impl<'a> Group<'a> {
-    fn read(json: &'a RawValue, warnings: &ParseWarnings, scopes: &str) -> JsonResult<Group<'a>> {
+    /// Reads a group whose head and list have these names.
+    fn read(
+        json: &'a RawValue,
+        warnings: &ParseWarnings,
+        head: &str,
+        list: &str,
+    ) -> JsonResult<Group<'a>> {
         let mut group = Group::default();
         each_field(warnings, json, |name, value| {
             match name {
-                "resource" => group.resource = Some(value),
                 "schemaUrl" => group.schema_url = scalar(name, value)?.text()?,
-                _ if name == scopes => group.scopes = Some(value),
+                _ if name == head => group.head = Some(value),
+                _ if name == list => group.list = Some(value),
                 _ => {}
             }
             Ok(())
@@ -215,14 +223,14 @@ impl<'a> Group<'a> {
         Ok(group)
     }
 
-    fn each_scope(&self, scope: impl FnMut(&'a RawValue) -> JsonResult<()>) -> JsonResult<()> {
-        self.scopes.map_or(Ok(()), |scopes| each_item(scopes, scope))
+    fn each(&self, visit: impl FnMut(&'a RawValue) -> JsonResult<()>) -> JsonResult<()> {
+        self.list.map_or(Ok(()), |list| each_item(list, visit))
     }
 
     fn resource(&self, finder: &IdFinder, budget: &mut DecodeBudget) -> JsonResult<Resource> {
         let (mut entries, mut dropped) = (Attributes::new(), 0);
         let warnings = budget.warnings.clone();
-        if let Some(json) = self.resource {
+        if let Some(json) = self.head {
             each_field(&warnings, json, |name, value| {
                 match name {
                     "attributes" => entries = attributes(value, budget)?,
@@ -247,40 +255,13 @@ impl<'a> Group<'a> {
         object.end();
         Ok(resource)
     }
-}
 
-/// A `ScopeLogs` or `ScopeSpans`.
-#[derive(Default)]
-struct Scope<'a> {
-    scope: Option<&'a RawValue>,
-    records: Option<&'a RawValue>,
-    schema_url: Cow<'a, str>,
-}
-
-impl<'a> Scope<'a> {
-    fn read(json: &'a RawValue, warnings: &ParseWarnings, records: &str) -> JsonResult<Scope<'a>> {
-        let mut scope = Scope::default();
-        each_field(warnings, json, |name, value| {
-            match name {
-                "scope" => scope.scope = Some(value),
-                "schemaUrl" => scope.schema_url = scalar(name, value)?.text()?,
-                _ if name == records => scope.records = Some(value),
-                _ => {}
-            }
-            Ok(())
-        })?;
-        Ok(scope)
-    }
-
-    fn each_record(&self, record: impl FnMut(&'a RawValue) -> JsonResult<()>) -> JsonResult<()> {
-        self.records.map_or(Ok(()), |records| each_item(records, record))
-    }
-
-    fn json(&self, budget: &mut DecodeBudget) -> JsonResult<String> {
+    /// The scope as it is stored.
+    fn scope(&self, budget: &mut DecodeBudget) -> JsonResult<String> {
         let (mut label, mut version, mut entries, mut dropped) =
             (Cow::Borrowed(""), Cow::Borrowed(""), Attributes::new(), 0);
         let warnings = budget.warnings.clone();
-        if let Some(json) = self.scope {
+        if let Some(json) = self.head {
             each_field(&warnings, json, |name, value| {
                 match name {
                     "name" => label = scalar(name, value)?.text()?,
