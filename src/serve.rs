@@ -13,7 +13,7 @@ use futures::FutureExt as _;
 use needle_ingest::{Ingest, Source, decoder};
 use needle_query::{QueryEngine, summarize};
 use needle_storage::{LocalDisk, OpenError, PeerSettings, Store, SystemClock};
-use needle_web::{Boards, SavedSearches, Web, WebMetrics};
+use needle_web::{Web, WebMetrics};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -399,8 +399,7 @@ impl Server {
             .with_path_hint(|path| Source::meant_by(path).map(Source::hint))
             .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
-            .with_saved_searches(SavedSearches::new(store.metadata()))
-            .with_boards(Boards::new(store.metadata()))
+            .with_documents(store.metadata())
             .with_ui_settings(settings.ui.clone())
             .with_alerts(alerts.store(), alerts.receiver_names())
             .with_external_url(&url)

@@ -47,8 +47,8 @@ use crate::output::completeness::completeness;
 use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
-    FieldsAnswer, FieldsRequest, GraphAnswer, GraphRequest, HistogramAnswer, HistogramRequest,
-    PatternsAnswer, PatternsRequest, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
+    FieldsAnswer, GraphAnswer, HistogramAnswer, HistogramRequest, PatternsAnswer, PatternsRequest,
+    Scope, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
 };
 use crate::rollups::durations::exact_max;
 use crate::rollups::reader::Reader;
@@ -267,7 +267,7 @@ impl QueryEngine {
     pub async fn fields(
         &self,
         tenant: &Tenant,
-        request: FieldsRequest,
+        request: Scope,
     ) -> Result<FieldsAnswer, QueryError> {
         self.answer("fields", tenant, move |context| {
             let (snapshot, predicate) =
@@ -287,7 +287,7 @@ impl QueryEngine {
         request: FieldValuesRequest,
     ) -> Result<FieldValuesAnswer, QueryError> {
         self.answer("field_values", tenant, move |context| {
-            let FieldsRequest { query, start, end } = &request.of;
+            let Scope { query, start, end } = &request.of;
             let (snapshot, predicate) = context.select(query, *start, *end)?.derived();
             let plan = fields::ValuesPlan::of(&request, predicate)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
@@ -334,9 +334,9 @@ impl QueryEngine {
     pub async fn graph(
         &self,
         tenant: &Tenant,
-        request: GraphRequest,
+        request: ServicesRequest,
     ) -> Result<GraphAnswer, QueryError> {
-        let GraphRequest { query, start, end, approximate } = request;
+        let ServicesRequest { query, start, end, approximate } = request;
         let range = AskedRange::of(&query, start, end);
         self.answer_in_time("graph", tenant, range, move |context, start| {
             let predicate = context.select(&query, start, end)?.stored()?;

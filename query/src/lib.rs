@@ -28,12 +28,9 @@ pub use language::{
     TempoSeries, TraceQl, attribute_condition,
 };
 pub use language::{
-    Clause, ColumnRole, Completion, Description, Mark, MarkKind, Outcome, ResultKind, Suggestion,
-    Term, TimeSeries, describe, describe_with,
-};
-pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
 };
+pub use language::{TimeSeries, describe, describe_with};
 pub use needle_sql::steps::{SERVICE_LABEL, convert, fits, label_name};
 pub use needle_storage::predicate::RecordFilter;
 pub use needle_storage::{
@@ -47,5 +44,5 @@ pub use output::plain_text::{
 pub use output::table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;
-pub use search::query_ids::{QueryId, certain_ids};
+pub use search::query_ids::certain_ids;
 pub use services::span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};

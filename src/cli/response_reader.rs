@@ -7,7 +7,8 @@ use std::ops::Deref;
 use jiff::{SignedDuration, Timestamp};
 use needle_api::time::Rfc3339Time;
 use needle_api::{
-    ClockOffset, Completeness, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup, lenient,
+    ClockOffset, Completeness, Failure, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup,
+    lenient,
 };
 use needle_storage::model::UnixNanos;
 use serde::de::{DeserializeOwned, Error as _};
@@ -42,6 +43,7 @@ macro_rules! main_fields {
 
 main_fields! {
     needle_api::alert::AlertHistoryAnswer: "alerts",
+    needle_api::alert::AlertRulesAnswer: "rules",
     needle_api::alert::AlertsAnswer: "alerts",
     needle_api::ClusterAnswer: "nodes",
     needle_api::CompareAnswer: "fields",
@@ -52,6 +54,7 @@ main_fields! {
     needle_api::FieldsAnswer: "fields",
     needle_api::GraphAnswer: "edges",
     needle_api::IdsAnswer: "ids",
+    needle_api::ImportAnswer: "accepted",
     needle_api::JourneyDiff: "steps",
     needle_api::PatternsAnswer: "patterns",
     needle_api::ServicesAnswer: "services",
@@ -244,7 +247,7 @@ pub(crate) struct Node {
     pub(crate) duration_ns: i64,
     #[serde(default)]
     pub(crate) status: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "lenient")]
     pub(crate) failure: Option<Failure>,
     #[serde(default)]
     pub(crate) critical: bool,
@@ -290,47 +293,10 @@ impl Journey {
     }
 }
 
-/// Why a span failed.
-#[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Failure {
-    /// `status`, `log` or `event`.
-    #[serde(default)]
-    pub(crate) source: String,
-    #[serde(default)]
-    pub(crate) message: Option<String>,
-}
-
 /// A journey that a span link leads to.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Linked {
     pub(crate) trace_id: String,
-}
-
-/// An answer of `POST /api/v1/logs`.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Accepted {
-    pub(crate) accepted: u64,
-    /// Records of `accepted` that had been stored before.
-    pub(crate) repeats: u64,
-    /// Those that a drop rule has matched.
-    #[serde(default)]
-    pub(crate) dropped: u64,
-    pub(crate) rejected: Vec<Rejected>,
-    /// Rejected lines that are not listed.
-    pub(crate) rejected_more: u64,
-    pub(crate) warning: Option<String>,
-    /// Counts of the server's assumptions, by name.
-    pub(crate) notices: std::collections::BTreeMap<String, u64>,
-}
-
-/// A line that was not accepted.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Rejected {
-    #[serde(default)]
-    pub(crate) line: u64,
-    #[serde(default)]
-    pub(crate) reason: String,
 }
 
 #[cfg(test)]

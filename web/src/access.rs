@@ -5,7 +5,7 @@ use tokio_util::sync::CancellationToken;
 use utoipa::ToSchema as _;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::security::SecurityRequirement;
-use utoipa::openapi::{Content, OpenApi, Ref, ResponseBuilder};
+use utoipa::openapi::{Content, OpenApi, Ref, RefOr, ResponseBuilder};
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use crate::error::ErrorBody;
@@ -39,8 +39,12 @@ const COMMON_ERRORS: [(&str, &str); 5] = [
     ("503", "The server is starting, or cannot read its tokens"),
 ];
 
-/// The error of every route that runs a query.
-const TOO_LARGE: (&str, &str) = ("422", "The query exceeds a limit, which the message names");
+/// The errors of every route that runs a query, unless it describes them itself.
+const QUERY_ERRORS: [(&str, &str); 3] = [
+    ("400", "Bad query or parameter"),
+    ("422", "The query exceeds a limit, which the message names"),
+    ("504", "Timed out"),
+];
 
 /// The routes by required permission, and their OpenAPI description.
 pub(crate) struct Routes {
@@ -106,8 +110,11 @@ impl Routes {
 fn add_common_errors(operation: &mut Operation) {
     let responses = &mut operation.responses.responses;
     // Exactly the routes that run a query can time out.
-    let too_large = responses.contains_key("504").then_some(TOO_LARGE);
-    for (status, description) in COMMON_ERRORS.into_iter().chain(too_large) {
+    let mut parameters = operation.parameters.iter().flatten();
+    let has_timeout = parameters.any(|it| matches!(it, RefOr::T(it) if it.name == "timeout"));
+    let of_query =
+        QUERY_ERRORS.into_iter().filter(|_| has_timeout || responses.contains_key("504"));
+    for (status, description) in Vec::from_iter(COMMON_ERRORS.into_iter().chain(of_query)) {
         let body = Content::new(Some(Ref::from_schema_name(ErrorBody::name())));
         let response =
             ResponseBuilder::new().description(description).content("application/json", body);

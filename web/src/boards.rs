@@ -1,20 +1,18 @@
 //! Stores boards: named pages of saved queries. Each tenant has one JSON document with its boards.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use needle_query::model::Tenant;
-use needle_query::{
-    DocumentKey, DocumentKind, MemoryMetadata, MetadataError, MetadataStore, Query, RecordFilter,
-};
+use needle_query::{DocumentKey, DocumentKind, Query};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::documents::{Documents, SaveError, check_name};
 
 /// Of one tenant.
 const BOARDS_MAX: usize = 200;
 /// Of one board. Each is a query at every refresh.
 const PANELS_MAX: usize = 50;
-const NAME_CHARACTERS_MAX: usize = 100;
 const TITLE_CHARACTERS_MAX: usize = 200;
 /// Of the document of a tenant, which every request reads.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
@@ -54,23 +52,6 @@ pub(crate) enum PanelForm {
     Number,
 }
 
-/// Why a board was not read or saved.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum BoardError {
-    #[error("{0}")]
-    Refused(String),
-    #[error("{0}")]
-    Conflict(String),
-    #[error("boards are not available: {0}")]
-    Storage(String),
-}
-
-impl From<MetadataError> for BoardError {
-    fn from(error: MetadataError) -> BoardError {
-        BoardError::Storage(error.to_string())
-    }
-}
-
 #[derive(Default, Serialize, Deserialize)]
 struct Document {
     /// The last version of any board. So a new board never has the version of a deleted one.
@@ -79,10 +60,10 @@ struct Document {
 }
 
 impl Document {
-    fn expect(&self, name: &str, version: Option<u64>) -> Result<(), BoardError> {
+    fn expect(&self, name: &str, version: Option<u64>) -> Result<(), SaveError> {
         let stored = self.boards.get(name).map_or(0, |board| board.version);
         let Some(version) = version.filter(|version| *version != stored) else { return Ok(()) };
-        Err(BoardError::Conflict(match (version, stored) {
+        Err(SaveError::Conflict(match (version, stored) {
             (0, _) => format!("the board {name:?} exists: choose another name"),
             (_, 0) => format!("somebody has deleted the board {name:?}: create it again"),
             _ => format!("somebody has changed the board {name:?}: load it again"),
@@ -90,35 +71,13 @@ impl Document {
     }
 }
 
-/// The boards of all tenants. By default they are gone when the server ends. All methods may block.
-#[derive(Clone, Debug)]
-pub struct Boards {
-    store: Arc<dyn MetadataStore>,
-    /// The digest of the filter whose readers share them.
-    filter: Option<String>,
-}
+/// The boards among some documents.
+pub(crate) struct Boards<'d>(pub(crate) &'d Documents);
 
-impl Default for Boards {
-    fn default() -> Boards {
-        Boards::new(Arc::new(MemoryMetadata::default()))
-    }
-}
-
-impl Boards {
-    /// Those of a data folder or a cluster.
-    pub fn new(metadata: Arc<dyn MetadataStore>) -> Boards {
-        Boards { store: metadata, filter: None }
-    }
-
-    /// Those of the readers with this filter.
-    pub(crate) fn of_filter(&self, filter: &RecordFilter) -> Boards {
-        Boards { store: self.store.clone(), filter: Some(filter.digest()) }
-    }
-
+impl Boards<'_> {
     /// Those of a tenant, by name.
-    pub(crate) fn list(&self, tenant: &Tenant) -> Result<Vec<Board>, BoardError> {
-        let content = self.store.get(&self.key(tenant))?.map(|document| document.content);
-        Ok(self.parse(tenant, content.as_deref())?.boards.into_values().collect())
+    pub(crate) fn list(&self, tenant: &Tenant) -> Result<Vec<Board>, SaveError> {
+        Ok(self.0.read::<Document>(&self.key(tenant))?.boards.into_values().collect())
     }
 
     /// Saves a board if the stored one has the `expected` version; 0 stands for no board. With a
@@ -129,16 +88,17 @@ impl Boards {
         (name, previous): (&str, Option<&str>),
         panels: &[Panel],
         expected: Option<u64>,
-    ) -> Result<Board, BoardError> {
-        check(name, panels).map_err(BoardError::Refused)?;
-        self.change(tenant, |document| {
+    ) -> Result<Board, SaveError> {
+        check_name(name)?;
+        check(panels).map_err(SaveError::Refused)?;
+        self.0.change(&self.key(tenant), DOCUMENT_BYTES_MAX, |document: &mut Document| {
             let previous = previous.unwrap_or(name);
             document.expect(previous, expected)?;
             document.boards.remove(previous);
             document.expect(name, Some(0))?;
             if document.boards.len() >= BOARDS_MAX {
                 let message = format!("there are {BOARDS_MAX} boards already: delete one first");
-                return Err(BoardError::Refused(message));
+                return Err(SaveError::Refused(message));
             }
             document.version += 1;
             let board =
@@ -149,56 +109,21 @@ impl Boards {
     }
 
     /// Deletes a board, and returns whether there was one.
-    pub(crate) fn remove(&self, tenant: &Tenant, name: &str) -> Result<bool, BoardError> {
-        self.change(tenant, |document| Ok(document.boards.remove(name).is_some()))
-    }
-
-    fn change<T>(
-        &self,
-        tenant: &Tenant,
-        change: impl Fn(&mut Document) -> Result<T, BoardError>,
-    ) -> Result<T, BoardError> {
-        self.store.update(&self.key(tenant), |content| {
-            let mut document = self.parse(tenant, content.as_deref())?;
-            let outcome = change(&mut document)?;
-            let bytes = serde_json::to_vec_pretty(&document).expect("boards are plain structs");
-            if bytes.len() > DOCUMENT_BYTES_MAX {
-                let message = format!(
-                    "all boards together exceed {DOCUMENT_BYTES_MAX} bytes: delete one first"
-                );
-                return Err(BoardError::Refused(message));
-            }
-            *content = Some(bytes);
-            Ok(outcome)
-        })
-    }
-
-    fn parse(&self, tenant: &Tenant, content: Option<&[u8]>) -> Result<Document, BoardError> {
-        let parsed = content.map(serde_json::from_slice).transpose();
-        parsed.map(Option::unwrap_or_default).map_err(|error| {
-            let place = self.store.place(&self.key(tenant));
-            BoardError::Storage(format!("{place} cannot be read ({error}): correct or restore it"))
+    pub(crate) fn remove(&self, tenant: &Tenant, name: &str) -> Result<bool, SaveError> {
+        self.0.change(&self.key(tenant), DOCUMENT_BYTES_MAX, |document: &mut Document| {
+            Ok(document.boards.remove(name).is_some())
         })
     }
 
     fn key(&self, tenant: &Tenant) -> DocumentKey {
-        let name = self.filter.as_deref().unwrap_or("all");
+        let name = self.0.filter.as_deref().unwrap_or("all");
         let key = DocumentKind::new("boards")
             .and_then(|kind| DocumentKey::new(Some(tenant.clone()), kind, name));
         key.expect("both names are valid")
     }
 }
 
-fn check(name: &str, panels: &[Panel]) -> Result<(), String> {
-    // Browsers remove the segments `.` and `..` from a path (WHATWG URL, "path state").
-    if matches!(name.trim(), "" | "." | "..")
-        || name.chars().count() > NAME_CHARACTERS_MAX
-        || name.chars().any(char::is_control)
-    {
-        return Err(format!(
-            "the name {name:?} cannot be used: give 1 to {NAME_CHARACTERS_MAX} visible characters"
-        ));
-    }
+fn check(panels: &[Panel]) -> Result<(), String> {
     if panels.len() > PANELS_MAX {
         return Err(format!("the board has {} panels: use at most {PANELS_MAX}", panels.len()));
     }
@@ -225,12 +150,13 @@ mod tests {
 
     #[test]
     fn a_change_needs_the_stored_version() {
-        let (boards, tenant) = (Boards::default(), Tenant::default());
+        let documents = Documents::default();
+        let (boards, tenant) = (Boards(&documents), Tenant::default());
         let save = |version| boards.save(&tenant, ("shop", None), &panels("has:error"), version);
         let first = save(Some(0)).unwrap().version;
-        assert!(matches!(save(Some(0)), Err(BoardError::Conflict(_))));
+        assert!(matches!(save(Some(0)), Err(SaveError::Conflict(_))));
         let second = save(Some(first)).unwrap().version;
-        assert!(matches!(save(Some(first)), Err(BoardError::Conflict(_))));
+        assert!(matches!(save(Some(first)), Err(SaveError::Conflict(_))));
         assert!(boards.remove(&tenant, "shop").unwrap());
         assert!(save(None).unwrap().version > second);
         assert_eq!(boards.list(&tenant).unwrap().len(), 1);
@@ -239,7 +165,8 @@ mod tests {
 
     #[test]
     fn a_board_is_renamed_whole_or_not_at_all() {
-        let (boards, tenant) = (Boards::default(), Tenant::default());
+        let documents = Documents::default();
+        let (boards, tenant) = (Boards(&documents), Tenant::default());
         let save = |names, version| boards.save(&tenant, names, &panels("has:error"), version);
         let version = save(("shop", None), None).unwrap().version;
         save(("bank", None), None).unwrap();
@@ -247,7 +174,7 @@ mod tests {
         for (name, version) in [("bank", version), ("store", version + 1)] {
             assert!(matches!(
                 save((name, Some("shop")), Some(version)),
-                Err(BoardError::Conflict(_))
+                Err(SaveError::Conflict(_))
             ));
             assert_eq!(names(), ["bank", "shop"]);
         }
@@ -257,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_bad_query_is_refused_with_its_panel() {
-        let saved = Boards::default().save(
+        let saved = Boards(&Documents::default()).save(
             &Tenant::default(),
             ("shop", None),
             &panels("level>=wran"),

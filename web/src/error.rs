@@ -8,8 +8,7 @@ use needle_query::{AlertStoreError, QueryError};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::boards::BoardError;
-use crate::saved::SaveError;
+use crate::documents::SaveError;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -53,9 +52,6 @@ pub(crate) enum ApiError {
     /// No record has this id and time.
     #[error("no record has this id and time: check the link; the record may have expired")]
     UnknownRecord,
-    /// A board was not read or saved.
-    #[error(transparent)]
-    Board(#[from] BoardError),
     /// The route does not exist.
     #[error("{path} does not exist: see GET /api/openapi.json for all routes")]
     UnknownPath { path: String },
@@ -140,9 +136,8 @@ impl ApiError {
             | ApiError::QueryString(_)
             | ApiError::Path(_)
             | ApiError::Body(_)
-            | ApiError::Board(BoardError::Refused(_))
             | ApiError::Alerts(AlertStoreError::Refused(_))
-            | ApiError::Save(SaveError::Unusable(_)) => (StatusCode::BAD_REQUEST, "bad_parameter"),
+            | ApiError::Save(SaveError::Refused(_)) => (StatusCode::BAD_REQUEST, "bad_parameter"),
             ApiError::Query(QueryError::TooLarge(_)) => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "too_large")
             }
@@ -151,12 +146,11 @@ impl ApiError {
             ApiError::Query(QueryError::IdNotSearched { .. }) => {
                 (StatusCode::NOT_FOUND, "not_found")
             }
-            ApiError::Board(BoardError::Conflict(_)) => (StatusCode::CONFLICT, "conflict"),
+            ApiError::Save(SaveError::Conflict(_)) => (StatusCode::CONFLICT, "conflict"),
             ApiError::Accept { .. } => (StatusCode::NOT_ACCEPTABLE, "not_acceptable"),
             ApiError::Query(_)
-            | ApiError::Board(BoardError::Storage(_))
             | ApiError::Alerts(AlertStoreError::Storage(_))
-            | ApiError::Save(SaveError::Metadata(_) | SaveError::Damaged { .. }) => {
+            | ApiError::Save(SaveError::Storage(_)) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, "storage")
             }
             ApiError::UnknownId { .. }

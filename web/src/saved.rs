@@ -1,16 +1,16 @@
 //! Stores the searches that people saved under a name: those of all tenants in one JSON document.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use jiff::Timestamp;
+use needle_query::DocumentKey;
 use needle_query::model::Tenant;
-use needle_query::{DocumentKey, MemoryMetadata, MetadataError, MetadataStore, RecordFilter};
 use serde::{Deserialize, Serialize};
+
+use crate::documents::{Documents, SaveError, check_name};
 
 /// Searches of one tenant: more than a menu shows.
 const SEARCHES_MAX: usize = 500;
-const NAME_CHARACTERS_MAX: usize = 100;
 const QUERY_BYTES_MAX: usize = 32 << 10;
 
 /// One saved search.
@@ -26,53 +26,14 @@ pub(crate) struct SavedSearch {
 type ByName = BTreeMap<String, SavedSearch>;
 type ByTenant = BTreeMap<String, ByName>;
 
-/// Why a search was not saved.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum SaveError {
-    #[error("{0}")]
-    Unusable(String),
-    #[error("saved searches are not available: {0}")]
-    Metadata(String),
-    #[error("the saved searches in {place} cannot be read ({reason}): correct or restore them")]
-    Damaged { place: String, reason: String },
-}
+/// The saved searches among some documents.
+pub(crate) struct SavedSearches<'d>(pub(crate) &'d Documents);
 
-impl From<MetadataError> for SaveError {
-    fn from(error: MetadataError) -> SaveError {
-        SaveError::Metadata(error.to_string())
-    }
-}
-
-/// The saved searches of all tenants. By default they are gone when the server ends.
-#[derive(Clone, Debug)]
-pub struct SavedSearches {
-    store: Arc<dyn MetadataStore>,
-    /// The digest of the filter whose readers share them.
-    filter: Option<String>,
-}
-
-impl Default for SavedSearches {
-    fn default() -> SavedSearches {
-        SavedSearches::new(Arc::new(MemoryMetadata::default()))
-    }
-}
-
-impl SavedSearches {
-    /// Those of a data folder or a cluster.
-    pub fn new(metadata: Arc<dyn MetadataStore>) -> SavedSearches {
-        SavedSearches { store: metadata, filter: None }
-    }
-
-    /// Those of the readers with this filter.
-    pub(crate) fn of_filter(&self, filter: &RecordFilter) -> SavedSearches {
-        SavedSearches { store: self.store.clone(), filter: Some(filter.digest()) }
-    }
-
+impl SavedSearches<'_> {
     /// Those of a tenant, by name.
     pub(crate) fn list(&self, tenant: &Tenant) -> Result<ByName, SaveError> {
-        let content =
-            self.store.get(&DocumentKey::SAVED_SEARCHES)?.map(|document| document.content);
-        Ok(self.parse(content.as_deref())?.remove(&self.owner(tenant)).unwrap_or_default())
+        let mut all: ByTenant = self.0.read(&DocumentKey::SAVED_SEARCHES)?;
+        Ok(all.remove(&self.owner(tenant)).unwrap_or_default())
     }
 
     /// Saves a search, in place of one with this name.
@@ -85,7 +46,7 @@ impl SavedSearches {
         check(name, search)?;
         self.change(tenant, |searches| {
             if searches.len() >= SEARCHES_MAX && !searches.contains_key(name) {
-                return Err(SaveError::Unusable(format!(
+                return Err(SaveError::Refused(format!(
                     "there are {SEARCHES_MAX} saved searches already: delete one first"
                 )));
             }
@@ -102,7 +63,7 @@ impl SavedSearches {
     /// No tenant has a `/` in its name.
     fn owner(&self, tenant: &Tenant) -> String {
         let tenant = tenant.as_str();
-        self.filter.as_ref().map_or_else(|| tenant.to_owned(), |it| format!("{tenant}/{it}"))
+        self.0.filter.as_ref().map_or_else(|| tenant.to_owned(), |it| format!("{tenant}/{it}"))
     }
 
     fn change<T>(
@@ -110,33 +71,15 @@ impl SavedSearches {
         tenant: &Tenant,
         change: impl Fn(&mut ByName) -> Result<T, SaveError>,
     ) -> Result<T, SaveError> {
-        self.store.update(&DocumentKey::SAVED_SEARCHES, |content| {
-            let mut all = self.parse(content.as_deref())?;
-            let outcome = change(all.entry(self.owner(tenant)).or_default())?;
-            *content = Some(serde_json::to_vec_pretty(&all).expect("searches are plain structs"));
-            Ok(outcome)
-        })
-    }
-
-    fn parse(&self, content: Option<&[u8]>) -> Result<ByTenant, SaveError> {
-        let parsed = content.map(serde_json::from_slice).transpose();
-        parsed.map(Option::unwrap_or_default).map_err(|error| SaveError::Damaged {
-            place: self.store.place(&DocumentKey::SAVED_SEARCHES),
-            reason: error.to_string(),
+        self.0.change(&DocumentKey::SAVED_SEARCHES, usize::MAX, |all: &mut ByTenant| {
+            change(all.entry(self.owner(tenant)).or_default())
         })
     }
 }
 
 fn check(name: &str, search: &SavedSearch) -> Result<(), SaveError> {
-    let refuse = |message: String| Err(SaveError::Unusable(message));
-    if name.trim().is_empty()
-        || name.chars().count() > NAME_CHARACTERS_MAX
-        || name.chars().any(char::is_control)
-    {
-        return refuse(format!(
-            "the name {name:?} cannot be used: give 1 to {NAME_CHARACTERS_MAX} visible characters"
-        ));
-    }
+    let refuse = |message: String| Err(SaveError::Refused(message));
+    check_name(name)?;
     if search.query.len() > QUERY_BYTES_MAX || search.link.len() > QUERY_BYTES_MAX {
         return refuse(format!("the search is too long: {QUERY_BYTES_MAX} bytes are the most"));
     }
@@ -161,8 +104,8 @@ mod tests {
 
     use super::*;
 
-    fn in_folder(data: &tempfile::TempDir) -> SavedSearches {
-        SavedSearches::new(Arc::new(FolderMetadata::of(data.path())))
+    fn in_folder(data: &tempfile::TempDir) -> Documents {
+        Documents { store: std::sync::Arc::new(FolderMetadata::of(data.path())), filter: None }
     }
 
     fn search(link: &str) -> SavedSearch {
@@ -177,11 +120,13 @@ mod tests {
     fn searches_outlive_the_server_and_belong_to_one_tenant() {
         let folder = tempfile::tempdir().unwrap();
         let (acme, other) = (Tenant::new("acme").unwrap(), Tenant::default());
-        let saved = in_folder(&folder);
+        let documents = in_folder(&folder);
+        let saved = SavedSearches(&documents);
         assert!(saved.list(&acme).unwrap().is_empty());
         saved.save(&acme, "errors", &search("/explore?q=status%3Aerror")).unwrap();
 
-        let again = in_folder(&folder);
+        let documents = in_folder(&folder);
+        let again = SavedSearches(&documents);
         assert_eq!(again.list(&acme).unwrap()["errors"], search("/explore?q=status%3Aerror"));
         assert!(again.list(&other).unwrap().is_empty());
         assert!(!again.remove(&other, "errors").unwrap());
@@ -191,7 +136,8 @@ mod tests {
 
     #[test]
     fn a_link_to_another_server_and_a_name_nobody_sees_are_refused() {
-        let saved = SavedSearches::default();
+        let documents = Documents::default();
+        let saved = SavedSearches(&documents);
         for (name, link) in [
             ("a", "//evil.example"),
             ("a", "/\\evil.example"),
@@ -203,7 +149,7 @@ mod tests {
             assert!(
                 matches!(
                     saved.save(&Tenant::default(), name, &search(link)),
-                    Err(SaveError::Unusable(_))
+                    Err(SaveError::Refused(_))
                 ),
                 "{name:?} {link:?}"
             );
@@ -217,7 +163,9 @@ mod tests {
         let path = folder.path().join("_needle/saved-searches.json");
         fs::create_dir(path.parent().unwrap()).unwrap();
         fs::write(&path, "{").unwrap();
-        let error = in_folder(&folder).save(&Tenant::default(), "a", &search("/")).unwrap_err();
+        let error = SavedSearches(&in_folder(&folder))
+            .save(&Tenant::default(), "a", &search("/"))
+            .unwrap_err();
         assert!(error.to_string().contains("cannot be read"), "{error}");
         assert_eq!(fs::read_to_string(path).unwrap(), "{");
     }

@@ -10,11 +10,12 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use needle_query::model::Tenant;
-use needle_query::{AlertStore, Query, QueryEngine, QueryError, RecordFilter};
+use needle_query::{AlertStore, MetadataStore, Query, QueryEngine, QueryError, RecordFilter};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
 use crate::boards::Boards;
+use crate::documents::Documents;
 use crate::error::ApiError;
 use crate::identity::{AuditEvent, Identity};
 use crate::metrics::WebMetrics;
@@ -32,8 +33,8 @@ pub struct Web {
     /// Who sends the request.
     subject: Arc<str>,
     pub(super) metrics: WebMetrics,
-    saved: SavedSearches,
-    boards: Boards,
+    /// Boards and saved searches.
+    documents: Documents,
     ui_settings: Arc<UiSettings>,
     alerts: AlertStore,
     /// The names of those who get alerts.
@@ -68,7 +69,7 @@ impl FromRequestParts<RouterState> for Web {
         let mut web = Web { subject, ..state.0.clone() };
         if let Some(filter) = filter {
             // What people save names services and ids too.
-            (web.saved, web.boards) = (web.saved.of_filter(&filter), web.boards.of_filter(&filter));
+            web.documents = web.documents.of_filter(&filter);
             web.engine = Arc::new(web.engine.with_filter(Some(filter)));
         }
         Ok(web)
@@ -94,8 +95,7 @@ impl Web {
             engine: Arc::new(engine),
             subject: Identity::default().subject,
             metrics: WebMetrics::default(),
-            saved: SavedSearches::default(),
-            boards: Boards::default(),
+            documents: Documents::default(),
             ui_settings: Arc::default(),
             alerts: AlertStore::default(),
             receivers: Arc::default(),
@@ -133,16 +133,10 @@ impl Web {
         Web { metrics, ..self }
     }
 
-    /// Keeps saved searches there. Without this they are gone when the server ends.
+    /// Keeps boards and saved searches there. Without this they are gone when the server ends.
     #[must_use]
-    pub fn with_saved_searches(self, saved: SavedSearches) -> Web {
-        Web { saved, ..self }
-    }
-
-    /// Keeps boards there. Without this they are gone when the server ends.
-    #[must_use]
-    pub fn with_boards(self, boards: Boards) -> Web {
-        Web { boards, ..self }
+    pub fn with_documents(self, store: Arc<dyn MetadataStore>) -> Web {
+        Web { documents: Documents { store, filter: None }, ..self }
     }
 
     /// Gives the UI these columns and links, which have passed [`UiSettings::check`].
@@ -234,12 +228,12 @@ impl Web {
         &self.metrics
     }
 
-    pub(crate) fn saved(&self) -> &SavedSearches {
-        &self.saved
+    pub(crate) fn saved(&self) -> SavedSearches<'_> {
+        SavedSearches(&self.documents)
     }
 
-    pub(crate) fn boards(&self) -> &Boards {
-        &self.boards
+    pub(crate) fn boards(&self) -> Boards<'_> {
+        Boards(&self.documents)
     }
 
     pub(crate) fn ui_settings(&self) -> &UiSettings {

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_query::model::Tenant;
+use serde::Serialize;
+use utoipa::ToSchema;
 
 /// Where the server listens, which requests it refused, how much room it has.
 #[derive(Clone, Debug, Default)]
@@ -25,18 +27,19 @@ pub struct ServerStatus {
 }
 
 /// A port.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Listener {
     /// `otlp-grpc`, `otlp-http`, `http`, `peer`, or the name of a protocol.
     pub name: &'static str,
-    /// Address and port.
+    /// Address and port that the server listens on.
+    #[schema(example = "127.0.0.1:4317")]
     pub address: String,
     /// Whether clients have to use TLS.
     pub tls: bool,
 }
 
 /// A protocol by which this node can receive records.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Protocol {
     /// Its name. With a port of its own, also that of its listener and its flag.
     pub name: &'static str,
@@ -49,9 +52,10 @@ pub struct Protocol {
 }
 
 /// A sender whose requests were refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct RefusedSender {
     /// The tenant of its token. `None` if it has no valid one.
+    #[serde(skip)]
     pub tenant: Option<Tenant>,
     /// Its address.
     pub peer: String,
@@ -61,12 +65,13 @@ pub struct RefusedSender {
     pub reason: String,
     /// Requests refused for this reason.
     pub requests: u64,
-    /// The latest of them.
+    /// The latest of them: RFC 3339.
+    #[schema(value_type = String, format = DateTime)]
     pub last: Timestamp,
 }
 
-/// Space on a disk, in bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Space on a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct DiskSpace {
     /// What the server may still write.
     pub free_bytes: u64,

@@ -1,14 +1,17 @@
 //! Receives log lines at `POST /api/v1/logs`. Its errors are those of OTLP in JSON.
 
+use std::collections::BTreeMap;
+
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, Request, State};
 use axum::response::Response;
 use axum::routing::post;
 use http::{HeaderMap, StatusCode};
+use needle_api::{ImportAnswer, RejectedLine};
 use needle_storage::BodyFormat;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::source::{HttpSource, Source};
 use crate::error::IngestError;
@@ -88,35 +91,26 @@ async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
         Some(result.usable("line")?).filter(|it| it.accepted > 0).ok_or(IngestError::Nothing)
     };
     match received.await {
-        Ok(result) => json_response(StatusCode::OK, answer(result).to_string()),
+        Ok(result) => json_response(StatusCode::OK, json!(answer(result)).to_string()),
         Err(error) => ingest.refuse_http(&SOURCE, &error),
     }
 }
 
-fn answer(
-    ExportResult { accepted, repeats, dropped, rejections, warning, forms, .. }: ExportResult,
-) -> Value {
-    let listed = rejections.first.iter().take(REJECTED_LISTED_MAX);
-    let rejected: Vec<_> = listed
-        .map(|rejection| json!({"line": rejection.place, "reason": rejection.reason}))
-        .collect();
-    let more = rejections.count - rejected.len();
-    let mut body = json!({"accepted": accepted, "rejected": rejected});
-    if repeats > 0 {
-        body["repeats"] = json!(repeats);
+fn answer(result: ExportResult) -> ImportAnswer {
+    let ExportResult { accepted, repeats, dropped, rejections, warning, forms, .. } = result;
+    let listed = rejections.first.into_iter().take(REJECTED_LISTED_MAX);
+    let rejected =
+        Vec::from_iter(listed.map(|it| RejectedLine { line: it.place, reason: it.reason }));
+    let if_any = |count: usize| (count > 0).then_some(count);
+    let notices =
+        BTreeMap::from_iter(forms.into_iter().map(|(form, count)| (form.to_owned(), count as u64)));
+    ImportAnswer {
+        accepted,
+        repeats: if_any(repeats),
+        dropped: if_any(dropped),
+        rejected_more: if_any(rejections.count - rejected.len()),
+        rejected,
+        warning: Some(warning).filter(|warning| !warning.is_empty()),
+        notices: Some(notices).filter(|notices| !notices.is_empty()),
     }
-    if dropped > 0 {
-        body["dropped"] = json!(dropped);
-    }
-    if more > 0 {
-        body["rejected_more"] = json!(more);
-    }
-    if !warning.is_empty() {
-        body["warning"] = json!(warning);
-    }
-    if !forms.is_empty() {
-        body["notices"] =
-            forms.into_iter().map(|(form, count)| (form.to_owned(), json!(count))).collect();
-    }
-    body
 }

@@ -96,3 +96,73 @@ pub struct AlertCause {
     #[schema(value_type = Rfc3339Time)]
     pub began: UnixNanos,
 }
+
+/// A rule, with the keys of the rule file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = AlertRule)]
+pub struct RuleText {
+    /// Unique within its tenant.
+    #[schema(example = "errors")]
+    pub name: String,
+    /// Each row of its table is an alert. A query for records has one alert while any matches.
+    #[serde(default)]
+    #[schema(example = "level:error | count() by service | where count>3")]
+    pub query: String,
+    /// Whether its alerts are causes. The query then selects requests.
+    #[serde(default)]
+    pub why: bool,
+    /// The length of the time range of the query; `5m` by default.
+    pub window: Option<String>,
+    /// The time between two evaluations; `30s` by default.
+    pub every: Option<String>,
+    /// How long a row must last before its alert fires.
+    pub r#for: Option<String>,
+    /// How long before the evaluation the window ends, for records that arrive late.
+    pub delay: Option<String>,
+    /// In a request, only the tenant of its token.
+    pub tenant: Option<String>,
+    /// The largest number of its alerts: 100 by default, up to 1,000.
+    pub limit: Option<usize>,
+    /// Further labels of its alerts.
+    #[serde(default)]
+    pub labels: BTreeMap<String, String>,
+    /// Further annotations of its alerts.
+    #[serde(default)]
+    pub annotations: BTreeMap<String, String>,
+}
+
+/// The rules of the tenant.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertRulesAnswer {
+    /// By name.
+    pub rules: Vec<AlertRuleStatus>,
+    /// The names of those who get alerts. Without any, alerts are only listed.
+    pub receivers: Vec<String>,
+    /// Whether this client may save and delete rules.
+    pub can_change: bool,
+    /// Why alerts may be missing or not arrive, for example an invalid rule file.
+    pub problems: Vec<String>,
+}
+
+/// A rule and its last evaluation.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertRuleStatus {
+    /// The rule.
+    pub rule: RuleText,
+    /// Whether it is in the rule file. The API cannot change such a rule.
+    pub in_file: bool,
+    /// The time of its last evaluation.
+    #[serde(with = "time")]
+    #[schema(required, value_type = Option<Rfc3339Time>)]
+    pub evaluated: Option<UnixNanos>,
+    /// Why that has failed.
+    #[schema(required)]
+    pub problem: Option<String>,
+    /// Remarks on its query, for example that no record has one of its fields.
+    pub notes: Vec<String>,
+    /// The number of its alerts that fire.
+    pub firing: usize,
+    /// The number of those that are pending.
+    pub pending: usize,
+}

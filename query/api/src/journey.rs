@@ -1,7 +1,7 @@
 //! The parts of a journey beside its nodes.
 
-use needle_storage::model::UnixNanos;
-use serde::{Deserialize, Serialize};
+use needle_storage::model::{SpanId, TraceId, UnixNanos};
+use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
 use crate::time::{self, Rfc3339Time};
@@ -119,4 +119,80 @@ impl Inference {
         let reason = format!("{subject} Placed here because {because}.");
         Inference::of(reason.trim_start().to_owned(), confidence)
     }
+}
+
+/// Why a span failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Failure {
+    /// The source of this information. `status`: the service set the status of the span. `log`: it
+    /// set none, but logged an error or an exception. `event`: it set none, but recorded an
+    /// exception as a span event.
+    #[schema(value_type = String)]
+    pub source: FailureSource,
+    /// The message of the status, the exception or the log record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub message: Option<String>,
+}
+
+/// The source of the information that a span failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureSource {
+    /// The service set the status `error`.
+    Status,
+    /// The service set no status, but logged an error or an exception in the span.
+    Log,
+    /// The service set no status, but recorded an exception as a span event.
+    Event,
+    /// A newer server has sent one that this program does not know.
+    #[serde(other, skip_serializing)]
+    Unknown,
+}
+
+/// An exception that was recorded in a span.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct RecordedException {
+    /// `log` or `event`.
+    #[schema(value_type = String)]
+    pub source: FailureSource,
+    /// Time of the record.
+    #[serde(rename = "timestamp", with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub time: UnixNanos,
+    /// `exception.type`.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub kind: Option<String>,
+    /// `exception.message`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub message: Option<String>,
+    /// `exception.stacktrace`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub stacktrace: Option<String>,
+}
+
+/// Another journey that is connected by a span link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct LinkedJourney {
+    /// The trace id of the other journey, with 32 hex digits.
+    #[serde(serialize_with = "in_digits")]
+    #[schema(value_type = String)]
+    pub trace_id: TraceId,
+    /// The span of this journey at one end of the link, with 16 hex digits.
+    #[serde(serialize_with = "optional_in_digits")]
+    #[schema(required, value_type = Option<String>)]
+    pub span_id: Option<SpanId>,
+    /// Whether the link is in the other journey and refers to this one.
+    pub incoming: bool,
+}
+
+fn in_digits<S: Serializer>(id: &TraceId, json: S) -> Result<S::Ok, S::Error> {
+    json.collect_str(id)
+}
+
+fn optional_in_digits<S: Serializer>(id: &Option<SpanId>, json: S) -> Result<S::Ok, S::Error> {
+    id.map(|id| id.to_string()).serialize(json)
 }

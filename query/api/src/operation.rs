@@ -93,3 +93,42 @@ pub struct ClusterNode {
     /// Reads of the object store that its cache did not answer.
     pub cache_misses: u64,
 }
+
+/// The result of an import.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ImportAnswer {
+    /// Number of stored records.
+    pub accepted: usize,
+    /// How many of them an equal request had stored before; they are not stored again. Absent if
+    /// there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub repeats: Option<usize>,
+    /// How many of the accepted records are not stored, because a drop rule matches them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub dropped: Option<usize>,
+    /// The lines that were not stored.
+    pub rejected: Vec<RejectedLine>,
+    /// Number of further lines that were not stored. Absent if `rejected` lists all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rejected_more: Option<usize>,
+    /// Assumptions about the stored records. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub warning: Option<String>,
+    /// How often each of these assumptions was made, by its name. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub notices: Option<std::collections::BTreeMap<String, u64>>,
+}
+
+/// A line that was not stored.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RejectedLine {
+    /// The line number, starting at 1.
+    pub line: usize,
+    /// The reason, as text.
+    pub reason: String,
+}

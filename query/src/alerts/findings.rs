@@ -8,9 +8,10 @@ use twox_hash::XxHash3_64;
 
 use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
 use super::rule::{ALERTS_CUT, Labels, RULE_FAILED, Rule, label_name};
-use crate::language::{ColumnRole, condition_text};
+use crate::language::condition_text;
 use crate::output::plain_text::{cell_text, one_line};
 use crate::output::table::{Cell, TableColumnSummary};
+use crate::response::ColumnRole;
 use crate::response::{Cause, CauseKind, Completeness, CompletenessState};
 
 /// Stands for an empty text.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+pub use needle_api::alert::RuleText;
 use needle_storage::model::{Tenant, UnixNanos};
 use serde::{Deserialize, Serialize};
 
@@ -30,38 +31,6 @@ const OWN_LABELS: [&str; 2] = ["alertname", "tenant"];
 
 /// Names and values. Alerts with the same labels are the same alert.
 pub type Labels = BTreeMap<String, String>;
-
-/// A rule as it is written.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RuleText {
-    /// Unique within its tenant.
-    pub name: String,
-    /// In the query language.
-    #[serde(default)]
-    pub query: String,
-    /// Whether its alerts are causes instead of rows.
-    #[serde(default)]
-    pub why: bool,
-    /// The length of the time range of the query.
-    pub window: Option<String>,
-    /// The time between two evaluations.
-    pub every: Option<String>,
-    /// How long a finding lasts before its alert fires.
-    pub r#for: Option<String>,
-    /// How long before the evaluation the window ends.
-    pub delay: Option<String>,
-    /// Whose records it reads.
-    pub tenant: Option<String>,
-    /// The largest number of its alerts.
-    pub limit: Option<usize>,
-    /// Further labels of its alerts.
-    #[serde(default)]
-    pub labels: Labels,
-    /// Further annotations of its alerts.
-    #[serde(default)]
-    pub annotations: Labels,
-}
 
 /// Identifies a rule.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -107,12 +76,10 @@ struct RuleFile {
     rule: Vec<toml::Spanned<RuleText>>,
 }
 
-impl RuleText {
-    /// Whether the evaluation after that at `last` is long overdue at `now`.
-    pub(super) fn is_overdue(&self, last: UnixNanos, now: UnixNanos) -> bool {
-        let every = duration("every", self.every.as_deref()).ok().flatten();
-        now.since(last) > (every.unwrap_or(EVERY_DEFAULT) + LATE_MAX).as_nanos() as i64
-    }
+/// Whether the evaluation of a rule after that at `last` is long overdue at `now`.
+pub(super) fn is_overdue(rule: &RuleText, last: UnixNanos, now: UnixNanos) -> bool {
+    let every = duration("every", rule.every.as_deref()).ok().flatten();
+    now.since(last) > (every.unwrap_or(EVERY_DEFAULT) + LATE_MAX).as_nanos() as i64
 }
 
 impl Rule {

@@ -194,7 +194,7 @@ impl AlertStore {
         }));
         rules.sort_by(|a, b| a.rule.name.cmp(&b.rule.name));
         problems.extend(rules.iter().filter_map(|ListedRule { rule, state, .. }| {
-            let last = state.evaluated.filter(|last| rule.is_overdue(*last, now))?;
+            let last = state.evaluated.filter(|last| super::rule::is_overdue(rule, *last, now))?;
             Some(format!("the rule {:?} was not evaluated since {}", rule.name, time_text(last)))
         }));
         Ok(RuleList { rules, problems })

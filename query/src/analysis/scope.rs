@@ -34,7 +34,7 @@ fn kept_text(text: &str) -> Vec<&str> {
     match clauses.first().map(|filter| filter.terms.as_slice()) {
         _ if is_outcome(&filter) => Vec::new(),
         Some(terms @ [_, _, ..]) => {
-            terms.iter().flat_map(|term| kept_text(&text[term.range.clone()])).collect()
+            terms.iter().flat_map(|term| kept_text(&text[term.range()])).collect()
         }
         _ => text.strip_prefix('(').and_then(|it| it.strip_suffix(')')).map_or(vec![], kept_text),
     }

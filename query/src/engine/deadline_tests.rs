@@ -9,8 +9,7 @@ use needle_storage::{ColumnScan, CoveredTime};
 use proptest::prelude::*;
 
 use crate::response::{
-    AggregateRequest, CompletenessState, GraphRequest, Order, PatternsRequest, SearchRequest,
-    ServicesRequest,
+    AggregateRequest, CompletenessState, Order, PatternsRequest, SearchRequest, ServicesRequest,
 };
 use crate::tests::name_tests::log;
 use crate::tests::test_store::{Row, SECOND, START, TestStore, texts};
@@ -154,7 +153,7 @@ fn services_the_graph_and_tables_are_right_for_the_newest_records() {
     let services = services.unwrap();
     assert_eq!((services.services[0].logs, services.completeness.covered), (1, covered));
     assert_eq!(services.completeness.state, CompletenessState::Partial);
-    let graph = store.runtime.block_on(engine.graph(&tenant, GraphRequest::default())).unwrap();
+    let graph = store.runtime.block_on(engine.graph(&tenant, ServicesRequest::default())).unwrap();
     assert_eq!((graph.nodes[0].logs, graph.completeness.covered), (1, covered));
     let query = Query::parse("| count()").unwrap();
     let request = AggregateRequest { query, ..AggregateRequest::default() };

@@ -6,11 +6,12 @@ use super::deadline::AskedRange;
 use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::response::{
-    IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, TimeSpentAnswer, TimeSpentRequest,
+    IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, QueryId, TimeSpentAnswer,
+    TimeSpentRequest,
 };
 use crate::search::id_prefix::Finder;
 use crate::search::latency;
-use crate::search::query_ids::{QueryId, ids_of};
+use crate::search::query_ids::ids_of;
 use crate::services::graph::{self, GraphScope};
 use crate::stitch::StitchOptions;
 

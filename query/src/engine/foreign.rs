@@ -8,7 +8,7 @@ use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::language::{KnownKeys, Query};
 use crate::output::completeness::completeness;
-use crate::response::{Completeness, FieldsRequest};
+use crate::response::{Completeness, Scope};
 use crate::rollups::reader::Reader;
 use crate::search::field_rollups;
 use crate::services::span_metrics::{self, SpanMetrics};
@@ -28,10 +28,10 @@ impl QueryEngine {
     pub async fn attribute_keys(
         &self,
         tenant: &Tenant,
-        request: FieldsRequest,
+        request: Scope,
     ) -> Result<(FieldCounts, Completeness), QueryError> {
         self.run("fields", tenant, move |context| {
-            let FieldsRequest { query, start, end } = request;
+            let Scope { query, start, end } = request;
             let predicate = context.select(&query, start, end)?.stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));

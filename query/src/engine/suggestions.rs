@@ -6,6 +6,7 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
 
+use needle_api::Term;
 use needle_sql::steps::RecordPage;
 use needle_storage::Search;
 use needle_storage::predicate::{Predicate, RecordSet};
@@ -34,10 +35,8 @@ impl Selection {
         let terms = describe(text, None).clauses.into_iter().next()?.terms;
         let words = terms.iter().filter(|term| term.field.is_none() && !term.negated);
         let mut query = text.to_owned();
-        for word in
-            words.rev().filter(|word| text[word.range.clone()].contains(char::is_alphanumeric))
-        {
-            query.insert_str(word.range.start, "*:");
+        for word in words.rev().filter(|word| text[word.range()].contains(char::is_alphanumeric)) {
+            query.insert_str(word.start, "*:");
         }
         if query == text || terms.len() > ACROSS_TERMS_MAX {
             return None;
@@ -65,7 +64,7 @@ impl Selection {
             self.is_found(&query)
                 .then(|| format!("words search messages, not the field `{field}`: try `{query}`"))
         };
-        let words = words.take(NAME_WORDS_MAX).map(|word| &word.range);
+        let words = words.take(NAME_WORDS_MAX).map(Term::range);
         words.flat_map(|word| SOURCE_FIELDS.map(|field| (word.clone(), field))).find_map(with_field)
     }
 
@@ -77,7 +76,7 @@ impl Selection {
         if filter.has_or || !(2..=ACROSS_TERMS_MAX).contains(&filter.terms.len()) {
             return None;
         }
-        let groups = self.groups(filter.terms.iter().map(|term| &text[term.range.clone()]))?;
+        let groups = self.groups(filter.terms.iter().map(|term| &text[term.range()]))?;
         let related = |subject: usize| {
             let others = groups.iter().enumerate().filter(|(place, _)| *place != subject);
             others

@@ -3,42 +3,15 @@
 
 use std::ops::Range;
 
+pub(super) use needle_api::MarkKind;
+
 /// A part of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub(super) struct Mark {
     /// Byte offsets in the query.
-    pub range: Range<usize>,
+    pub(super) range: Range<usize>,
     /// What the part is.
-    pub kind: MarkKind,
-}
-
-/// What a part of a query is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MarkKind {
-    /// A word to search for.
-    Word,
-    /// A text in quotes.
-    Text,
-    /// A regular expression.
-    Regex,
-    /// The name of a field or of a column.
-    Field,
-    /// What a field is compared with, if it has no quotes.
-    Value,
-    /// A comparison or a sign of arithmetic.
-    Operator,
-    /// `AND`, `OR`, `NOT`, their signs, and the words within a step, such as `by`.
-    Keyword,
-    /// A parenthesis or a comma.
-    Punctuation,
-    /// The `|` before a step.
-    Pipe,
-    /// The name of a step.
-    Step,
-    /// The name of a function.
-    Function,
-    /// The name of a relation.
-    Relation,
+    pub(super) kind: MarkKind,
 }
 
 /// What a parser looks for at a position.

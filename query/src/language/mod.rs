@@ -35,10 +35,7 @@ mod semantics_tests;
 #[cfg(test)]
 mod tests;
 
-pub use describe::{
-    Clause, ColumnRole, Completion, Description, Outcome, ResultKind, Suggestion, Term, describe,
-    describe_with,
-};
+pub use describe::{describe, describe_with};
 pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
@@ -48,7 +45,6 @@ pub(crate) use fields::{
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
-pub use marks::{Mark, MarkKind};
 pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;

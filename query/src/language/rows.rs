@@ -6,7 +6,9 @@ use needle_sql::steps::{
 };
 use needle_storage::predicate::{Comparison, FieldTest, Predicate};
 
-use super::describe::{ColumnRole, roles};
+use needle_api::ColumnRole;
+
+use super::describe::roles;
 use super::query::Query;
 use super::writing::{listed, quoted_text};
 

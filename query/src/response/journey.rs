@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use needle_storage::model::{Record, Span, SpanId, SpanKind, StatusCode, TraceId, UnixNanos};
+use needle_storage::model::{Record, Span, SpanKind, StatusCode, TraceId, UnixNanos};
 
-use super::{ClockOffset, Completeness, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup};
+use super::{
+    ClockOffset, Completeness, Failure, Gap, Hub, Inference, JourneyService, LinkedJourney, Pause,
+    RecordedException, SiblingGroup,
+};
 
 /// All records that are connected to an id, as a tree.
 #[derive(Clone, Debug)]
@@ -110,61 +113,4 @@ pub struct NodeLog {
     pub record: Record,
     /// Why the log belongs to this node, if it does not contain the id of the span.
     pub inferred: Option<Inference>,
-}
-
-/// Why a span failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The source of this information.
-    pub source: FailureSource,
-    /// The message of the status, the exception or the log record.
-    pub message: Option<String>,
-}
-
-/// The source of the information that a span failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailureSource {
-    /// The service set the status `error`.
-    Status,
-    /// The service set no status, but logged an error or an exception in the span.
-    Log,
-    /// The service set no status, but recorded an exception as a span event.
-    Event,
-}
-
-impl FailureSource {
-    /// `status`, `log`, `event`.
-    pub fn name(self) -> &'static str {
-        match self {
-            FailureSource::Status => "status",
-            FailureSource::Log => "log",
-            FailureSource::Event => "event",
-        }
-    }
-}
-
-/// An exception that was recorded as a log or as a span event.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RecordedException {
-    /// [`FailureSource::Log`] or [`FailureSource::Event`].
-    pub source: FailureSource,
-    /// Time of the record.
-    pub time: UnixNanos,
-    /// `exception.type`.
-    pub kind: Option<String>,
-    /// `exception.message`.
-    pub message: Option<String>,
-    /// `exception.stacktrace`.
-    pub stacktrace: Option<String>,
-}
-
-/// Another journey that is connected by a span link.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LinkedJourney {
-    /// The trace id of the other journey.
-    pub trace_id: TraceId,
-    /// The span of this journey at one end of the link.
-    pub span_id: Option<SpanId>,
-    /// Whether the link is in the other journey and refers to this one.
-    pub incoming: bool,
 }

@@ -117,24 +117,13 @@ pub struct TimeSpentRequest {
     pub limit: Option<usize>,
 }
 
-/// Parameters for the fields of records.
-#[derive(Clone, Debug, Default)]
-pub struct FieldsRequest {
-    /// The query. An empty one matches everything.
-    pub query: Query,
-    /// Start of the time range, inclusive.
-    pub start: Option<UnixNanos>,
-    /// End of the time range, exclusive.
-    pub end: Option<UnixNanos>,
-}
-
 /// Parameters for the values of a field.
 #[derive(Clone, Debug, Default)]
 pub struct FieldValuesRequest {
     /// Any name of the field.
     pub name: String,
     /// The query and the time range.
-    pub of: FieldsRequest,
+    pub of: Scope,
     /// Only values with this prefix, compared without case.
     pub prefix: String,
     /// Maximum number of values; 20 by default.
@@ -174,25 +163,12 @@ pub struct CompareRequest {
     pub limit: Option<usize>,
 }
 
-/// Parameters for the list of services.
+/// Parameters for the list of services, and for their graph.
 #[derive(Clone, Debug, Default)]
 pub struct ServicesRequest {
     /// The query. Only its records are counted.
     pub query: Query,
     /// Start of the time range, inclusive.
-    pub start: Option<UnixNanos>,
-    /// End of the time range, exclusive.
-    pub end: Option<UnixNanos>,
-    /// Whether the percentiles of a large time range may come from the sketches of rollups.
-    pub approximate: bool,
-}
-
-/// Parameters for the service graph.
-#[derive(Clone, Debug, Default)]
-pub struct GraphRequest {
-    /// The query. A call is included if its caller or callee matches.
-    pub query: Query,
-    /// Start of the time range, inclusive. It applies to the start of a call.
     pub start: Option<UnixNanos>,
     /// End of the time range, exclusive.
     pub end: Option<UnixNanos>,

@@ -5,23 +5,13 @@
 
 use std::collections::HashSet;
 
+use needle_api::QueryId;
 use needle_storage::predicate::{IdTest, Predicate, TextTest};
 use needle_storage::{ReadError, Snapshot};
 
 use super::prefer_ids::is_carried;
 use crate::language::{Mention, lowercase_words, mentions};
 use crate::limits::QUERY_BYTES_MAX;
-
-/// An id that a query asks for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QueryId {
-    /// The id, without the header or the punctuation around it.
-    pub id: String,
-    /// Whether its field or its form says that it is an id. Otherwise only the index does.
-    pub is_certain: bool,
-    /// Whether a record of any time carries it.
-    pub is_carried: bool,
-}
 
 /// The ids that a text asks for by their field or form. This part of the answer needs no server.
 pub fn certain_ids(text: &str) -> Vec<String> {
@@ -40,7 +30,7 @@ pub(crate) fn ids_of(
     for Mention { id, test, is_certain, .. } in asked {
         let is_carried = has_carried && is_carried(Predicate::Id(test), snapshot, cancelled)?;
         if is_certain || is_carried {
-            ids.push(QueryId { id, is_certain, is_carried });
+            ids.push(QueryId { id, certain: is_certain, carried: is_carried });
         }
     }
     Ok(ids)
@@ -153,11 +143,7 @@ mod tests {
         for (query, count) in [("checkout.42", 1), ("walnut", 2), ("-walnut", 3), ("500", 0)] {
             assert_eq!(store.count(query).count, count, "{query}");
         }
-        let id = |id: &str, is_certain, is_carried| QueryId {
-            id: id.to_owned(),
-            is_certain,
-            is_carried,
-        };
+        let id = |id: &str, certain, carried| QueryId { id: id.to_owned(), certain, carried };
         assert_eq!(
             store.query_ids("paid walnut, 500 req-7f3a9c1e -checkout.42"),
             [id("walnut", false, true), id("req-7f3a9c1e", true, false)]

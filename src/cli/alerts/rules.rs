@@ -2,15 +2,15 @@
 
 use clap::Args;
 use jiff::Zoned;
-use needle_api::time;
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use needle_api::alert::{AlertRuleStatus, AlertRulesAnswer, RuleText};
+use needle_api::time::Rfc3339Time;
 
 use crate::cli::arguments::{OutputArguments, ServerArguments};
 use crate::cli::client::Client;
 use crate::cli::output::details::clock;
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::shown;
+use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 
 /// List the rules, with the outcome of their last evaluation
@@ -22,39 +22,13 @@ pub(super) struct RulesCommand {
     server: ServerArguments,
 }
 
-#[derive(Debug, Deserialize)]
-struct Answer {
-    rules: Vec<Box<RawValue>>,
-    receivers: Vec<String>,
-    problems: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Status {
-    rule: Rule,
-    in_file: bool,
-    evaluated: Option<String>,
-    problem: Option<String>,
-    notes: Vec<String>,
-    firing: u64,
-    pending: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Rule {
-    name: String,
-    query: String,
-    why: bool,
-    window: String,
-    every: String,
-}
-
 pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
     let (output, now) = (&command.output, super::now(&command.output));
-    let answer: Answer = Client::new(&command.server)?.fetch("/api/v1/alerts/rules", &[])?;
-    let rules = rows::parse::<Status>(&answer.rules)?;
+    let answer: Received<AlertRulesAnswer> =
+        Client::new(&command.server)?.fetch("/api/v1/alerts/rules", &[])?;
+    let rules = rows::parse::<AlertRuleStatus>(&answer.rows)?;
     rows::print(output, &rules, |rules, _| table(rules, &now))?;
-    for (_, Status { rule, problem, notes, .. }) in &rules {
+    for (_, AlertRuleStatus { rule, problem, notes, .. }) in &rules {
         let about = |text| format!("rule {:?}: {text}", rule.name);
         output.notes(&Vec::from_iter(problem.iter().chain(notes).map(about)));
     }
@@ -67,30 +41,28 @@ pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
     Ok(super::found(!rules.is_empty()))
 }
 
-fn table(rules: &[Parsed<'_, Status>], now: &Zoned) -> Vec<String> {
-    let cells = |(_, status): &Parsed<'_, Status>| {
-        let Rule { name, query, why, window, every } = &status.rule;
-        let evaluated = status.evaluated.as_deref().and_then(|it| time::parse(it).ok());
-        let evaluated = evaluated.map_or("never".to_owned(), |it| clock(it, now));
+fn table(rules: &[Parsed<'_, AlertRuleStatus>], now: &Zoned) -> Vec<String> {
+    let cells = |(_, status): &Parsed<'_, AlertRuleStatus>| {
+        let RuleText { name, query, why, window, every, .. } = &status.rule;
+        let [window, every] = [window, every].map(|it| it.clone().unwrap_or_default());
+        let evaluated = status.evaluated.map_or("never".to_owned(), |it| clock(it, now));
         let query = if *why { format!("(causes) {query}") } else { query.clone() };
-        [name, &status.state(), &evaluated, window, every, &query].map(|cell| shown(cell))
+        [name, &state(status), &evaluated, &window, &every, &query].map(|cell| shown(cell))
     };
     let header = ["RULE", "STATE", "EVALUATED", "WINDOW", "EVERY", "QUERY"];
     rows::table(&header, rules.iter().map(cells), usize::MAX)
 }
 
-impl Status {
-    fn state(&self) -> String {
-        match (&self.problem, self.firing, self.pending) {
-            (Some(_), ..) => "fails".to_owned(),
-            (None, 0, 0) => "quiet".to_owned(),
-            (None, 0, pending) => format!("{pending} pending"),
-            (None, firing, _) => format!("{firing} firing"),
-        }
+fn state(status: &AlertRuleStatus) -> String {
+    match (&status.problem, status.firing, status.pending) {
+        (Some(_), ..) => "fails".to_owned(),
+        (None, 0, 0) => "quiet".to_owned(),
+        (None, 0, pending) => format!("{pending} pending"),
+        (None, firing, _) => format!("{firing} firing"),
     }
 }
 
-impl Row for Status {
+impl Row for AlertRuleStatus {
     const COLUMNS: &'static [&'static str] = &[
         "name",
         "query",
@@ -109,15 +81,15 @@ impl Row for Status {
     }
 
     fn values(&self) -> Vec<Vec<String>> {
-        let Rule { name, query, why, window, every } = &self.rule;
+        let RuleText { name, query, why, window, every, .. } = &self.rule;
         vec![vec![
             name.clone(),
             query.clone(),
             why.to_string(),
-            window.clone(),
-            every.clone(),
+            window.clone().unwrap_or_default(),
+            every.clone().unwrap_or_default(),
             self.in_file.to_string(),
-            self.evaluated.clone().unwrap_or_default(),
+            self.evaluated.map(|time| Rfc3339Time(time).to_string()).unwrap_or_default(),
             self.firing.to_string(),
             self.pending.to_string(),
             self.problem.clone().unwrap_or_default(),

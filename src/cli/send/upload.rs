@@ -8,13 +8,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use indicatif::ProgressBar;
+use needle_api::ImportAnswer;
 use needle_ingest::TextNotice;
 use serde::Deserialize;
 use ureq::http::StatusCode;
 
 use super::super::client::{Client, Parameters, Response};
 use super::super::output::{commas, plural};
-use super::super::response_reader::Accepted;
+use super::super::response_reader::Received;
 use super::delivery::Delivery;
 use super::input::Input;
 use super::order::RecordTimes;
@@ -234,13 +235,14 @@ impl<'a> Uploader<'a> {
         self.dropped += header("needle-dropped").unwrap_or(0);
         match batch.target {
             Target::Lines => {
-                let answer: Accepted = self.delivery.client.parse("/api/v1/logs", response)?;
-                self.accepted += answer.accepted;
-                self.repeats += answer.repeats;
-                self.dropped += answer.dropped;
+                let answer: Received<ImportAnswer> =
+                    self.delivery.client.parse("/api/v1/logs", response)?;
+                self.accepted += answer.accepted as u64;
+                self.repeats += answer.repeats.unwrap_or(0) as u64;
+                self.dropped += answer.dropped.unwrap_or(0) as u64;
                 // An older server says it in words.
-                if let Some(warning) = answer.warning.filter(|_| {
-                    answer.notices.is_empty()
+                if let Some(warning) = answer.warning.as_ref().filter(|_| {
+                    answer.notices.is_none()
                         && !self.command.quiet
                         && !std::mem::replace(&mut self.warned, true)
                 }) {
@@ -249,15 +251,17 @@ impl<'a> Uploader<'a> {
                     self.progress.suspend(|| note(&text));
                 }
                 // A follower prints no summary.
-                for (notice, count) in answer.notices.into_iter().filter(|_| !self.command.follow) {
-                    let (counted, files) = self.notices.entry(notice).or_default();
+                for (notice, count) in
+                    answer.notices.iter().flatten().filter(|_| !self.command.follow)
+                {
+                    let (counted, files) = self.notices.entry(notice.clone()).or_default();
                     *counted += count;
                     files.insert(self.name.clone());
                 }
                 for rejected in &answer.rejected {
-                    self.reject(batch.line_in_file(rejected.line), &rejected.reason);
+                    self.reject(batch.line_in_file(rejected.line as u64), &rejected.reason);
                 }
-                self.rejected += answer.rejected_more;
+                self.rejected += answer.rejected_more.unwrap_or(0) as u64;
             }
             Target::OtlpJson(_) | Target::Zipkin | Target::Jaeger => {
                 let answer: OtlpAnswer = self.delivery.client.parse("/v1", response)?;

@@ -2,7 +2,7 @@
 
 use anstyle::{AnsiColor, Style};
 use jiff::tz::TimeZone;
-use needle_api::Inference;
+use needle_api::{FailureSource, Inference};
 
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
@@ -211,9 +211,9 @@ impl<'a> Waterfall<'a> {
     /// Why a span failed.
     fn failure_line(&self, row: &Row<'_>) -> Option<String> {
         let failure = row.node.failure.as_ref().filter(|_| row.node.span.is_some())?;
-        let text = match (failure.source.as_str(), failure.message.as_deref()) {
-            ("log", _) => "logged an error, but the span has no status".to_owned(),
-            ("event", Some(message)) => {
+        let text = match (failure.source, failure.message.as_deref()) {
+            (FailureSource::Log, _) => "logged an error, but the span has no status".to_owned(),
+            (FailureSource::Event, Some(message)) => {
                 format!("{message} (exception event, but the span has no status)")
             }
             (_, message) => message?.to_owned(),

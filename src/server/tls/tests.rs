@@ -119,8 +119,8 @@ fn the_expiry_of_a_certificate_is_read() {
         parameters.not_after = rcgen::date_time_ymd(year, 3, 7);
         let made = parameters.clone().self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         let expected: Timestamp = format!("{year}-03-07T00:00:00Z").parse().unwrap();
-        assert_eq!(cert_expiry::end_of(made.der()), Some(expected));
+        assert_eq!(end_of(made.der()), Some(expected));
     }
-    assert_eq!(cert_expiry::end_of(b"no certificate"), None);
-    assert_eq!(cert_expiry::end_of(&[0x30; 40]), None);
+    assert_eq!(end_of(b"no certificate"), None);
+    assert_eq!(end_of(&[0x30; 40]), None);
 }

@@ -132,7 +132,7 @@ fn counts_see_the_rows_and_the_fields_of_the_steps() {
     assert_eq!(groups(&slow, "severity"), "info=3 warn=1");
     assert_eq!(groups(&format!("{TOOK} | where ms>5"), "level"), "info=3");
 
-    let of = FieldsRequest { query: query(TOOK), ..FieldsRequest::default() };
+    let of = Scope { query: query(TOOK), ..Scope::default() };
     let fields = ask!(store, fields, of.clone()).unwrap().fields;
     let ms = fields.iter().find(|field| field.name == "ms").unwrap();
     assert_eq!((ms.count, ms.types[0].kind.as_str()), (4, "int"));
@@ -183,7 +183,7 @@ fn routes_that_follow_ids_begin_with_the_records_that_pass_the_steps() {
     let (store, text) = (store(), format!("{TOOK} | where ms>50 OR ms:20"));
     assert_eq!(ask!(store, journeys, search(&text, 10)).unwrap().journeys.len(), 2);
     assert_eq!(ask!(store, slowest_journeys, search(&text, 10)).unwrap().journeys.len(), 2);
-    let request = GraphRequest { query: query(&text), ..GraphRequest::default() };
+    let request = ServicesRequest { query: query(&text), ..ServicesRequest::default() };
     assert_eq!(ask!(store, graph, request).unwrap().nodes[0].logs, 2);
     let request = TimeSpentRequest { query: query(&text), ..TimeSpentRequest::default() };
     assert_eq!(ask!(store, time_spent, request).unwrap().journeys.ids, 2);
@@ -196,7 +196,7 @@ fn steps_without_memory_are_refused_with_the_name_of_the_limit() {
     let engine =
         QueryEngine::with_settings(store.store.clone(), settings, &mut Registry::default());
     let tenant = Tenant::default();
-    let request = FieldsRequest { query: query("| limit 1 by body"), ..FieldsRequest::default() };
+    let request = Scope { query: query("| limit 1 by body"), ..Scope::default() };
     let errors = [
         store.runtime.block_on(engine.fields(&tenant, request)).unwrap_err(),
         store.runtime.block_on(engine.journeys(&tenant, search(TOOK, 1))).unwrap_err(),

@@ -15,7 +15,7 @@ pub(super) fn answer(
     executor: &Executor,
     text: &str,
 ) -> Result<Table, QueryError> {
-    run(source, executor, text).map(|(table, _)| table)
+    super::run(source, executor, text).map(|(table, _)| table)
 }
 
 fn memory() -> Executor {
@@ -71,7 +71,7 @@ fn columns_have_the_names_of_the_api() {
     let answer = store.run_in_every_state(|source| {
         let statement = "SELECT kind, timestamp, service, level, severity, severity_number, body, \
             trace_id, request_ids, attributes FROM logs ORDER BY timestamp";
-        texts(&super::answer(&source, &memory(), statement).expect("an answer"))
+        texts(&answer(&source, &memory(), statement).expect("an answer"))
     });
     let (time, trace) = ((START + SECOND).to_string(), "01".repeat(16));
     let attributes = r#"{"code":200,"share":0.5}"#;
@@ -450,8 +450,8 @@ fn check_conditions(mut random: Vec<Row>) {
     for (table, condition) in of_logs.chain(of_spans) {
         let source = store.source();
         let [in_storage, in_datafusion] = statements(table, condition).map(|statement| {
-            let answer = super::answer(&source, &memory(), &statement);
-            texts(&answer.unwrap_or_else(|error| panic!("{statement}: {error}")))
+            let table = answer(&source, &memory(), &statement);
+            texts(&table.unwrap_or_else(|error| panic!("{statement}: {error}")))
         });
         assert_eq!(in_storage, in_datafusion, "{condition} of {table}");
     }

@@ -8,8 +8,7 @@ use needle_test_support::random::Random;
 
 use crate::Query;
 use crate::response::{
-    AggregateRequest, CompareRequest, CompletenessState, FieldsRequest, GraphRequest,
-    PatternsRequest, ServicesRequest,
+    AggregateRequest, CompareRequest, CompletenessState, PatternsRequest, Scope, ServicesRequest,
 };
 use crate::tests::test_requests::requests;
 use crate::tests::test_store::{SECOND, START, TestStore, texts};
@@ -125,7 +124,7 @@ impl Pages<'_> {
 
     fn graph(&self, approximate: bool) -> crate::response::GraphAnswer {
         let (start, end) = self.range;
-        let request = GraphRequest { query: self.query(), start, end, approximate };
+        let request = ServicesRequest { query: self.query(), start, end, approximate };
         let (engine, tenant) = (self.store.engine(), Tenant::default());
         self.store.runtime.block_on(engine.graph(&tenant, request)).unwrap()
     }
@@ -142,7 +141,7 @@ impl Pages<'_> {
     fn counts(&self) -> [String; 3] {
         let (engine, tenant) = (self.store.engine(), Tenant::default());
         let ((start, end), runtime) = (self.range, &self.store.runtime);
-        let fields = FieldsRequest { query: self.query(), start, end };
+        let fields = Scope { query: self.query(), start, end };
         let patterns = PatternsRequest { query: self.query(), start, end, ..Default::default() };
         let query = if self.query.is_empty() { "status:error" } else { self.query };
         let query = Query::parse(query).unwrap();

@@ -5,33 +5,11 @@
 
 use std::ops::Range;
 
+use needle_api::{Clause, Term};
+
 use super::read::{name_of, unquoted};
 use crate::language::marks::{Mark, MarkKind};
 use crate::language::token::SearchText;
-
-/// The filter, or a `where` on records.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Clause {
-    /// Its text with the blanks after it. That of a `where` begins with its `|`.
-    pub range: Range<usize>,
-    /// Whether an OR joins some of its terms. Otherwise all of them have to be true.
-    pub has_or: bool,
-    /// The conditions outside of all parentheses.
-    pub terms: Vec<Term>,
-}
-
-/// One condition of a clause.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Term {
-    /// Its text, with the negation.
-    pub range: Range<usize>,
-    /// Whether it is negated.
-    pub negated: bool,
-    /// The field that it tests.
-    pub field: Option<String>,
-    /// The value, if the field is tested for exactly one.
-    pub value: Option<String>,
-}
 
 /// The clauses of a query before `records_end`. The first is the filter, even if it is empty.
 pub(super) fn of(query: &str, marks: &[Mark], records_end: usize) -> Vec<Clause> {
@@ -61,7 +39,8 @@ fn filter_of(marks: &[Mark]) -> &[Mark] {
 }
 
 fn clause(query: &str, range: Range<usize>, mut marks: &[Mark]) -> Clause {
-    let mut clause = Clause { range, has_or: false, terms: Vec::new() };
+    let mut clause =
+        Clause { start: range.start, end: range.end, has_or: false, terms: Vec::new() };
     while let Some(first) = marks.first() {
         let length = match (first.kind, &query[first.range.clone()]) {
             (MarkKind::Keyword, joint @ ("AND" | "OR" | "||")) => {
@@ -116,7 +95,8 @@ fn term(query: &str, marks: &[Mark]) -> Term {
         _ => None,
     };
     Term {
-        range: marks[0].range.start..marks[marks.len() - 1].range.end,
+        start: marks[0].range.start,
+        end: marks[marks.len() - 1].range.end,
         negated: negations % 2 == 1,
         field: test.first().filter(|mark| mark.kind == MarkKind::Field).map(text).map(name_of),
         value: match value {

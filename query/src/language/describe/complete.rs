@@ -1,6 +1,7 @@
 //! Finds out what can stand at the caret. It puts a letter there and asks the parser what it reads
 //! that letter as, and what it looks for in its place. So there is no second grammar.
 
+use needle_api::{Completion, Suggestion};
 use needle_storage::predicate::{Facet, Field};
 
 use super::clauses::nesting;
@@ -10,36 +11,6 @@ use crate::language::marks::{Expected, Mark, MarkKind};
 use crate::language::progress::Progress;
 use crate::language::steps::names::{AGGREGATES, Entry, FUNCTIONS, RELATIONS, STEPS};
 use crate::language::token::{SearchText, is_blank};
-
-/// What can replace the text from `start` to the caret.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Completion {
-    /// The byte offset of the word that is being typed.
-    pub start: usize,
-    /// That word, without a quote or escapes.
-    pub typed: String,
-    /// Whether the name of a stored field can stand here.
-    pub field: bool,
-    /// Whether a condition begins here, so that an operator follows a name.
-    pub condition: bool,
-    /// The field whose values can stand here, if records share them.
-    pub values_of: Option<String>,
-    /// The words of the language and the names from earlier steps that begin with `typed`.
-    pub suggestions: Vec<Suggestion>,
-}
-
-/// A word that can stand at the caret.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Suggestion {
-    /// The word.
-    pub label: String,
-    /// The word with what has to follow it, such as a parenthesis.
-    pub text: String,
-    /// What the word is.
-    pub kind: MarkKind,
-    /// What it means, in one line.
-    pub help: &'static str,
-}
 
 /// Names that test a record, and that no list of stored fields contains.
 const TESTS: [(&str, &str); 3] = [
@@ -94,29 +65,32 @@ pub(super) fn at(query: &str, caret: usize) -> Option<Completion> {
     let marks = read::marks(&probe);
     let (last, earlier) = marks.split_last().filter(|(last, _)| last.range.end == probe.len())?;
     if matches!(last.kind, MarkKind::Value | MarkKind::Text | MarkKind::Regex) {
-        return Completion::of(before, last.range.start).value_of(compared_field(&probe, earlier)?);
+        return Completer::of(before, last.range.start).value_of(compared_field(&probe, earlier)?);
     }
     let is_name = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.' | '-' | '@' | '/');
     let word = &before[before.trim_end_matches(is_name).len()..];
     let start = caret - word.trim_start_matches('-').len();
     let progress = Progress::asking_at(start);
     read::read(&format!("{}x", &before[..start]), &progress);
-    Completion::of(before, start).word_of(&progress.into_expected())
+    Completer::of(before, start).word_of(&progress.into_expected())
 }
 
-impl Completion {
-    fn of(before: &str, start: usize) -> Completion {
-        Completion { start, typed: before[start..].to_owned(), ..Completion::default() }
+/// Builds a completion.
+struct Completer(Completion);
+
+impl Completer {
+    fn of(before: &str, start: usize) -> Completer {
+        Completer(Completion { start, typed: before[start..].to_owned(), ..Completion::default() })
     }
 
     fn suggest(&mut self, word: &str, follows: &str, kind: MarkKind, help: &'static str) {
         let text = format!("{word}{follows}");
-        let is_new = self.suggestions.iter().all(|other| other.text != text);
+        let is_new = self.0.suggestions.iter().all(|other| other.text != text);
         if is_new
-            && word.to_lowercase().starts_with(&self.typed.to_lowercase())
-            && word != self.typed
+            && word.to_lowercase().starts_with(&self.0.typed.to_lowercase())
+            && word != self.0.typed
         {
-            self.suggestions.push(Suggestion { label: word.to_owned(), text, kind, help });
+            self.0.suggestions.push(Suggestion { label: word.to_owned(), text, kind, help });
         }
     }
 
@@ -136,17 +110,17 @@ impl Completion {
     fn suggest_name(&mut self, name: &str, of_records: bool) {
         let help = if of_records { "a field of an earlier step" } else { "a column" };
         let is_plain = !name.contains(|c| is_blank(c) || matches!(c, '|' | ','));
-        let count = self.suggestions.len();
+        let count = self.0.suggestions.len();
         self.suggest(name, "", MarkKind::Field, help);
-        if let Some(added) = self.suggestions.get_mut(count).filter(|_| !is_plain) {
+        if let Some(added) = self.0.suggestions.get_mut(count).filter(|_| !is_plain) {
             added.text = format!("\"{name}\"");
         }
     }
 
     fn word_of(mut self, expected: &[Expected]) -> Option<Completion> {
-        self.condition = expected.contains(&Expected::Condition);
+        self.0.condition = expected.contains(&Expected::Condition);
         // A condition of the filter has no scope.
-        self.field = expected == [Expected::Condition];
+        self.0.field = expected == [Expected::Condition];
         for expected in expected {
             match expected {
                 Expected::Condition => {}
@@ -157,7 +131,7 @@ impl Completion {
                     self.suggest_keyword("patterns", MarkKind::Step);
                 }
                 Expected::Name { made, of_records } => {
-                    self.field |= of_records;
+                    self.0.field |= of_records;
                     made.iter().for_each(|name| self.suggest_name(name, *of_records));
                 }
                 Expected::Call { of_records, over_rows } => {
@@ -173,25 +147,25 @@ impl Completion {
                 }
             }
         }
-        if self.condition && self.field {
+        if self.0.condition && self.0.field {
             TESTS.iter().for_each(|(name, help)| self.suggest(name, ":", MarkKind::Field, help));
         }
-        (!expected.is_empty()).then_some(self)
+        (!expected.is_empty()).then_some(self.0)
     }
 
     fn value_of(mut self, field: String) -> Option<Completion> {
-        let closing = if self.typed.starts_with('"') { "\"" } else { "" };
-        self.typed = match unquoted(&format!("{}{closing}", self.typed))? {
+        let closing = if self.0.typed.starts_with('"') { "\"" } else { "" };
+        self.0.typed = match unquoted(&format!("{}{closing}", self.0.typed))? {
             SearchText::Quoted(text) => text,
             SearchText::Bare { text, stars } if stars.is_empty() => text,
             _ => return None,
         };
         let mut states = STATES.iter().filter(|(name, ..)| *name == field).peekable();
         if states.peek().is_none() && has_shared_values(&field) {
-            self.values_of = Some(field.clone());
+            self.0.values_of = Some(field.clone());
         }
         states.for_each(|(_, value, help)| self.suggest(value, " ", MarkKind::Value, help));
-        Some(self)
+        Some(self.0)
     }
 }
 

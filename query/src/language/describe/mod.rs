@@ -8,38 +8,15 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-pub use clauses::{Clause, Term};
-pub use complete::{Completion, Suggestion};
 pub(super) use outcome::roles;
-pub use outcome::{ColumnRole, Outcome, ResultKind};
 
 use std::collections::HashMap;
+
+use needle_api::{Description, QueryFault, QueryToken};
 
 use super::foreign::KnownKeys;
 use super::marks::Mark;
 use super::query::Query;
-
-/// What the parser knows about a query, which may be unfinished or wrong.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Description {
-    /// The parts of the query in their order, also those after an error.
-    pub marks: Vec<Mark>,
-    /// What the query returns, or what is wrong with it and the byte offset of that.
-    pub outcome: Result<Outcome, (String, usize)>,
-    /// What can stand at the caret.
-    pub completion: Option<Completion>,
-    /// The query in needle's syntax, if it is written in that of another tool. The offsets below
-    /// refer to it.
-    pub translated: Option<String>,
-    /// The end of the filter: the first `|`, or the end of the query.
-    pub filter_end: usize,
-    /// The end of the part that passes records: the `|` of the first step that does not.
-    pub records_end: usize,
-    /// The filter, and each `where` on records.
-    pub clauses: Vec<Clause>,
-    /// The words and phrases that the filter searches for, in lower case.
-    pub words: Vec<String>,
-}
 
 /// Describes a query. `caret` is a byte offset, at which the query is being typed.
 pub fn describe(typed: &str, caret: Option<usize>) -> Description {
@@ -54,21 +31,28 @@ pub fn describe_with(typed: &str, caret: Option<usize>, keys: &KnownKeys) -> Des
     let records_end = query.as_ref().map_or(text.len(), Query::records_end);
     let clauses = clauses::of(text, &marks, records_end);
     let translated = query.as_ref().ok().filter(|_| text != typed);
+    let outcome = match &query {
+        Ok(query) => outcome::of(query),
+        Err(error) => {
+            let fault = QueryFault { message: error.message.clone(), position: error.position };
+            Description { error: Some(fault), ..Description::default() }
+        }
+    };
+    let words = clauses::searched_words(text, &marks);
+    let marks = match translated {
+        Some(query) => typed_marks(query, &marks),
+        None => marks,
+    };
+    let token = |Mark { range, kind }| QueryToken { start: range.start, end: range.end, kind };
     Description {
-        outcome: match &query {
-            Ok(query) => Ok(outcome::of(query)),
-            Err(error) => Err((error.message.clone(), error.position)),
-        },
+        tokens: marks.into_iter().map(token).collect(),
         completion: caret.and_then(|caret| complete::at(typed, caret)),
         translated: translated.map(|_| text.to_owned()),
-        filter_end: clauses[0].range.end,
+        filter_end: clauses[0].end,
         records_end,
-        words: clauses::searched_words(text, &marks),
+        words,
         clauses,
-        marks: match translated {
-            Some(query) => typed_marks(query, &marks),
-            None => marks,
-        },
+        ..outcome
     }
 }
 

@@ -1,52 +1,13 @@
 //! Tells what the steps of a valid query make of its records.
 
+use needle_api::{ColumnRole, Description, ResultKind};
 use needle_sql::steps::{Expression, JOURNEY_COLUMNS, Output, Part, Step, TIME_COLUMN};
 
 use crate::language::fields::{self, Target};
 use crate::language::query::Query;
 
-/// What a query returns.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outcome {
-    /// The kind of the result.
-    pub result: ResultKind,
-    /// Whether a tail takes the query.
-    pub can_tail: bool,
-    /// Whether a step orders the records.
-    pub sorted: bool,
-    /// The names that the query gives to new fields of the records.
-    pub fields: Vec<String>,
-    /// Whether a further condition that is not about `fields` keeps the same records in the filter
-    /// as after the steps.
-    pub filter_takes_conditions: bool,
-    /// What each column of the table is.
-    pub columns: Vec<ColumnRole>,
-}
-
-/// The kind of a query's result.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ResultKind {
-    /// Logs and spans.
-    #[default]
-    Records,
-    /// Rows and columns.
-    Table,
-    /// The patterns of messages.
-    Patterns,
-}
-
-/// What a column of a table is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ColumnRole {
-    /// It says what its row is about.
-    Group,
-    /// It was computed for its row.
-    Value,
-    /// It holds an id that opens a journey.
-    Id,
-}
-
-pub(super) fn of(query: &Query) -> Outcome {
+/// The part of a description that only a valid query has.
+pub(super) fn of(query: &Query) -> Description {
     let steps = query.steps.as_slice();
     let on_records = &steps[..steps.iter().position(Step::makes_table).unwrap_or(steps.len())];
     let mut of_records = query.clone();
@@ -65,13 +26,14 @@ pub(super) fn of(query: &Query) -> Outcome {
         true => ResultKind::Table,
         false => ResultKind::Records,
     };
-    Outcome {
-        result,
+    Description {
+        result: Some(result),
         can_tail: result == ResultKind::Records && query.is_row_by_row(),
         sorted: of_records.sorts(),
         fields,
         filter_takes_conditions: !hides_stored && !on_records.iter().any(depends_on_selection),
         columns: roles(&steps[on_records.len()..]),
+        ..Description::default()
     }
 }
 

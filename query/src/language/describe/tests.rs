@@ -1,3 +1,5 @@
+use needle_api::{ColumnRole, Completion, ResultKind};
+
 use super::*;
 use crate::language::marks::MarkKind;
 
@@ -5,8 +7,8 @@ mod steps;
 
 /// The marks of a query as `kind[text]`.
 fn marked(query: &str) -> String {
-    let shown = |mark: Mark| format!("{:?}[{}]", mark.kind, &query[mark.range]);
-    describe(query, None).marks.into_iter().map(shown).collect::<Vec<_>>().join(" ")
+    let shown = |mark: QueryToken| format!("{:?}[{}]", mark.kind, &query[mark.start..mark.end]);
+    describe(query, None).tokens.into_iter().map(shown).collect::<Vec<_>>().join(" ")
 }
 
 /// The completion at the `^` of a query.
@@ -35,12 +37,12 @@ fn a_wrong_query_is_marked_after_its_error() {
         marked(query),
         "Field[level] Operator[>=] Value[wran] Field[a] Operator[:] Value[1] Text[\"open]"
     );
-    assert_eq!(describe(query, None).outcome.unwrap_err().1, 7);
+    assert_eq!(describe(query, None).error.unwrap().position, 7);
 }
 
 #[test]
 fn the_result_is_records_a_table_or_patterns() {
-    let result = |query| describe(query, None).outcome.ok().map(|outcome| outcome.result);
+    let result = |query| describe(query, None).result;
     assert_eq!(result(""), Some(ResultKind::Records));
     assert_eq!(result("a \"|\" || b"), Some(ResultKind::Records));
     assert_eq!(result("a | count() by service"), Some(ResultKind::Table));
@@ -53,7 +55,7 @@ fn a_filter_is_divided_into_its_terms() {
     let Description { clauses, filter_end, .. } = describe(query, None);
     assert_eq!((&query[filter_end..], clauses[0].has_or), ("| count()", false));
     let terms: Vec<_> = (clauses[0].terms.iter())
-        .map(|t| (&query[t.range.clone()], t.negated, t.field.as_deref(), t.value.as_deref()))
+        .map(|t| (&query[t.range()], t.negated, t.field.as_deref(), t.value.as_deref()))
         .collect();
     let wanted = [
         ("a", false, None, None),
@@ -118,7 +120,8 @@ fn every_beginning_of_a_query_has_ordered_marks_within_it() {
         for (caret, _) in query.char_indices() {
             let typed = &query[..caret];
             let mut end = 0;
-            for Mark { range, .. } in describe(typed, Some(caret)).marks {
+            for token in describe(typed, Some(caret)).tokens {
+                let range = token.start..token.end;
                 assert!(end <= range.start && typed.get(range.clone()).is_some(), "{typed}");
                 end = range.end;
             }

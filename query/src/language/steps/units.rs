@@ -53,7 +53,7 @@ impl StepParser<'_> {
 fn convert(test: &mut Predicate, unit_ns: f64) {
     match test {
         Predicate::And(all) | Predicate::Or(all) => {
-            all.iter_mut().for_each(|it| convert(it, unit_ns))
+            all.iter_mut().for_each(|it| convert(it, unit_ns));
         }
         Predicate::Not(inner) => convert(inner, unit_ns),
         Predicate::Field { test: FieldTest::Compare(_, literal), .. } => {

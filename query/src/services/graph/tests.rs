@@ -14,7 +14,7 @@ use prometheus_client::registry::Registry;
 use proptest::prelude::*;
 
 use crate::engine::QueryEngine;
-use crate::response::{GraphAnswer, GraphEdge, GraphRequest, InferredFrom};
+use crate::response::{GraphAnswer, GraphEdge, InferredFrom, ServicesRequest};
 use crate::tests::test_store::open_with;
 
 const SERVICES: [&str; 4] = ["web", "cart", "pay", "mail"];
@@ -117,7 +117,7 @@ impl Shop {
             .expect("accepted");
     }
 
-    fn graph(&self, request: &GraphRequest) -> GraphAnswer {
+    fn graph(&self, request: &ServicesRequest) -> GraphAnswer {
         let engine = QueryEngine::new(self.store.clone(), &mut Registry::default());
         let mut graph = self
             .runtime
@@ -281,7 +281,7 @@ proptest! {
     ) {
         let split = split.min(rows.len());
         let shop = Shop::of(vec![spans_of(&rows[..split]), spans_of(&rows[split..])]);
-        let request = GraphRequest {
+        let request = ServicesRequest {
             query: service.map_or_else(crate::Query::default,
                 |at| crate::Query::parse(&format!("service:{}", SERVICES[at])).unwrap()),
             start: Some(UnixNanos(START + range.0)),
@@ -307,7 +307,7 @@ proptest! {
             let edges = graph.edges.into_iter().map(|it| (it.caller, it.callee, it.calls, it.errors));
             (edges.collect::<Vec<_>>(), graph.nodes, graph.missing_parents, graph.unanswered)
         };
-        let of_rollups = shop.graph(&GraphRequest { approximate: true, ..request });
+        let of_rollups = shop.graph(&ServicesRequest { approximate: true, ..request });
         assert_eq!(counts(mixed), counts(of_rollups), "rollups change the graph");
     }
 }
@@ -370,7 +370,7 @@ fn calls_to_auth(count: u8) -> Shop {
 
 #[test]
 fn calls_to_a_service_that_only_logs_are_inferred() {
-    let graph = calls_to_auth(3).graph(&GraphRequest::default());
+    let graph = calls_to_auth(3).graph(&ServicesRequest::default());
     let [edge] = graph.edges.as_slice() else { panic!("one edge: {:?}", graph.edges) };
     assert_eq!(
         (edge.caller.as_str(), edge.callee.as_str(), edge.calls, edge.errors),
@@ -394,12 +394,12 @@ fn calls_to_a_service_that_only_logs_are_inferred() {
 #[test]
 fn a_sample_contains_the_number_of_ids_and_is_always_the_same() {
     let shop = calls_to_auth(20);
-    let graph = shop.graph(&GraphRequest::default());
+    let graph = shop.graph(&ServicesRequest::default());
     assert_eq!(graph.inferred_from, InferredFrom { ids: 8, of: 20, more: false });
     assert_eq!(graph.edges[0].calls, 8);
     shop.runtime.block_on(shop.store.flush()).expect("flushed");
-    assert_eq!(graph, shop.graph(&GraphRequest::default()));
-    let many = calls_to_auth(40).graph(&GraphRequest::default());
+    assert_eq!(graph, shop.graph(&ServicesRequest::default()));
+    let many = calls_to_auth(40).graph(&ServicesRequest::default());
     assert_eq!(many.inferred_from, InferredFrom { ids: 8, of: 32, more: true });
 }
 
@@ -407,9 +407,9 @@ fn a_sample_contains_the_number_of_ids_and_is_always_the_same() {
 fn a_query_selects_the_journeys_of_inferred_calls() {
     let shop = calls_to_auth(5);
     let graph_of = |query: &str| {
-        shop.graph(&GraphRequest {
+        shop.graph(&ServicesRequest {
             query: crate::Query::parse(query).unwrap(),
-            ..GraphRequest::default()
+            ..ServicesRequest::default()
         })
     };
     let graph = graph_of("level:error");

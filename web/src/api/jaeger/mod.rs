@@ -9,7 +9,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use needle_query::model::UnixNanos;
-use needle_query::{GraphRequest, Query, TraceView, now, quoted_text};
+use needle_query::{Query, ServicesRequest, TraceView, now, quoted_text};
 use serde_json::{Value, json};
 
 use self::search::{OLD, V3, traces};
@@ -145,7 +145,7 @@ async fn dependencies(call: Call) -> Answer {
     };
     let end = nanos("endTs", now().0.div_ceil(1_000_000))?;
     let start = Some(UnixNanos(end.saturating_sub(nanos("lookback", LOOKBACK_MS)?)));
-    let request = GraphRequest {
+    let request = ServicesRequest {
         query: Query::default(),
         start,
         end: Some(UnixNanos(end)),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_query::{FieldsRequest, Labels, LogQl, SERVICE_LABEL, label_name};
+use needle_query::{Labels, LogQl, SERVICE_LABEL, Scope, label_name};
 use serde_json::json;
 
 use super::queries::{matrix, series as samples, vector};
@@ -51,7 +51,7 @@ async fn query(call: &Call) -> Result<LogQl, ApiError> {
 pub(super) async fn names(call: Call) -> Answer {
     let (query, keys, (start, end)) = (query(&call).await?, call.keys().await?, call.range(HOURS)?);
     let (query, _) = call.translate(move || query.lines(&keys)).await?;
-    let request = FieldsRequest { query, start, end };
+    let request = Scope { query, start, end };
     let (keys, completeness) = call.engine.attribute_keys(&call.tenant, request).await?;
     let mut names =
         BTreeSet::from_iter(keys.resource.keys().map(|key| label_name(key).into_owned()));

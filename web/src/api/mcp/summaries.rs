@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use needle_query::{
-    Cause, CompareRequest, FieldValuesRequest, FieldsRequest, ServicesRequest, WhyRequest, encoded,
+    Cause, CompareRequest, FieldValuesRequest, Scope, ServicesRequest, WhyRequest, encoded,
     human_duration, time_text,
 };
 
@@ -88,7 +88,7 @@ pub(super) async fn services(call: Call) -> Result<String, ApiError> {
 }
 
 pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
-    let of = FieldsRequest { query: call.query.clone(), start: call.start, end: call.end };
+    let of = Scope { query: call.query.clone(), start: call.start, end: call.end };
     let (mut text, limit) = (call.answer("/explore"), call.limit.unwrap_or(LISTED_DEFAULT));
     let (engine, tenant) = (call.engine(), &call.tenant);
     if let Some(name) = call.text("field").map(str::to_owned) {

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use needle_query::model::UnixNanos;
-use needle_query::{
-    AttributeScope, FieldsRequest, QueryError, SampleTimes, SpanAttribute, TempoSeries,
-};
+use needle_query::{AttributeScope, QueryError, SampleTimes, Scope, SpanAttribute, TempoSeries};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -29,7 +27,7 @@ async fn series(
         let (start, end) = (after(times.first_ns - times.step_ns), after(times.last_ns()));
         let (query, keys) = (query.clone(), keys.clone());
         let query = call.translate(move || query.spans(&keys, &[])).await?;
-        let mut all = tags::attributes(call, FieldsRequest { query, start, end }).await?;
+        let mut all = tags::attributes(call, Scope { query, start, end }).await?;
         all.retain(|it| matches!(it.scope, AttributeScope::Span | AttributeScope::Resource));
         all.retain(|it| !it.key.contains(['"', '\\']));
         attributes = all.into_iter().chain(COMPARED.map(SpanAttribute::named)).map(Some).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use needle_query::model::Value;
-use needle_query::{AttributeScope, FieldsRequest, Query, SpanAttribute, TraceQl};
+use needle_query::{AttributeScope, Query, Scope, SpanAttribute, TraceQl};
 use serde_json::json;
 
 use super::range;
@@ -37,7 +37,7 @@ async fn filter(call: &Call) -> Result<TraceQl, ApiError> {
 /// The attributes of the spans of a query.
 pub(super) async fn attributes(
     call: &Call,
-    request: FieldsRequest,
+    request: Scope,
 ) -> Result<BTreeSet<SpanAttribute>, ApiError> {
     let (keys, _) = call.engine.attribute_keys(&call.tenant, request).await?;
     let places = [keys.resource, keys.attributes, keys.events, keys.links, keys.scope];
@@ -55,7 +55,7 @@ pub(super) async fn attributes(
 pub(super) async fn names(call: Call, has_scopes: bool) -> Answer {
     let (query, keys, (start, end)) = (filter(&call).await?, call.keys().await?, range(&call)?);
     let query: Query = call.translate(move || query.spans(&keys, &[])).await?;
-    let all = attributes(&call, FieldsRequest { query, start, end }).await?;
+    let all = attributes(&call, Scope { query, start, end }).await?;
     let of_scope = |scope| all.iter().filter(move |it| it.scope == scope).map(|it| it.key.as_str());
     let mut scopes = Vec::from_iter(SCOPES.iter().map(|it| (it.0, Vec::from_iter(of_scope(it.1)))));
     scopes.push(("intrinsic", SpanAttribute::intrinsic_names().collect()));

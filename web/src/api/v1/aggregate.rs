@@ -5,12 +5,10 @@ use axum::response::Response;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{
-    CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, non_empty, time_range,
-};
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter, boolean, non_empty};
 use super::table::{self, ResponseFormat, TableAnswer};
 use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
 
 /// Parameters of an aggregation.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -20,10 +18,6 @@ pub(crate) struct AggregateParameters {
     /// The query, with a pipe that says what to count.
     #[param(value_type = String, example = "level>=warn | count() by service every 1m")]
     q: Option<String>,
-    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// The zone in which the buckets of `every` without `in` begin: a name such as `Europe/Berlin`,
     /// or an offset such as `+01:00`. UTC by default.
     timezone: Option<String>,
@@ -43,7 +37,7 @@ pub(crate) struct AggregateParameters {
     get,
     path = "/api/v1/aggregate",
     tag = "records",
-    params(AggregateParameters, TimeoutParameter),
+    params(AggregateParameters, RangeParameters, TimeoutParameter),
     responses(
         (
             status = 200,
@@ -56,28 +50,24 @@ pub(crate) struct AggregateParameters {
                 (Vec<u8> = "application/vnd.apache.parquet")
             )
         ),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
         (status = 406, description = "The format is not supported", body = ErrorBody),
-        (status = 422, description = "The result needs too much memory", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 422, description = "The result needs too much memory", body = ErrorBody)
     )
 )]
 pub(crate) async fn aggregate(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
     headers: HeaderMap,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<AggregateParameters>,
+    InRange(call, parameters): InRange<AggregateParameters>,
 ) -> Result<Response, ApiError> {
     let form = ResponseFormat::of(&headers)?;
-    let query = web.parse("aggregate", parameters.q.as_deref()).await?;
-    let (start, end) = time_range(parameters.start, parameters.end)?;
+    let query::Scope { query, start, end } =
+        call.scope("aggregate", parameters.q.as_deref()).await?;
     let zone = non_empty(parameters.timezone).map(|value| {
         query::zone_of(&value).map_err(|hint| ApiError::Parameter { name: "timezone", value, hint })
     });
-    let (zone, approximate) =
-        (zone.transpose()?, boolean("approximate", parameters.approximate, false)?);
-    let request = query::AggregateRequest { query, start, end, zone, approximate };
-    let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.aggregate(&tenant, request)).await?;
+    let approximate = boolean("approximate", parameters.approximate, false)?;
+    let request =
+        query::AggregateRequest { query, start, end, zone: zone.transpose()?, approximate };
+    let answer =
+        call.web.within(call.timeout, call.engine.aggregate(&call.tenant, request)).await?;
     table::answer(answer, form).await
 }

@@ -1,7 +1,5 @@
 //! Implements `/api/v1/alerts/rules` and `POST /api/v1/alerts/preview`.
 
-use std::collections::BTreeMap;
-
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Path;
@@ -9,8 +7,7 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use needle_api::alert::Alert;
-use needle_api::time::Rfc3339Time;
+use needle_api::alert::{Alert, AlertRuleStatus, AlertRulesAnswer, RuleText};
 use needle_query as query;
 use needle_query::model::Tenant;
 use serde::de::DeserializeOwned;
@@ -27,74 +24,6 @@ use crate::access::Access;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
-/// A rule, with the keys of the rule file.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "describes `RuleText`, which the rule file and the API share")]
-pub(crate) struct AlertRule {
-    /// Unique within its tenant.
-    #[schema(example = "errors")]
-    name: String,
-    /// Each row of its table is an alert. A query for records has one alert while any matches.
-    #[schema(required = false, example = "level:error | count() by service | where count>3")]
-    query: String,
-    /// Whether its alerts are causes. The query then selects requests.
-    #[schema(required = false)]
-    why: bool,
-    /// The length of the time range of the query; `5m` by default.
-    window: Option<String>,
-    /// The time between two evaluations; `30s` by default.
-    every: Option<String>,
-    /// How long a row must last before its alert fires.
-    r#for: Option<String>,
-    /// How long before the evaluation the window ends, for records that arrive late.
-    delay: Option<String>,
-    /// In a request, only the tenant of its token.
-    tenant: Option<String>,
-    /// The largest number of its alerts: 100 by default, up to 1,000.
-    limit: Option<usize>,
-    /// Further labels of its alerts.
-    #[schema(required = false)]
-    labels: BTreeMap<String, String>,
-    /// Further annotations of its alerts.
-    #[schema(required = false)]
-    annotations: BTreeMap<String, String>,
-}
-
-/// The rules of the tenant.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct AlertRulesAnswer {
-    /// By name.
-    rules: Vec<AlertRuleStatus>,
-    /// The names of those who get alerts. Without any, alerts are only listed.
-    receivers: Vec<String>,
-    /// Whether this client may save and delete rules.
-    can_change: bool,
-    /// Why alerts may be missing or not arrive, for example an invalid rule file.
-    problems: Vec<String>,
-}
-
-/// A rule and its last evaluation.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct AlertRuleStatus {
-    /// The rule.
-    #[schema(value_type = AlertRule)]
-    rule: query::RuleText,
-    /// Whether it is in the rule file. The API cannot change such a rule.
-    in_file: bool,
-    /// The time of its last evaluation.
-    #[schema(required)]
-    evaluated: Option<Rfc3339Time>,
-    /// Why that has failed.
-    #[schema(required)]
-    problem: Option<String>,
-    /// Remarks on its query, for example that no record has one of its fields.
-    notes: Vec<String>,
-    /// The number of its alerts that fire.
-    firing: usize,
-    /// The number of those that are pending.
-    pending: usize,
-}
-
 /// Whether there was such a rule.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct RemovedRule {
@@ -107,8 +36,7 @@ pub(crate) struct RemovedRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct AlertPreviewRequest {
     /// The rule.
-    #[schema(value_type = AlertRule)]
-    rule: query::RuleText,
+    rule: RuleText,
     /// The first evaluation is after this time: RFC 3339 or unix nanoseconds. By default the time
     /// of the first record.
     start: Option<String>,
@@ -158,7 +86,7 @@ pub(crate) async fn list(
         AlertRuleStatus {
             rule,
             in_file: source == query::RuleSource::File,
-            evaluated: state.evaluated.map(Into::into),
+            evaluated: state.evaluated,
             problem: state.problem,
             notes: state.notes,
             firing,
@@ -181,9 +109,9 @@ pub(crate) async fn list(
     operation_id = "save_alert_rule",
     tag = "alerts",
     params(("name" = String, Path, description = "The name of the rule")),
-    request_body = AlertRule,
+    request_body = RuleText,
     responses(
-        (status = 200, description = "Saved, with these defaults", body = AlertRule),
+        (status = 200, description = "Saved, with these defaults", body = RuleText),
         (status = 400, description = "The rule is invalid, or in the rule file", body = ErrorBody)
     )
 )]
@@ -195,7 +123,7 @@ pub(crate) async fn save(
     body: Bytes,
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
-    let text: query::RuleText = read(&body)?;
+    let text: RuleText = read(&body)?;
     if text.name != name {
         return Err(refused(format!(
             "the rule is named {:?}, but its path has {name:?}",
@@ -282,7 +210,7 @@ pub(crate) async fn preview(
     .await)
 }
 
-async fn checked(mut text: query::RuleText, tenant: &Tenant) -> Result<query::Rule, ApiError> {
+async fn checked(mut text: RuleText, tenant: &Tenant) -> Result<query::Rule, ApiError> {
     let own = tenant.as_str();
     let named = text.tenant.get_or_insert_with(|| own.to_owned());
     if named != own {

@@ -10,7 +10,8 @@ use utoipa::ToSchema;
 use super::flush::refuse_cross_site;
 use super::parameters::CurrentTenant;
 use super::response::{self, blocking};
-use crate::boards::{Board, BoardError, Panel};
+use crate::boards::{Board, Panel};
+use crate::documents::SaveError;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -80,7 +81,7 @@ pub(crate) async fn save_board(
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
     let BoardToSave { panels, version, previous_name } = serde_json::from_slice(&body)
-        .map_err(|error| BoardError::Refused(format!("the board cannot be read: {error}")))?;
+        .map_err(|error| SaveError::Refused(format!("the board cannot be read: {error}")))?;
     let save =
         move || web.boards().save(&tenant, (&name, previous_name.as_deref()), &panels, version);
     let board = blocking(save).await?;

@@ -2,14 +2,12 @@
 
 use axum::response::Response;
 use needle_api::ComparePlan;
-use needle_query as query;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, time_range};
-use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter, non_empty};
+use crate::error::ApiError;
 
 /// What is selected.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
@@ -18,10 +16,6 @@ use crate::state::Web;
 pub(crate) struct PlanParameters {
     /// The query. Its steps that make a table or patterns are left out.
     q: Option<String>,
-    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// Conditions on all compared records. By default a preset chooses requests, if any exist.
     of: Option<String>,
     /// The condition on the selected records, or one of the presets `failed` and `slowest`.
@@ -34,27 +28,18 @@ pub(crate) struct PlanParameters {
     get,
     path = "/api/v1/compare/plan",
     tag = "fields",
-    params(PlanParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "The plan", body = ComparePlan),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    params(PlanParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "The plan", body = ComparePlan))
 )]
 pub(crate) async fn compare_plan(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<PlanParameters>,
+    InRange(call, parameters): InRange<PlanParameters>,
 ) -> Result<Response, ApiError> {
-    let (start, end) = time_range(parameters.start, parameters.end)?;
-    let scope =
-        query::Scope { query: web.parse("compare", parameters.q.as_deref()).await?, start, end };
+    let scope = call.scope("compare", parameters.q.as_deref()).await?;
     let pick = non_empty(parameters.pick).ok_or_else(|| ApiError::Parameter {
         name: "pick",
         value: String::new(),
         hint: "give a condition, `failed` or `slowest`".to_owned(),
     })?;
     let of = parameters.of.unwrap_or_default();
-    let plan = web.within(timeout, web.engine().compare_plan(&tenant, scope, &of, &pick)).await?;
-    Ok(response::json(move || plan).await)
+    call.json(call.web.engine().compare_plan(&call.tenant, scope, &of, &pick)).await
 }

@@ -46,9 +46,7 @@ pub(crate) struct ContextParameters {
     params(ContextParameters, TimeoutParameter),
     responses(
         (status = 200, description = "The records", body = ContextAnswer),
-        (status = 404, description = "There is no such record", body = ErrorBody),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 404, description = "There is no such record", body = ErrorBody)
     )
 )]
 pub(crate) async fn context(

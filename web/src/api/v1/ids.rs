@@ -5,10 +5,9 @@ use needle_api::IdsAnswer;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, time_range};
-use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter};
+use crate::error::ApiError;
 
 /// Which ids.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -19,10 +18,6 @@ pub(crate) struct IdsParameters {
     /// names the end.
     #[param(required, example = "98e252f4")]
     prefix: Option<String>,
-    /// On records from this time on, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// On records up to this time, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
 }
 
 /// Trace, request and span ids by their beginning, in a time range, the most recently seen first.
@@ -30,20 +25,13 @@ pub(crate) struct IdsParameters {
     get,
     path = "/api/v1/ids",
     tag = "journeys",
-    params(IdsParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Ids", body = IdsAnswer),
-        (status = 400, description = "Bad parameter", body = ErrorBody),
-        (status = 504, description = "No answer in time", body = ErrorBody)
-    )
+    params(IdsParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Ids", body = IdsAnswer))
 )]
 pub(crate) async fn ids(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<IdsParameters>,
+    InRange(call, parameters): InRange<IdsParameters>,
 ) -> Result<Response, ApiError> {
-    let (start, end) = time_range(parameters.start, parameters.end)?;
-    let request = query::IdsRequest { prefix: parameters.prefix.unwrap_or_default(), start, end };
-    let answer = web.within(timeout, web.engine().ids(&tenant, request)).await?;
-    Ok(response::json(move || answer).await)
+    let prefix = parameters.prefix.unwrap_or_default();
+    let request = query::IdsRequest { prefix, start: call.start, end: call.end };
+    call.json(call.web.engine().ids(&call.tenant, request)).await
 }

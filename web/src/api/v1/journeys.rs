@@ -3,18 +3,15 @@
 use axum::response::Response;
 use needle_api::JourneysAnswer;
 use needle_api::record::Attributes;
-use needle_query as query;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
+use super::call::InRange;
 use super::parameters::{
-    CurrentTenant, OrderName, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
-    non_empty,
+    OrderName, RangeParameters, SearchParameters, TimeoutParameter, names, non_empty,
 };
 use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::settings::WebSettings;
-use crate::state::Web;
+use crate::error::ApiError;
 
 /// Which journeys, and in which order.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
@@ -23,10 +20,6 @@ use crate::state::Web;
 pub(crate) struct JourneysParameters {
     /// In the query language; empty or `*` is everything.
     q: Option<String>,
-    /// From this time on, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// Up to this time, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// At most this many; more come by `cursor`.
     #[param(value_type = Option<usize>, minimum = 1)]
     limit: Option<String>,
@@ -58,32 +51,38 @@ pub(crate) enum JourneysSort {
     get,
     path = "/api/v1/journeys",
     tag = "journeys",
-    params(JourneysParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Journeys", body = JourneysAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    params(JourneysParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Journeys", body = JourneysAnswer))
 )]
 pub(crate) async fn journeys(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneysParameters>,
+    InRange(call, parameters): InRange<JourneysParameters>,
 ) -> Result<Response, ApiError> {
-    let query = web.parse("journeys", parameters.q.as_deref()).await?;
-    let names = names(parameters.fields.as_deref());
-    let (request, sort) = parameters.request(query, web.settings())?;
+    let scope = call.scope("journeys", parameters.q.as_deref()).await?;
+    let JourneysParameters { q, limit, cursor, order, sort, fields } = parameters;
+    let names = names(fields.as_deref());
+    let sort = match non_empty(sort).as_deref() {
+        None | Some("newest") => JourneysSort::Newest,
+        Some("slowest") => JourneysSort::Slowest,
+        Some(other) => {
+            let hint = "use newest or slowest".to_owned();
+            return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
+        }
+    };
+    let request =
+        SearchParameters { q, limit, cursor, order, fields }.request(scope, call.web.settings())?;
     let found = async {
         let answer = match sort {
-            JourneysSort::Newest => web.engine().journeys(&tenant, request).await?,
-            JourneysSort::Slowest => web.engine().slowest_journeys(&tenant, request).await?,
+            JourneysSort::Newest => call.web.engine().journeys(&call.tenant, request).await?,
+            JourneysSort::Slowest => {
+                call.web.engine().slowest_journeys(&call.tenant, request).await?
+            }
         };
         match names.is_empty() {
             true => Ok((answer, Vec::new())),
-            false => web.engine().journey_fields(&tenant, answer, names).await,
+            false => call.web.engine().journey_fields(&call.tenant, answer, names).await,
         }
     };
-    let (mut answer, fields) = web.within(timeout, found).await?;
+    let (mut answer, fields) = call.web.within(call.timeout, found).await?;
     Ok(response::json(move || {
         for (journey, fields) in answer.journeys.iter_mut().zip(fields) {
             journey.fields = Some(Attributes(fields.into()));
@@ -91,27 +90,4 @@ pub(crate) async fn journeys(
         answer
     })
     .await)
-}
-
-impl JourneysParameters {
-    fn request(
-        self,
-        query: query::Query,
-        settings: &WebSettings,
-    ) -> Result<(query::SearchRequest, JourneysSort), ApiError> {
-        let JourneysParameters { q, start, end, limit, cursor, order, sort, fields } = self;
-        let sort = match non_empty(sort).as_deref() {
-            None | Some("newest") => JourneysSort::Newest,
-            Some("slowest") => JourneysSort::Slowest,
-            Some(other) => {
-                let hint = "use newest or slowest".to_owned();
-                return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
-            }
-        };
-        Ok((
-            SearchParameters { q, start, end, limit, cursor, order, fields }
-                .request(query, settings)?,
-            sort,
-        ))
-    }
 }

@@ -5,10 +5,9 @@ use needle_api::LatencyAnswer;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, number, time_range};
-use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter, number};
+use crate::error::ApiError;
 
 /// Which spans, and how time is divided.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -18,10 +17,6 @@ pub(crate) struct LatencyParameters {
     /// In the query language; empty or `*` is every record with a duration.
     #[param(example = "service:checkout is:root")]
     q: Option<String>,
-    /// From this time on, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// Up to this time, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// At most this many buckets of time. Default 60, maximum 10,000.
     #[param(value_type = Option<usize>, minimum = 1)]
     buckets: Option<String>,
@@ -32,23 +27,14 @@ pub(crate) struct LatencyParameters {
     get,
     path = "/api/v1/latency",
     tag = "records",
-    params(LatencyParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Numbers", body = LatencyAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "No answer in time", body = ErrorBody)
-    )
+    params(LatencyParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Numbers", body = LatencyAnswer))
 )]
 pub(crate) async fn latency(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<LatencyParameters>,
+    InRange(call, parameters): InRange<LatencyParameters>,
 ) -> Result<Response, ApiError> {
-    let query = web.parse("latency", parameters.q.as_deref()).await?;
-    let (start, end) = time_range(parameters.start, parameters.end)?;
+    let query::Scope { query, start, end } = call.scope("latency", parameters.q.as_deref()).await?;
     let buckets = number("buckets", parameters.buckets, usize::MAX)?;
     let request = query::LatencyRequest { query, start, end, buckets };
-    let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.latency(&tenant, request)).await?;
-    Ok(response::json(move || answer).await)
+    call.json(call.engine.latency(&call.tenant, request)).await
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use needle_api::ImportAnswer;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -26,32 +27,6 @@ pub(crate) struct ImportParameters {
     timezone: Option<String>,
 }
 
-/// The result of an import.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "describes the body; ingest writes it")]
-pub(crate) struct ImportAnswer {
-    /// Number of stored records.
-    accepted: usize,
-    /// How many of them an equal request had stored before; they are not stored again. Absent if
-    /// there are none.
-    #[schema(nullable = false)]
-    repeats: Option<usize>,
-    /// How many of the accepted records are not stored, because a drop rule matches them.
-    #[schema(nullable = false)]
-    dropped: Option<usize>,
-    /// The lines that were not stored.
-    rejected: Vec<RejectedLine>,
-    /// Number of further lines that were not stored. Absent if `rejected` lists all.
-    #[schema(nullable = false)]
-    rejected_more: Option<usize>,
-    /// Assumptions about the stored records. Absent if there are none.
-    #[schema(nullable = false)]
-    warning: Option<String>,
-    /// How often each of these assumptions was made, by its name. Absent if there are none.
-    #[schema(nullable = false)]
-    notices: Option<HashMap<String, u64>>,
-}
-
 /// Why an import failed: a `google.rpc.Status`, as in OTLP.
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "describes the body; ingest writes it")]
@@ -62,16 +37,6 @@ pub(crate) struct ImportError {
     message: String,
     /// A `google.rpc.RetryInfo` if the client may retry, a `google.rpc.BadRequest` for status 400.
     details: Vec<HashMap<String, serde_json::Value>>,
-}
-
-/// A line that was not stored.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "describes the body; ingest writes it")]
-pub(crate) struct RejectedLine {
-    /// The line number, starting at 1.
-    line: usize,
-    /// The reason, as text.
-    reason: String,
 }
 
 /// Imports logs: a JSON object, an array of objects, one object per line, or lines of plain text.

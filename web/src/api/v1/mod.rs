@@ -1,10 +1,11 @@
-//! Implements version 1 of the API: JSON types, conversions and handlers. The query crate returns
-//! plain structs, which are converted to JSON here.
+//! Implements version 1 of the API: its parameters and handlers. `needle_api` has the types of the
+//! answers.
 
 mod aggregate;
 mod alert_rules;
 mod alerts;
 mod boards;
+mod call;
 mod cluster;
 mod combined;
 mod compare;

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
 use needle_query::model::{Tenant, UnixNanos};
-use needle_query::{Order, SearchRequest};
+use needle_query::{Order, Scope, SearchRequest};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
@@ -46,6 +46,16 @@ pub(crate) struct TimeoutParameter {
     allow_partial: Option<String>,
 }
 
+/// The time range of a query.
+#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct RangeParameters {
+    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
+    pub(super) start: Option<String>,
+    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
+    pub(super) end: Option<String>,
+}
+
 /// The parameters of a query without any.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -55,15 +65,26 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryWithTimeo
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let TimeoutParameter { timeout, allow_partial } = read(&parts.uri)?;
-        let query = parts.uri.query().unwrap_or_default();
-        let is_own =
-            |pair: &&str| !matches!(pair.split('=').next(), Some("timeout" | "allow_partial"));
-        let own: Vec<&str> = query.split('&').filter(is_own).collect();
+        QueryWithTimeout::read(&parts.uri, &[])
+    }
+}
+
+impl<T: DeserializeOwned> QueryWithTimeout<T> {
+    /// Parses a query string that may also have the `shared` parameters.
+    pub(super) fn read(uri: &Uri, shared: &[&str]) -> Result<Self, ApiError> {
+        let TimeoutParameter { timeout, allow_partial } = read(uri)?;
+        let shared = [shared, &["timeout", "allow_partial"]].concat();
+        let is_own = |pair: &&str| !shared.contains(&pair.split('=').next().unwrap_or(pair));
+        let own: Vec<&str> = uri.query().unwrap_or_default().split('&').filter(is_own).collect();
         let own: Uri = format!("/?{}", own.join("&"))
             .parse()
             .map_err(|error| ApiError::QueryString(format!("{error}")))?;
-        let parameters = read(&own)?;
+        let parameters = read(&own).map_err(|error| match error {
+            ApiError::QueryString(cause) if cause.contains("unknown field") => {
+                ApiError::QueryString(format!("{cause}, or `{}`", shared.join("`, `")))
+            }
+            other => other,
+        })?;
         let timeout = Timeout {
             asked: duration("timeout", timeout)?,
             allows_partial: boolean("allow_partial", allow_partial, false)?,
@@ -72,7 +93,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryWithTimeo
     }
 }
 
-fn read<T: DeserializeOwned>(uri: &Uri) -> Result<T, ApiError> {
+pub(super) fn read<T: DeserializeOwned>(uri: &Uri) -> Result<T, ApiError> {
     let Query(parameters) = Query::try_from_uri(uri).map_err(|rejection| {
         let cause = std::error::Error::source(&rejection)
             .map_or_else(|| rejection.to_string(), ToString::to_string);
@@ -100,10 +121,6 @@ impl<S: Send + Sync> FromRequestParts<S> for CurrentTenant {
 pub(crate) struct SearchParameters {
     /// The query. An empty one and `*` match everything.
     pub(super) q: Option<String>,
-    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
-    pub(super) start: Option<String>,
-    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
-    pub(super) end: Option<String>,
     /// Maximum number of records on a page.
     #[param(value_type = Option<usize>, minimum = 1)]
     pub(super) limit: Option<String>,
@@ -116,17 +133,13 @@ pub(crate) struct SearchParameters {
     pub(super) fields: Option<String>,
 }
 
-/// Parameters of a count.
+/// The parameter of a route that takes only a query.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct CountParameters {
+pub(crate) struct QueryParameter {
     /// The query. An empty one and `*` match everything.
     pub(super) q: Option<String>,
-    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
 }
 
 /// The order by time, then by record id.
@@ -144,10 +157,9 @@ impl SearchParameters {
     /// The request for the query engine.
     pub(crate) fn request(
         self,
-        query: needle_query::Query,
+        Scope { query, start, end }: Scope,
         settings: &WebSettings,
     ) -> Result<SearchRequest, ApiError> {
-        let (start, end) = time_range(self.start, self.end)?;
         let limit = number("limit", self.limit, settings.search_limit_max)?
             .unwrap_or(settings.search_limit_default);
         if limit == 0 {
@@ -162,14 +174,6 @@ impl SearchParameters {
             cursor: non_empty(self.cursor),
             order: order(self.order)?,
         })
-    }
-}
-
-impl CountParameters {
-    /// The request for the query engine.
-    pub(crate) fn request(self, query: needle_query::Query) -> Result<SearchRequest, ApiError> {
-        let (start, end) = time_range(self.start, self.end)?;
-        Ok(SearchRequest { query, start, end, ..SearchRequest::default() })
     }
 }
 
@@ -282,23 +286,27 @@ mod tests {
         QueryWithTimeout::from_request_parts(&mut parts, &()).await
     }
 
-    async fn search(uri: &str) -> Result<SearchRequest, String> {
+    fn search(uri: &str) -> Result<SearchRequest, String> {
         let settings = WebSettings {
             search_limit_default: 100,
             search_limit_max: 1000,
             ..WebSettings::default()
         };
-        let read = timed::<SearchParameters>(uri).await.and_then(|timed| {
+        let uri = uri.parse().unwrap();
+        let request = || {
+            let timed = QueryWithTimeout::<SearchParameters>::read(&uri, &["start", "end"])?;
+            let RangeParameters { start, end } = read(&uri)?;
+            let (start, end) = time_range(start, end)?;
             let query = needle_query::Query::parse(timed.parameters.q.as_deref().unwrap_or(""))?;
-            timed.parameters.request(query, &settings)
-        });
-        read.map_err(|error| error.to_string())
+            timed.parameters.request(Scope { query, start, end }, &settings)
+        };
+        request().map_err(|error: ApiError| error.to_string())
     }
 
-    #[tokio::test]
-    async fn by_default_everything_is_searched() {
+    #[test]
+    fn by_default_everything_is_searched() {
         for uri in ["/", "/?", "/?q=&start=&end=&limit=&cursor=&order="] {
-            let request = search(uri).await.unwrap();
+            let request = search(uri).unwrap();
             assert_eq!(
                 (request.query.text(), request.start, request.end),
                 ("", None, None),
@@ -312,10 +320,10 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn all_parameters_are_passed_on() {
+    #[test]
+    fn all_parameters_are_passed_on() {
         let request =
-            search("/?q=level%3E%3Dwarn+%22a+b%22&start=5&end=1970-01-01T00:00:01Z&limit=7&cursor=c%2F1&order=asc").await.unwrap();
+            search("/?q=level%3E%3Dwarn+%22a+b%22&start=5&end=1970-01-01T00:00:01Z&limit=7&cursor=c%2F1&order=asc").unwrap();
         assert_eq!(request.query.text(), "level>=warn \"a b\"");
         assert_eq!(
             (request.start, request.end),
@@ -327,8 +335,8 @@ mod tests {
         );
     }
 
-    #[tokio::test]
-    async fn an_error_contains_the_name_of_the_parameter() {
+    #[test]
+    fn an_error_contains_the_name_of_the_parameter() {
         for (uri, message) in [
             ("/?limit=many", "limit is \"many\": use a whole number up to 1000"),
             ("/?limit=1001", "limit is \"1001\": use a whole number up to 1000"),
@@ -342,18 +350,18 @@ mod tests {
             ("/?order=up", "order is \"up\": use desc (newest first) or asc"),
             ("/?start=2&end=1", "start is \"2\": it is after `end`: swap the two"),
         ] {
-            assert_eq!(search(uri).await.map(|_| ()), Err(message.to_owned()), "{uri}");
+            assert_eq!(search(uri).map(|_| ()), Err(message.to_owned()), "{uri}");
         }
-        let error = search("/?end=soon").await.expect_err("no time");
+        let error = search("/?end=soon").expect_err("no time");
         assert!(error.starts_with("end is \"soon\": give RFC 3339"), "{error}");
     }
 
-    #[tokio::test]
-    async fn unknown_and_repeated_parameters_are_rejected_with_their_names() {
-        let unknown = search("/?limt=5").await.expect_err("misspelled");
+    #[test]
+    fn unknown_and_repeated_parameters_are_rejected_with_their_names() {
+        let unknown = search("/?limt=5").expect_err("misspelled");
         assert!(unknown.contains("`limt`") && unknown.contains("`limit`"), "{unknown}");
         for (uri, name) in [("/?q=a&q=b", "`q`"), ("/?timeout=1s&q=a&timeout=2s", "`timeout`")] {
-            let twice = search(uri).await.expect_err("twice");
+            let twice = search(uri).expect_err("twice");
             assert!(twice.contains(name), "{twice}");
         }
     }

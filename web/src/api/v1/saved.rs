@@ -11,8 +11,9 @@ use utoipa::ToSchema;
 use super::flush::refuse_cross_site;
 use super::parameters::CurrentTenant;
 use super::response::{self, blocking};
+use crate::documents::SaveError;
 use crate::error::{ApiError, ErrorBody};
-use crate::saved::{self, SaveError};
+use crate::saved;
 use crate::state::Web;
 
 /// Saved searches.
@@ -60,8 +61,7 @@ pub(crate) async fn list(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
 ) -> Result<Response, ApiError> {
-    let saved = web.saved().clone();
-    let searches = blocking(move || saved.list(&tenant)).await?;
+    let searches = blocking(move || web.saved().list(&tenant)).await?;
     let search = |(name, saved::SavedSearch { query, link, saved })| SavedSearch {
         name,
         query,
@@ -96,12 +96,12 @@ pub(crate) async fn save(
 ) -> Result<Response, ApiError> {
     refuse_cross_site(&headers)?;
     let SearchToSave { query, link } = serde_json::from_slice(&body).map_err(|error| {
-        ApiError::Save(SaveError::Unusable(format!("the body cannot be used: {error}")))
+        ApiError::Save(SaveError::Refused(format!("the body cannot be used: {error}")))
     })?;
     let search = saved::SavedSearch { query, link, saved: Timestamp::now() };
-    let (saved, answer) = (web.saved().clone(), search.clone());
+    let answer = search.clone();
     let named = name.clone();
-    blocking(move || saved.save(&tenant, &named, &search)).await?;
+    blocking(move || web.saved().save(&tenant, &named, &search)).await?;
     let saved::SavedSearch { query, link, saved } = answer;
     Ok(response::json(move || SavedSearch { name, query, link, saved }).await)
 }

@@ -7,12 +7,12 @@ use needle_query as query;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::call::InRange;
 use super::parameters::{
-    CountParameters, CurrentTenant, QueryWithTimeout, SearchParameters, TimeoutParameter, names,
+    QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, names,
 };
 use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use crate::error::ApiError;
 
 /// The matching records.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
@@ -35,30 +35,24 @@ pub(crate) struct SearchAnswer {
     get,
     path = "/api/v1/search",
     tag = "records",
-    params(SearchParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Records", body = SearchAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    params(SearchParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Records", body = SearchAnswer))
 )]
 pub(crate) async fn search(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<SearchParameters>,
+    InRange(call, parameters): InRange<SearchParameters>,
 ) -> Result<Response, ApiError> {
-    let query = web.parse("search", parameters.q.as_deref()).await?;
+    let scope = call.scope("search", parameters.q.as_deref()).await?;
     let names = names(parameters.fields.as_deref());
-    let request = parameters.request(query, web.settings())?;
+    let request = parameters.request(scope, call.web.settings())?;
     // A page that times out has a cursor, so a client that pages misses nothing.
-    let engine = web.engine_within(timeout.allowing_partial());
+    let engine = call.web.engine_within(call.timeout.allowing_partial());
     let found = async {
-        match engine.search(&tenant, request).await? {
+        match engine.search(&call.tenant, request).await? {
             answer if names.is_empty() => Ok((answer, Vec::new())),
-            answer => engine.record_fields(&tenant, answer, names).await,
+            answer => engine.record_fields(&call.tenant, answer, names).await,
         }
     };
-    let (answer, fields) = web.within(timeout, found).await?;
+    let (answer, fields) = call.web.within(call.timeout, found).await?;
     Ok(response::json(move || {
         let mut answer = SearchAnswer::from(answer);
         for (record, fields) in answer.records.iter_mut().zip(fields) {
@@ -74,23 +68,15 @@ pub(crate) async fn search(
     get,
     path = "/api/v1/count",
     tag = "records",
-    params(CountParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "The number", body = CountAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    params(QueryParameter, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "The number", body = CountAnswer))
 )]
 pub(crate) async fn count(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<CountParameters>,
+    InRange(call, parameters): InRange<QueryParameter>,
 ) -> Result<Response, ApiError> {
-    let query = web.parse("count", parameters.q.as_deref()).await?;
-    let request = parameters.request(query)?;
-    let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.count(&tenant, request)).await?;
-    Ok(response::json(move || answer).await)
+    let query::Scope { query, start, end } = call.scope("count", parameters.q.as_deref()).await?;
+    let request = query::SearchRequest { query, start, end, ..Default::default() };
+    call.json(call.engine.count(&call.tenant, request)).await
 }
 
 impl From<query::SearchAnswer> for SearchAnswer {

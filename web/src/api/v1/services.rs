@@ -5,12 +5,10 @@ use needle_api::ServicesAnswer;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{
-    CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, non_empty, time_range,
-};
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter, boolean, non_empty};
 use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use crate::error::ApiError;
 
 /// Parameters for the list of services.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -19,10 +17,6 @@ use crate::state::Web;
 pub(crate) struct ServicesParameters {
     /// The query. Only its records are counted. An empty query and `*` match everything.
     q: Option<String>,
-    /// Start of the time range, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// End of the time range, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// Whether the percentiles of a large time range may come from precomputed sketches. That is
     /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
     #[param(value_type = Option<bool>)]
@@ -36,20 +30,14 @@ pub(crate) struct ServicesParameters {
     get,
     path = "/api/v1/services",
     tag = "services",
-    params(ServicesParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Services", body = ServicesAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    params(ServicesParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Services", body = ServicesAnswer))
 )]
 pub(crate) async fn services(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<ServicesParameters>,
+    InRange(call, parameters): InRange<ServicesParameters>,
 ) -> Result<Response, ApiError> {
-    let (start, end) = time_range(parameters.start, parameters.end)?;
-    let query = query::Query::parse(&parameters.q.unwrap_or_default())?;
+    let query::Scope { query, start, end } =
+        call.scope("services", parameters.q.as_deref()).await?;
     let approximate = boolean("approximate", parameters.approximate, false)?;
     let has_baseline = match non_empty(parameters.baseline) {
         Some(value) if value != "previous" => {
@@ -64,15 +52,14 @@ pub(crate) async fn services(
         let (start, end) = (Some(start.saturating_add_signed(-length_ns)), Some(start));
         query::ServicesRequest { start, end, ..request.clone() }
     });
-    let engine = web.engine_within(timeout);
     let before = async {
         match earlier {
-            Some(earlier) => engine.services(&tenant, earlier).await,
+            Some(earlier) => call.engine.services(&call.tenant, earlier).await,
             None => Ok(ServicesAnswer::default()),
         }
     };
-    let both = futures::future::try_join(engine.services(&tenant, request), before);
-    let (now, before) = web.within(timeout, both).await?;
+    let both = futures::future::try_join(call.engine.services(&call.tenant, request), before);
+    let (now, before) = call.web.within(call.timeout, both).await?;
     Ok(response::json(move || match has_baseline {
         true => query::compared_services(now, before),
         false => now,

@@ -47,8 +47,7 @@ pub(crate) struct SqlRequest {
         (status = 400, description = "Bad statement", body = ErrorBody),
         (status = 403, description = "The request comes from another website", body = ErrorBody),
         (status = 406, description = "The format is not supported", body = ErrorBody),
-        (status = 422, description = "The result needs too much memory", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 422, description = "The result needs too much memory", body = ErrorBody)
     )
 )]
 pub(crate) async fn sql(

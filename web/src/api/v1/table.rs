@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use needle_api::record::AnyValue;
-use needle_api::{Completeness, CompletenessState};
+use needle_api::{Completeness, name_of};
 use needle_query as query;
 use query::Cell;
 use serde::ser::SerializeSeq;
@@ -11,6 +11,7 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::response::blocking;
 use crate::error::ApiError;
 
 /// A table.
@@ -103,12 +104,9 @@ pub(crate) async fn answer(
     table: query::Table,
     form: ResponseFormat,
 ) -> Result<Response, ApiError> {
-    let completeness = match table.completeness.state {
-        CompletenessState::Complete => "complete",
-        CompletenessState::Arriving => "arriving",
-        CompletenessState::Partial => "partial",
-    };
-    let written = tokio::task::spawn_blocking(move || match form {
+    let completeness = HeaderValue::try_from(name_of(table.completeness.state));
+    let completeness = completeness.expect("the name of a state is a word");
+    let written = blocking(move || match form {
         ResponseFormat::Json => {
             Ok(serde_json::to_vec(&TableAnswer::from(table)).expect("cells are always JSON"))
         }
@@ -116,17 +114,8 @@ pub(crate) async fn answer(
         ResponseFormat::Arrow => table.arrow_stream(),
         ResponseFormat::Parquet => table.parquet(),
     });
-    match written.await {
-        Ok(body) => {
-            let headers = [
-                (header::CONTENT_TYPE, form.content_type()),
-                (COMPLETENESS, HeaderValue::from_static(completeness)),
-            ];
-            Ok((headers, body?).into_response())
-        }
-        // The task is never cancelled, so this is a panic. It is passed on to the request.
-        Err(error) => std::panic::resume_unwind(error.into_panic()),
-    }
+    let headers = [(header::CONTENT_TYPE, form.content_type()), (COMPLETENESS, completeness)];
+    Ok((headers, written.await?).into_response())
 }
 
 impl From<query::Table> for TableAnswer {

@@ -5,10 +5,9 @@ use needle_api::TimeSpentAnswer;
 use needle_query as query;
 use serde::Deserialize;
 
-use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, number, time_range};
-use super::response;
-use crate::error::{ApiError, ErrorBody};
-use crate::state::Web;
+use super::call::InRange;
+use super::parameters::{RangeParameters, TimeoutParameter, number};
+use crate::error::ApiError;
 
 const JOURNEYS_MAX: usize = 100;
 
@@ -19,10 +18,6 @@ const JOURNEYS_MAX: usize = 100;
 pub(crate) struct TimeSpentParameters {
     /// In the query language: journeys with a matching record; empty or `*` is every journey.
     q: Option<String>,
-    /// Matching records from this time on, inclusive: RFC 3339 or unix nanoseconds.
-    start: Option<String>,
-    /// Matching records up to this time, exclusive: RFC 3339 or unix nanoseconds.
-    end: Option<String>,
     /// Read no more than this many of them, chosen at random; 100 at most.
     #[param(value_type = Option<usize>)]
     limit: Option<String>,
@@ -33,23 +28,15 @@ pub(crate) struct TimeSpentParameters {
     get,
     path = "/api/v1/journeys/time",
     tag = "journeys",
-    params(TimeSpentParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "Steps", body = TimeSpentAnswer),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "No answer in time", body = ErrorBody)
-    )
+    params(TimeSpentParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Steps", body = TimeSpentAnswer))
 )]
 pub(crate) async fn time_spent(
-    web: Web,
-    CurrentTenant(tenant): CurrentTenant,
-    QueryWithTimeout { parameters, timeout }: QueryWithTimeout<TimeSpentParameters>,
+    InRange(call, parameters): InRange<TimeSpentParameters>,
 ) -> Result<Response, ApiError> {
-    let query = web.parse("time_spent", parameters.q.as_deref()).await?;
-    let (start, end) = time_range(parameters.start, parameters.end)?;
+    let query::Scope { query, start, end } =
+        call.scope("time_spent", parameters.q.as_deref()).await?;
     let limit = number("limit", parameters.limit, JOURNEYS_MAX)?;
     let request = query::TimeSpentRequest { query, start, end, limit };
-    let engine = web.engine_within(timeout);
-    let answer = web.within(timeout, engine.time_spent(&tenant, request)).await?;
-    Ok(response::json(move || answer).await)
+    call.json(call.engine.time_spent(&call.tenant, request)).await
 }

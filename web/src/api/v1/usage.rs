@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::parameters::{CurrentTenant, QueryWithTimeout, TimeoutParameter, number};
 use super::response;
 use crate::access::Access;
-use crate::error::{ApiError, ErrorBody};
+use crate::error::ApiError;
 use crate::state::Web;
 
 const LIMIT_DEFAULT: usize = 20;
@@ -30,11 +30,7 @@ pub(crate) struct UsageParameters {
     path = "/api/v1/usage",
     tag = "operation",
     params(UsageParameters, TimeoutParameter),
-    responses(
-        (status = 200, description = "The usage", body = UsageAnswer),
-        (status = 400, description = "Bad parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
-    )
+    responses((status = 200, description = "The usage", body = UsageAnswer))
 )]
 pub(crate) async fn usage(
     web: Web,

@@ -1,7 +1,7 @@
 use super::*;
 
-fn outcome(query: &str) -> Outcome {
-    describe(query, None).outcome.unwrap()
+fn outcome(query: &str) -> Description {
+    Some(describe(query, None)).filter(|found| found.error.is_none()).unwrap()
 }
 
 #[test]
@@ -30,9 +30,9 @@ fn each_where_on_records_is_a_clause() {
     let query = "a | set n = 1 | where n:1 child(b | count()) > 5 | count() | where count>1";
     let Description { clauses, records_end, .. } = describe(query, None);
     assert_eq!(&query[records_end..], "| count() | where count>1");
-    let texts: Vec<&str> = clauses.iter().map(|clause| &query[clause.range.clone()]).collect();
+    let texts: Vec<&str> = clauses.iter().map(|clause| &query[clause.start..clause.end]).collect();
     assert_eq!(texts, ["a ", "| where n:1 child(b | count()) > 5 "]);
-    let terms: Vec<&str> = clauses[1].terms.iter().map(|term| &query[term.range.clone()]).collect();
+    let terms: Vec<&str> = clauses[1].terms.iter().map(|term| &query[term.range()]).collect();
     assert_eq!(terms, ["n:1", "child(b | count()) > 5"]);
 }
 
@@ -108,7 +108,7 @@ fn every_beginning_of_a_pipe_has_ordered_marks_and_suggestions_with_help() {
     ] {
         for (caret, _) in query.char_indices() {
             let found = describe(&query[..caret], Some(caret));
-            assert!(found.marks.windows(2).all(|pair| pair[0].range.end <= pair[1].range.start));
+            assert!(found.tokens.windows(2).all(|pair| pair[0].end <= pair[1].start));
             let suggestions = found.completion.unwrap_or_default().suggestions;
             assert!(suggestions.iter().all(|one| !one.help.is_empty()), "{}", &query[..caret]);
         }

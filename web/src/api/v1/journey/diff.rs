@@ -34,9 +34,7 @@ pub(crate) struct DiffParameters {
     params(("id" = String, Path, description = "Any id of the journey"), DiffParameters, TimeoutParameter),
     responses(
         (status = 200, description = "The steps", body = JourneyDiff),
-        (status = 404, description = "No record has one of the ids", body = ErrorBody),
-        (status = 400, description = "Bad query or parameter", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 404, description = "No record has one of the ids", body = ErrorBody)
     )
 )]
 pub(crate) async fn journey_diff(

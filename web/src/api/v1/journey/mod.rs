@@ -48,8 +48,7 @@ pub(crate) struct JourneyParameters {
     responses(
         (status = 200, description = "The tree", body = skeleton::Skeleton),
         (status = 400, description = "Invalid id or parameter", body = ErrorBody),
-        (status = 404, description = "No record has the id", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 404, description = "No record has the id", body = ErrorBody)
     )
 )]
 pub(crate) async fn skeleton(
@@ -80,8 +79,7 @@ pub(crate) async fn skeleton(
         (status = 200, description = "The journey", body = wire::Journey),
         (status = 400, description = "Invalid id or parameter", body = ErrorBody),
         (status = 404, description = "No record has the id", body = ErrorBody),
-        (status = 409, description = "Records of the earlier pages are gone", body = ErrorBody),
-        (status = 504, description = "Timed out", body = ErrorBody)
+        (status = 409, description = "Records of the earlier pages are gone", body = ErrorBody)
     )
 )]
 pub(crate) async fn journey(

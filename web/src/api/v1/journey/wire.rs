@@ -3,7 +3,8 @@
 use needle_api::record::Record;
 use needle_api::time::Rfc3339Time;
 use needle_api::{
-    ClockOffset, CompletenessState, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup,
+    ClockOffset, CompletenessState, Failure, Gap, Hub, Inference, JourneyService, LinkedJourney,
+    Pause, RecordedException, SiblingGroup,
 };
 use needle_query as query;
 use serde::Serialize;
@@ -130,52 +131,6 @@ pub(crate) struct NodeLog {
     inferred: Option<Inference>,
 }
 
-/// Why a span failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct Failure {
-    /// The source of this information. `status`: the service set the status of the span. `log`: it
-    /// set none, but logged an error or an exception. `event`: it set none, but recorded an
-    /// exception as a span event.
-    source: &'static str,
-    /// The message of the status, the exception or the log record.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    message: Option<String>,
-}
-
-/// An exception that was recorded in a span.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct RecordedException {
-    /// `log` or `event`.
-    source: &'static str,
-    /// Time of the record.
-    timestamp: Rfc3339Time,
-    /// `exception.type`.
-    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    kind: Option<String>,
-    /// `exception.message`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    message: Option<String>,
-    /// `exception.stacktrace`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    stacktrace: Option<String>,
-}
-
-/// Another journey that is connected by a span link.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct LinkedJourney {
-    /// The trace id of the other journey, with 32 hex digits.
-    trace_id: String,
-    /// The span of this journey at one end of the link, with 16 hex digits.
-    #[schema(required)]
-    span_id: Option<String>,
-    /// Whether the link is in the other journey and refers to this one.
-    incoming: bool,
-}
-
 /// Whether a journey is complete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct JourneyCompleteness {
@@ -234,7 +189,7 @@ impl From<query::Journey> for JourneyHead {
             gaps,
             pauses,
             groups,
-            linked: linked.into_iter().map(LinkedJourney::from).collect(),
+            linked,
             clock,
             completeness: JourneyCompleteness {
                 state: completeness.state,
@@ -289,8 +244,8 @@ impl From<query::Node> for Node {
             self_time_ns,
             exclusive_time_ns,
             status: status.name(),
-            failure: failure.map(Failure::from),
-            exceptions: exceptions.into_iter().map(RecordedException::from).collect(),
+            failure,
+            exceptions,
             critical,
             inferred,
             missing,
@@ -307,37 +262,6 @@ impl From<query::NodeLog> for NodeLog {
     fn from(log: query::NodeLog) -> NodeLog {
         let query::NodeLog { record, inferred } = log;
         NodeLog { record: Record::from(record), inferred }
-    }
-}
-
-impl From<query::Failure> for Failure {
-    fn from(failure: query::Failure) -> Failure {
-        let query::Failure { source, message } = failure;
-        Failure { source: source.name(), message }
-    }
-}
-
-impl From<query::RecordedException> for RecordedException {
-    fn from(exception: query::RecordedException) -> RecordedException {
-        let query::RecordedException { source, time, kind, message, stacktrace } = exception;
-        RecordedException {
-            source: source.name(),
-            timestamp: time.into(),
-            kind,
-            message,
-            stacktrace,
-        }
-    }
-}
-
-impl From<query::LinkedJourney> for LinkedJourney {
-    fn from(linked: query::LinkedJourney) -> LinkedJourney {
-        let query::LinkedJourney { trace_id, span_id, incoming } = linked;
-        LinkedJourney {
-            trace_id: trace_id.to_string(),
-            span_id: span_id.map(|id| id.to_string()),
-            incoming,
-        }
     }
 }
 
