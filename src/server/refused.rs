@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use super::auth::tenant_of;
 use super::connection_limit::Peer;
-use super::metrics::{Misdirected, ServerMetrics};
+use super::metrics::{RejectionLabels, ServerMetrics};
 use super::sender_faults::Asked;
 
 /// Senders that are kept apart for each tenant; beyond them the one that was refused longest ago is
@@ -125,7 +125,7 @@ async fn observe(
     let asked = Asked::of(listener, &request);
     let response = next.run(request).await;
     if let Some((reason, fault)) = asked.misdirection(&response, refused.otlp) {
-        refused.metrics.misdirected.get_or_create(&Misdirected { listener, reason }).inc();
+        refused.metrics.misdirected.get_or_create(&RejectionLabels { listener, reason }).inc();
         if refused.is_first(reason, &asked, Instant::now()) {
             let Asked { method, path, user_agent, .. } = &asked;
             tracing::warn!(listener, %method, path, user_agent, "a client {fault}");

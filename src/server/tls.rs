@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use needle_storage::metrics;
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -32,43 +32,17 @@ pub(crate) struct TlsFiles {
     pub(crate) client_ca: Option<PathBuf>,
 }
 
-/// Metrics of TLS.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct TlsMetrics {
-    loaded: Counter,
-    refused: Counter,
-    /// The Unix time at which the current certificate expires.
-    ends: Gauge,
-    pub(super) failed_handshakes: Counter,
-}
-
-impl TlsMetrics {
-    /// Registers them with the prefix `needle_tls_`.
-    pub(crate) fn register(registry: &mut Registry) -> TlsMetrics {
-        let metrics = TlsMetrics::default();
-        let registry = registry.sub_registry_with_prefix("needle_tls");
-        registry.register(
-            "certificate_loads",
-            "Certificates that were loaded",
-            metrics.loaded.clone(),
-        );
-        registry.register(
-            "certificate_refusals",
-            "Changed certificate files that were not loaded because they are invalid or do not \
-             match",
-            metrics.refused.clone(),
-        );
-        registry.register(
-            "certificate_ends_timestamp_seconds",
-            "When the current certificate expires",
-            metrics.ends.clone(),
-        );
-        registry.register(
-            "failed_handshakes",
-            "Failed TLS handshakes",
-            metrics.failed_handshakes.clone(),
-        );
-        metrics
+metrics! {
+    /// Metrics of TLS.
+    pub(crate) struct TlsMetrics {
+        /// Certificates that were loaded.
+        loaded: Counter = "needle_tls_certificate_loads",
+        /// Changed certificate files that were not loaded because they are invalid or do not match.
+        refused: Counter = "needle_tls_certificate_refusals",
+        /// When the current certificate expires.
+        ends: Gauge = "needle_tls_certificate_ends_timestamp_seconds",
+        /// Failed TLS handshakes.
+        pub(super) failed_handshakes: Counter = "needle_tls_failed_handshakes",
     }
 }
 

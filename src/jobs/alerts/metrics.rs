@@ -1,5 +1,6 @@
 //! Defines the metrics of alerts.
 
+use needle_storage::metrics;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -11,32 +12,27 @@ struct Outcome {
     outcome: &'static str,
 }
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct AlertMetrics {
-    evaluations: Family<Outcome, Counter>,
-    notifications: Family<Outcome, Counter>,
-    pub(super) rules: Gauge,
-    pub(super) rule_file_valid: Gauge,
+metrics! {
+    /// Metrics of the evaluation of rules.
+    pub(super) struct AlertMetrics {
+        /// Evaluations of rules; a partial one has failed.
+        evaluations: Family<Outcome, Counter> = "needle_alerts_evaluations",
+        /// Requests to Alertmanagers and webhooks.
+        notifications: Family<Outcome, Counter> = "needle_alerts_notifications",
+        /// Rules that this process evaluates.
+        pub(super) rules: Gauge = "needle_alerts_rules",
+        /// 0 while the rule file is invalid, and its last valid rules apply.
+        pub(super) rule_file_valid: Gauge = "needle_alerts_rule_file_valid",
+    }
 }
 
 impl AlertMetrics {
-    /// Registers them with the prefix `needle_alerts_`.
-    pub(super) fn register(registry: &mut Registry) -> AlertMetrics {
-        let metrics = AlertMetrics::default();
-        let registry = registry.sub_registry_with_prefix("needle_alerts");
-        for (name, help, family) in [
-            ("evaluations", "Evaluations of rules; a partial one has failed", &metrics.evaluations),
-            ("notifications", "Requests to Alertmanagers and webhooks", &metrics.notifications),
-        ] {
-            registry.register(name, help, family.clone());
+    /// Registers them, also the counters that stay 0.
+    pub(super) fn new(registry: &mut Registry) -> AlertMetrics {
+        let metrics = AlertMetrics::register(registry);
+        for family in [&metrics.evaluations, &metrics.notifications] {
             [true, false].into_iter().for_each(|is_ok| drop(family.get_or_create(&outcome(is_ok))));
         }
-        registry.register("rules", "Rules that this process evaluates", metrics.rules.clone());
-        registry.register(
-            "rule_file_valid",
-            "0 while the rule file is invalid, and its last valid rules apply",
-            metrics.rule_file_valid.clone(),
-        );
         metrics.rule_file_valid.set(1);
         metrics
     }

@@ -70,7 +70,7 @@ impl AlertJob {
             saves: Semaphore::new(SAVES_MAX),
             lease_end: watch::Sender::new(None),
             shutdown: CancellationToken::new(),
-            metrics: AlertMetrics::register(registry),
+            metrics: AlertMetrics::new(registry),
         });
         let sources = || Sources::new(settings, file, store.metadata(), shared.clone());
         Ok(AlertJob { sources: settings.roles().query.then(sources), shared, running: None })

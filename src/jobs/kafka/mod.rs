@@ -68,14 +68,24 @@ impl KafkaSettings {
 
 type Report = dyn Fn(&Tenant, &str) + Send + Sync;
 
+needle_storage::metrics! {
+    /// Metrics of the readers.
+    struct KafkaMetrics {
+        /// Messages of a partition that are not stored yet.
+        lag: Family<PartitionId, Gauge> = "needle_kafka_lag",
+        /// Messages that Kafka has deleted before they were read.
+        skipped: Counter = "needle_kafka_expired_messages",
+        /// Failed attempts to reach a broker, to find a topic or to keep an offset.
+        errors: Counter = "needle_kafka_errors",
+    }
+}
+
 /// Reads the topics until it is stopped.
 pub(crate) struct KafkaJob {
     settings: KafkaSettings,
     ingest: Ingest,
     metadata: Arc<dyn MetadataStore>,
-    lag: Family<PartitionId, Gauge>,
-    skipped: Counter,
-    errors: Counter,
+    metrics: KafkaMetrics,
     /// Gets each problem, for the status.
     report: Box<Report>,
     /// When each problem was logged.
@@ -90,26 +100,16 @@ impl KafkaJob {
         report: impl Fn(&Tenant, &str) + Send + Sync + 'static,
         registry: &mut Registry,
     ) -> Arc<KafkaJob> {
-        let (lag, skipped, errors, logged) = Default::default();
+        let metrics = KafkaMetrics::register(registry);
         let report = Box::new(report);
-        let job = KafkaJob { settings, ingest, metadata, lag, skipped, errors, report, logged };
-        let registry = registry.sub_registry_with_prefix("needle_kafka");
-        registry.register(
-            "lag",
-            "Messages of a partition that are not stored yet",
-            job.lag.clone(),
-        );
-        registry.register(
-            "expired_messages",
-            "Messages that Kafka has deleted before they were read",
-            job.skipped.clone(),
-        );
-        registry.register(
-            "errors",
-            "Failed attempts to reach a broker, to find a topic or to keep an offset",
-            job.errors.clone(),
-        );
-        Arc::new(job)
+        Arc::new(KafkaJob {
+            settings,
+            ingest,
+            metadata,
+            metrics,
+            report,
+            logged: Default::default(),
+        })
     }
 
     /// Runs until `stop` is cancelled, and then finishes the batches that it has begun.
@@ -179,7 +179,7 @@ impl KafkaJob {
     /// Reads one partition, and begins again after each failure.
     async fn read(self: Arc<KafkaJob>, id: PartitionId, stop: CancellationToken) {
         let KafkaSettings { group, tenant, .. } = &self.settings;
-        let lag = self.lag.get_or_create(&id).clone();
+        let lag = self.metrics.lag.get_or_create(&id).clone();
         let warn = |problem: &str| {
             self.warn("message", &format!("{}/{}: {problem}", id.topic, id.partition));
         };
@@ -191,7 +191,7 @@ impl KafkaJob {
                     tenant,
                     ingest: &self.ingest,
                     metadata: &self.metadata,
-                    metrics: (&lag, &self.skipped),
+                    metrics: (&lag, &self.metrics.skipped),
                     warn: &warn,
                 };
                 reader.run(&stop).await
@@ -201,11 +201,11 @@ impl KafkaJob {
             }
             stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
         }
-        self.lag.remove(&id);
+        self.metrics.lag.remove(&id);
     }
 
     fn fail(&self, kind: &'static str, problem: &str) {
-        self.errors.inc();
+        self.metrics.errors.inc();
         self.warn(kind, &format!("{problem}; retrying"));
     }
 

@@ -124,7 +124,7 @@ impl Store {
         let settings = &settings.within_disk_limit();
         let accounting = RecordAccounting::default();
         metrics.register_collector(Box::new(accounting.clone()));
-        let metrics = Metrics::register(metrics);
+        let metrics = Metrics::new(metrics);
         let opened = open::recover(settings, &decode, &disk, clock, summarizer, &metrics)?;
         let replay_bytes = opened.replay.as_ref().map_or(0, Replay::bytes);
         let is_short = replay_bytes <= settings.blocking_replay_bytes_max;
@@ -150,7 +150,7 @@ impl Store {
         let (cache, lock) = cluster::lock_cache(settings, disk.as_ref())?;
         let accounting = RecordAccounting::default();
         registry.register_collector(Box::new(accounting.clone()));
-        let metrics = Metrics::register(registry);
+        let metrics = Metrics::new(registry);
         let node = Node::join(settings, cluster, peers, &cache, decode, registry);
         let node = Arc::new(node?);
         let clock = Arc::new(SystemClock::default());

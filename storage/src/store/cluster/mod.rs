@@ -71,7 +71,7 @@ use log::log_object::Decoders;
 pub use log::peers::PeerSettings;
 use log::peers::Peers;
 pub(crate) use log::{log_object, unlisted};
-use metrics::ClusterMetrics;
+use metrics::{ClusterMetrics, ObjectRequests};
 use network::Network;
 pub(crate) use objects::create::Replace;
 pub(crate) use objects::deletion::delete_all;
@@ -132,7 +132,7 @@ impl Node {
         let network =
             Arc::new(Network::start().map_err(|error| OpenError::Cluster(error.to_string()))?);
         let metrics = ClusterMetrics::register(registry);
-        let remote = objects::open(&settings.store, &network, metrics.objects.clone());
+        let remote = objects::open(&settings.store, &network, ObjectRequests::register(registry));
         let remote = remote.map_err(OpenError::Cluster)?;
         let cache = CacheCounts::default();
         let catalog = PostgresCatalog::open(settings, network.clone(), metrics.clone())?;
