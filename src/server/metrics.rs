@@ -28,7 +28,8 @@ metrics! {
         pub(super) rejected: Family<RejectionLabels, Counter> =
             "needle_server_turned_away_connections",
         /// Requests to a wrong port, path or protocol.
-        pub(super) misdirected: Family<RejectionLabels, Counter> = "needle_server_misdirected_requests",
+        pub(super) misdirected: Family<RejectionLabels, Counter> =
+            "needle_server_misdirected_requests",
     }
 }
 

@@ -28,6 +28,7 @@ mod shard;
 mod side_by_side;
 mod store;
 mod thread_priority;
+pub mod varint;
 mod wal;
 
 pub use backup::{CopyCommand, CopyReport, DataLocation, copy_data};

@@ -23,6 +23,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 
+use crate::catalog::with_suffix;
 use crate::disk::{Disk, DiskFile, is_bad_medium, is_own_folder};
 
 /// The suffix of unfinished files; recovery deletes them.
@@ -192,12 +193,6 @@ impl MultipartUpload for UnfinishedFile {
         let removed = self.disk.remove(&with_suffix(&self.path, TEMPORARY_SUFFIX));
         removed.map_err(|error| failed(&self.location, error))
     }
-}
-
-fn with_suffix(path: &FilePath, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
 }
 
 /// Writes the content of a new file, and syncs it.

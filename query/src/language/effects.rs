@@ -76,10 +76,10 @@ impl Query {
 
     /// Whether it has `is:request` or `is:failed`.
     pub(crate) fn asks_for_requests(&self) -> bool {
-        let mut found = tests_request(&self.filter);
+        let mut found = self.filter.tests_request();
         for step in &self.steps {
             step.visit(&mut |part| {
-                found |= matches!(part, Part::Predicate(predicate) if tests_request(predicate));
+                found |= matches!(part, Part::Predicate(predicate) if predicate.tests_request());
                 true
             });
         }
@@ -181,12 +181,4 @@ fn has_same(step: &Step) -> bool {
 
 fn has_total(step: &Step) -> bool {
     step.has_value(|value| matches!(value, Expression::Total(_)))
-}
-
-fn tests_request(predicate: &Predicate) -> bool {
-    match predicate {
-        Predicate::And(all) | Predicate::Or(all) => all.iter().any(tests_request),
-        Predicate::Not(inner) => tests_request(inner),
-        other => matches!(other, Predicate::IsRequest { .. }),
-    }
 }

@@ -1,5 +1,7 @@
 //! Counts durations in narrow buckets. Such a *sketch* has a bounded size, and two of them add up.
 
+use needle_storage::varint;
+
 /// The width of a bucket is at most this fraction (1/128) of its values. The middle is then off by
 /// at most half of that.
 const BUCKET_SHARE: usize = 128;
@@ -20,10 +22,10 @@ impl Sketch {
     /// Adds the durations of [`SketchBuilder::finish`].
     pub(crate) fn add_stored(&mut self, mut stored: &[u8]) {
         let mut bucket = 0;
-        while let Some(step) = take_number(&mut stored) {
-            let count = if step & 1 == 0 { Some(1) } else { take_number(&mut stored) };
-            bucket = usize::from((bucket + (step >> 1) as usize) as u16);
-            self.add_bucket(bucket, count.map_or(0, u64::from));
+        while let Some(step) = varint::take(&mut stored) {
+            let count = if step & 1 == 0 { Some(1) } else { varint::take(&mut stored) };
+            bucket = usize::from((bucket + (step as u32 >> 1) as usize) as u16);
+            self.add_bucket(bucket, count.unwrap_or(0));
         }
     }
 
@@ -79,34 +81,13 @@ impl SketchBuilder {
         let (mut stored, mut last) = (Vec::new(), 0);
         for same in self.0.chunk_by(u16::eq) {
             let distance = u32::from(same[0] - std::mem::replace(&mut last, same[0]));
-            push_number(&mut stored, distance << 1 | u32::from(same.len() > 1));
+            varint::push(&mut stored, u64::from(distance) << 1 | u64::from(same.len() > 1));
             if same.len() > 1 {
-                push_number(&mut stored, same.len() as u32);
+                varint::push(&mut stored, same.len() as u64);
             }
         }
         stored
     }
-}
-
-fn push_number(out: &mut Vec<u8>, mut number: u32) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
-#[inline]
-fn take_number(bytes: &mut &[u8]) -> Option<u32> {
-    let mut number = 0;
-    for shift in (0..u32::BITS).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        number |= u32::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            break;
-        }
-    }
-    Some(number)
 }
 
 /// Each small duration has its own bucket. Larger ones share a bucket if their leading bits are

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::RecordField;
 use needle_storage::predicate::Predicate;
 use needle_storage::{
     ComparedPlace, Coverage, FieldComparison, FieldCounts, ReadError, RecordSets, RollupContent,
@@ -34,19 +33,11 @@ struct StoredValues<'a> {
 
 #[derive(Serialize, Deserialize)]
 struct StoredField<'a> {
-    #[serde(borrow)]
-    place: StoredPlace<'a>,
+    place: ComparedPlace,
     /// Why it has no values, and the number of records that have it.
     skipped: Option<(SkipReason, u64)>,
+    #[serde(borrow)]
     values: Vec<(&'a str, u64)>,
-}
-
-#[derive(Serialize, Deserialize)]
-enum StoredPlace<'a> {
-    Signal,
-    Column(&'a str),
-    Attribute(&'a str),
-    Resource(&'a str),
 }
 
 /// Adds both tables to the files of a rollup.
@@ -83,12 +74,7 @@ fn stored_values(compared: &FieldComparison) -> Vec<u8> {
     let fields = compared.fields.iter().map(|(place, field)| {
         let values = field.values.iter().map(|(value, [count, _])| (value.as_str(), *count));
         StoredField {
-            place: match place {
-                ComparedPlace::Signal => StoredPlace::Signal,
-                ComparedPlace::Column(name) => StoredPlace::Column(name),
-                ComparedPlace::Attribute(key) => StoredPlace::Attribute(key),
-                ComparedPlace::Resource(key) => StoredPlace::Resource(key),
-            },
+            place: place.clone(),
             skipped: field.skip_reason.map(|why| (why, field.present[0])),
             values: values.collect::<BTreeMap<_, _>>().into_iter().collect(),
         }
@@ -141,17 +127,7 @@ impl StoredValues<'_> {
     fn add_to(&self, all: &mut ValueCounts, side: usize) {
         all.add_records(side, self.records);
         for StoredField { place, skipped, values } in &self.fields {
-            let place = match place {
-                StoredPlace::Signal => Some(ComparedPlace::Signal),
-                StoredPlace::Column(name) => RecordField::all()
-                    .find(|(column, _)| column == name)
-                    .map(|(column, _)| ComparedPlace::Column(column)),
-                StoredPlace::Attribute(key) => Some(ComparedPlace::Attribute((*key).to_owned())),
-                StoredPlace::Resource(key) => Some(ComparedPlace::Resource((*key).to_owned())),
-            };
-            place
-                .into_iter()
-                .for_each(|it| all.add_field(it, side, *skipped, values.iter().copied()));
+            all.add_field(place.clone(), side, *skipped, values.iter().copied());
         }
     }
 }

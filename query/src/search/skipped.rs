@@ -23,9 +23,7 @@ pub(crate) type SkippedRecords = BTreeMap<(String, Reason), Predicate>;
 /// filter leave.
 pub(crate) fn skipped_records(predicate: &Predicate, filter: &Predicate) -> SkippedRecords {
     let mut found = SkippedRecords::new();
-    let mut beside = Vec::new();
-    add_conditions(filter, &mut beside);
-    collect(predicate, &mut beside, &mut found);
+    collect(predicate, &mut filter.conditions(), &mut found);
     found
 }
 
@@ -39,14 +37,6 @@ pub(crate) fn as_duration() -> Predicate {
     compare(&Field::Attribute(vec![DURATION.to_owned()]), Comparison::GreaterOrEqual, "0s")
 }
 
-/// Adds the conditions of a predicate that must all hold.
-fn add_conditions<'p>(predicate: &'p Predicate, conditions: &mut Vec<&'p Predicate>) {
-    match predicate {
-        Predicate::And(all) => all.iter().for_each(|inner| add_conditions(inner, conditions)),
-        other => conditions.push(other),
-    }
-}
-
 /// `beside` has the conditions that hold together with the predicate.
 fn collect<'p>(
     predicate: &'p Predicate,
@@ -57,7 +47,7 @@ fn collect<'p>(
         _ if is_resolved(predicate) => {}
         Predicate::And(all) => {
             let outer = beside.len();
-            add_conditions(predicate, beside);
+            beside.extend(predicate.conditions());
             all.iter().for_each(|inner| collect(inner, beside, found));
             beside.truncate(outer);
         }

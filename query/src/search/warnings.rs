@@ -73,14 +73,7 @@ fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predic
 /// The attribute keys of a field. `event.name` is the alternative of another field and does not
 /// count.
 pub(super) fn keys(field: &Field) -> Option<&[String]> {
-    match field {
-        Field::Any(keys)
-        | Field::Anywhere(keys)
-        | Field::Attribute(keys)
-        | Field::Resource(keys)
-        | Field::Within(_, keys) => Some(keys.as_slice()).filter(|keys| keys[0] != "event.name"),
-        _ => None,
-    }
+    field.keys().filter(|keys| keys[0] != "event.name")
 }
 
 /// The name of a field as it is written in a query.

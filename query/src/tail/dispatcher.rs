@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use needle_storage::model::{Attributes, CommonFields, Record, RecordId, Span, Value};
+use needle_storage::model::RecordId;
 use needle_storage::predicate::Predicate;
 use needle_storage::{MatchesByPredicate, ReadError};
 use parking_lot::Mutex;
@@ -231,7 +231,7 @@ fn distribute(
     for (record, matched) in found.records {
         let record_id = record.common().record_id;
         // The serialized form takes about as much memory as the record.
-        let bytes = 2 * bytes_of(&record);
+        let bytes = 2 * record.size_bytes();
         let record = Arc::new(TailedRecord::from(record));
         let entry = |record: Arc<TailedRecord>| BufferedMatch {
             cursor: behind(record_id),
@@ -318,48 +318,4 @@ impl MatchBuffer {
 /// The cursor after a record.
 pub(super) fn behind(record_id: RecordId) -> RecordId {
     RecordId(record_id.0.saturating_add(1))
-}
-
-/// The approximate memory of a record. Resources and scopes are shared and do not count.
-fn bytes_of(record: &Record) -> usize {
-    let CommonFields { request_ids, attributes, .. } = record.common();
-    let own = match record {
-        Record::Log(log) => {
-            log.body.as_ref().map_or(0, bytes_of_value)
-                + log.app_line.as_ref().map_or(0, String::len)
-        }
-        Record::Span(span) => bytes_of_span(span),
-    };
-    size_of::<Record>()
-        + request_ids.iter().map(String::len).sum::<usize>()
-        + bytes_of_attributes(attributes)
-        + own
-}
-
-fn bytes_of_span(span: &Span) -> usize {
-    let events = span.events.iter().map(|event| {
-        size_of_val(event) + event.name.len() + bytes_of_attributes(&event.attributes)
-    });
-    let links =
-        span.links.iter().map(|link| size_of_val(link) + bytes_of_attributes(&link.attributes));
-    size_of::<Span>() + span.name.len() + events.sum::<usize>() + links.sum::<usize>()
-}
-
-fn bytes_of_attributes(attributes: &Attributes) -> usize {
-    attributes
-        .iter()
-        .map(|(key, value)| size_of::<(String, Value)>() + key.len() + bytes_of_value(value))
-        .sum()
-}
-
-fn bytes_of_value(value: &Value) -> usize {
-    match value {
-        Value::String(text) => text.len(),
-        Value::Bytes(bytes) => bytes.len(),
-        Value::Array(values) => {
-            values.iter().map(|value| size_of::<Value>() + bytes_of_value(value)).sum()
-        }
-        Value::Map(map) => bytes_of_attributes(map),
-        _ => 0,
-    }
 }

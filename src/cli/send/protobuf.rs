@@ -6,6 +6,8 @@ use std::io::{BufRead, Read};
 
 use super::input::Unreadable;
 use super::{Batch, BatchBuilder, ResourceChunk, Signal, Sink, Target};
+use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceResponse;
+use prost::Message as _;
 
 /// A resource that is larger is not read into memory.
 const RESOURCE_BYTES_MAX: u64 = 256 << 20;
@@ -213,31 +215,16 @@ fn field(bytes: &[u8]) -> Option<(u64, u8, &[u8])> {
     (number > 0).then_some((number, wire, value))
 }
 
-fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
-    let mut value = 0_u64;
-    for (index, byte) in bytes.iter().take(10).enumerate() {
-        value |= u64::from(byte & 0x7f).checked_shl(7 * index as u32)?;
-        if *byte < 0x80 {
-            return Some((value, &bytes[index + 1..]));
-        }
-    }
-    None
+fn varint(mut bytes: &[u8]) -> Option<(u64, &[u8])> {
+    Some((needle_storage::varint::take(&mut bytes)?, bytes))
 }
 
 /// Rejected records and the message of an answer (`ExportTraceServiceResponse` and
 /// `ExportLogsServiceResponse` alike).
 pub(super) fn partial_success(answer: &[u8]) -> (u64, String) {
-    let partial = fields(answer)
-        .find(|(number, wire, _)| (*number, *wire) == (1, 2))
-        .map_or(&[][..], |(_, _, value)| value);
-    let rejected = fields(partial)
-        .find(|(number, wire, _)| (*number, *wire) == (1, 0))
-        .and_then(|(_, _, value)| varint(value))
-        .map_or(0, |(value, _)| value);
-    let message = fields(partial)
-        .find(|(number, wire, _)| (*number, *wire) == (2, 2))
-        .map(|(_, _, value)| String::from_utf8_lossy(value).into_owned());
-    (rejected, message.unwrap_or_default())
+    let answer = ExportLogsServiceResponse::decode(answer).unwrap_or_default();
+    let partial = answer.partial_success.unwrap_or_default();
+    (partial.rejected_log_records.cast_unsigned(), partial.error_message)
 }
 
 #[cfg(test)]

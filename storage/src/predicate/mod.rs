@@ -285,16 +285,34 @@ impl Predicate {
         }
     }
 
+    /// Whether one of the tests within `AND`, `OR` and `NOT` is a wanted one.
+    pub fn has_test(&self, is_wanted: fn(&Predicate) -> bool) -> bool {
+        match self {
+            Predicate::And(all) | Predicate::Or(all) => all.iter().any(|it| it.has_test(is_wanted)),
+            Predicate::Not(inner) => inner.has_test(is_wanted),
+            test => is_wanted(test),
+        }
+    }
+
+    /// The conditions that must all hold.
+    pub fn conditions(&self) -> Vec<&Predicate> {
+        match self {
+            Predicate::And(all) => all.iter().flat_map(Predicate::conditions).collect(),
+            Predicate::All => Vec::new(),
+            other => vec![other],
+        }
+    }
+
+    /// Whether it has `is:request` or `is:failed`.
+    pub fn tests_request(&self) -> bool {
+        self.has_test(|test| matches!(test, Predicate::IsRequest { .. }))
+    }
+
     /// Whether it tests values within records.
     pub(crate) fn looks_within(&self) -> bool {
-        match self {
-            Predicate::And(all) | Predicate::Or(all) => all.iter().any(Predicate::looks_within),
-            Predicate::Not(inner) => inner.looks_within(),
-            Predicate::Field { field, .. } => {
-                matches!(field, Field::Within(..) | Field::Anywhere(_))
-            }
-            _ => false,
-        }
+        self.has_test(|test| {
+            matches!(test, Predicate::Field { field: Field::Within(..) | Field::Anywhere(_), .. })
+        })
     }
 
     /// Whether a record between two times may match, judging by its time alone.
@@ -390,6 +408,18 @@ pub enum Field {
 }
 
 impl Field {
+    /// The keys of an attribute.
+    pub fn keys(&self) -> Option<&[String]> {
+        match self {
+            Field::Any(keys)
+            | Field::Attribute(keys)
+            | Field::Resource(keys)
+            | Field::Within(_, keys)
+            | Field::Anywhere(keys) => Some(keys),
+            _ => None,
+        }
+    }
+
     /// Whether every record of the signal has a value.
     pub fn is_in_all(&self, signal: Signal) -> bool {
         match self {

@@ -74,7 +74,7 @@ impl Selection<'_, '_> {
             }
             Predicate::Signal(signal) if view.signal == *signal => rows,
             Predicate::Signal(_) => Vec::new(),
-            Predicate::Field { field, test } if keys_of(field).is_some() => {
+            Predicate::Field { field, test } if field.keys().is_some() => {
                 self.select_attribute(field, &[test], rows)
             }
             Predicate::Field { field: Field::Duration, test } => {
@@ -181,7 +181,7 @@ impl Selection<'_, '_> {
     /// The rows whose attribute passes one of the tests. A resource is parsed once, however many
     /// rows share it.
     fn select_attribute(&self, field: &Field, tests: &[&FieldTest], rows: Vec<u32>) -> Vec<u32> {
-        let (view, keys) = (self.view, keys_of(field).unwrap_or_default());
+        let (view, keys) = (self.view, field.keys().unwrap_or_default());
         match field {
             Field::Anywhere(_) => return self.select_anywhere(keys, tests, rows),
             Field::Within(within, _) => {
@@ -269,23 +269,11 @@ pub(crate) fn without(rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
     rows.into_iter().filter(|row| stays(row)).collect()
 }
 
-/// The keys of an attribute.
-fn keys_of(field: &Field) -> Option<&[String]> {
-    match field {
-        Field::Any(keys)
-        | Field::Attribute(keys)
-        | Field::Resource(keys)
-        | Field::Within(_, keys)
-        | Field::Anywhere(keys) => Some(keys),
-        _ => None,
-    }
-}
-
 /// The test of a condition, if it is on the same attribute as the first.
 fn test_of_same_attribute<'p>(first: &Predicate, other: &'p Predicate) -> Option<&'p FieldTest> {
     match (first, other) {
         (Predicate::Field { field, .. }, Predicate::Field { field: same, test })
-            if keys_of(field).is_some() && field == same =>
+            if field.keys().is_some() && field == same =>
         {
             Some(test)
         }

@@ -450,19 +450,9 @@ fn bits(bytes: &[u8], from: usize, count: u32) -> u64 {
     ((word >> (from % 8)) & ((1 << count) - 1)) as u64
 }
 
-/// Reads a varint: seven bits of each byte, the lowest first, until the highest bit of a byte is
-/// zero.
 #[inline]
 pub(super) fn varint(bytes: &mut &[u8]) -> Result<u64> {
-    let mut number = 0;
-    for shift in (0..u64::BITS).step_by(7) {
-        let byte = take(bytes, 1)?[0];
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(number);
-        }
-    }
-    Err(malformed("a number has more than 64 bits"))
+    crate::varint::take(bytes).ok_or_else(|| malformed("a number is cut off or too large"))
 }
 
 /// Decodes a signed number whose lowest bit is its sign.

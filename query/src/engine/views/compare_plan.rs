@@ -47,7 +47,9 @@ impl QueryEngine {
         let Some(pick) = pick else { return Ok(plan) };
         Sides { selected: plan.selected, baseline: plan.baseline } = sides(&all, &pick)?;
         let filter = Query::parse(&pick)?.filter;
-        if without_outcomes(&filter).is_some() && !tests_duration(&filter) {
+        let tests_duration =
+            filter.has_test(|test| matches!(test, Predicate::Field { field: Field::Duration, .. }));
+        if without_outcomes(&filter).is_some() && !tests_duration {
             self.add_origin(tenant, &scope, &mut plan).await?;
         } else {
             self.add_steps(tenant, &scope, &mut plan).await?;
@@ -206,14 +208,6 @@ fn sides(all: &Scope, pick: &str) -> Result<Sides, QueryError> {
     let text =
         |condition: &str| Ok::<_, QueryError>(all.narrowed(condition)?.query.text().to_owned());
     Ok(Sides { selected: text(pick)?, baseline: text(&format!("-({pick})"))? })
-}
-
-fn tests_duration(predicate: &Predicate) -> bool {
-    match predicate {
-        Predicate::And(all) | Predicate::Or(all) => all.iter().any(tests_duration),
-        Predicate::Not(inner) => tests_duration(inner),
-        other => matches!(other, Predicate::Field { field: Field::Duration, .. }),
-    }
 }
 
 /// The steps, the most extra time first, each with the microseconds from which a call is slow.

@@ -81,10 +81,7 @@ fn services_of(filter: &Predicate) -> Predicate {
 
 /// Whether a filter tests nothing but the service.
 pub(super) fn is_on_service(predicate: &Predicate) -> bool {
-    match predicate {
-        Predicate::And(all) | Predicate::Or(all) => all.iter().all(is_on_service),
-        Predicate::Not(inner) => is_on_service(inner),
-        Predicate::All => true,
-        other => matches!(other, Predicate::Field { field: Field::Service, .. }),
-    }
+    !predicate.has_test(|test| {
+        !matches!(test, Predicate::All | Predicate::Field { field: Field::Service, .. })
+    })
 }

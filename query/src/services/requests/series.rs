@@ -44,7 +44,7 @@ pub(crate) fn series(
     let rows: u64 = reader.rollups()?.iter().map(|rollup| rollup.rows).sum();
     // A tally has the durations of failed requests together with the others.
     if rows <= exact_max(true)
-        || asks_for_requests(&filter)
+        || filter.tests_request()
         || (has_percentiles && requests == Some(true))
     {
         return Ok(None);
@@ -93,14 +93,6 @@ fn split(filter: &Predicate) -> (Option<bool>, Predicate) {
             (requests.into_iter().max().flatten(), others)
         }
         other => (None, other.clone()),
-    }
-}
-
-fn asks_for_requests(filter: &Predicate) -> bool {
-    match filter {
-        Predicate::And(all) | Predicate::Or(all) => all.iter().any(asks_for_requests),
-        Predicate::Not(inner) => asks_for_requests(inner),
-        other => matches!(other, Predicate::IsRequest { .. }),
     }
 }
 

@@ -8,6 +8,7 @@ use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, UInt8Type};
 use super::OutliersLayout;
 use crate::model::{RecordsView, attribute_key, column};
 use crate::shard::summary::TextCodes;
+use crate::varint;
 
 /// Fewer rows are scanned faster than their tiers are read.
 const ROWS_MIN: usize = if cfg!(test) { 2 } else { 4_096 };
@@ -133,7 +134,7 @@ fn tiers(values: &mut [RowValue], is_attribute: bool, are_rounded: bool) -> Vec<
         rows.sort_unstable();
         let (mut gaps, mut last) = (Vec::new(), 0);
         for row in rows {
-            push_varint(&mut gaps, (row - std::mem::replace(&mut last, row)) as usize);
+            varint::push(&mut gaps, (row - std::mem::replace(&mut last, row)).into());
         }
         push_with_length(&mut bytes, &gaps);
     };
@@ -180,14 +181,6 @@ fn threshold(values: &mut [RowValue], is_attribute: bool) -> f32 {
 }
 
 fn push_with_length(out: &mut Vec<u8>, bytes: &[u8]) {
-    push_varint(out, bytes.len());
+    varint::push(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
-}
-
-fn push_varint(out: &mut Vec<u8>, mut number: usize) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
 }

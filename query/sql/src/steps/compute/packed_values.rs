@@ -101,28 +101,17 @@ fn pack(values: &[f64]) -> Vec<u8> {
     keys.sort_unstable();
     let (mut run, mut last) = (vec![u8::from(are_integers)], 0);
     for key in keys {
-        let mut gap = key - std::mem::replace(&mut last, key);
-        while gap >= 0x80 {
-            run.push(gap as u8 | 0x80);
-            gap >>= 7;
-        }
-        run.push(gap as u8);
+        varint::push(&mut run, key - std::mem::replace(&mut last, key));
     }
     run
 }
 
 /// The values of a run, ascending.
 fn unpack(run: &[u8]) -> impl Iterator<Item = f64> {
-    let (are_integers, mut gaps) = (run.first() == Some(&1), run.iter().skip(1));
+    let (are_integers, mut gaps) = (run.first() == Some(&1), run.get(1..).unwrap_or_default());
     let mut key = 0_u64;
     std::iter::from_fn(move || {
-        for shift in (0..u64::BITS).step_by(7) {
-            let byte = gaps.next()?;
-            key = key.wrapping_add(u64::from(byte & 0x7f) << shift);
-            if *byte < 0x80 {
-                break;
-            }
-        }
+        key = key.wrapping_add(varint::take(&mut gaps)?);
         Some(match key ^ SIGN {
             number if are_integers => number as i64 as f64,
             bits if bits & SIGN == 0 => f64::from_bits(bits),

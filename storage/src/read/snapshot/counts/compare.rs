@@ -85,17 +85,8 @@ impl Snapshot {
     }
 }
 
-/// A [`ComparedPlace`] as another node sends it.
-#[derive(Serialize, Deserialize)]
-pub(crate) enum RemotePlace {
-    Signal,
-    Column(String),
-    Attribute(String),
-    Resource(String),
-}
-
 /// The records of the two sets, and their fields.
-type RemoteComparison = (SelectedAndBaseline, Vec<(RemotePlace, ComparedField)>);
+type RemoteComparison = (SelectedAndBaseline, Vec<(ComparedPlace, ComparedField)>);
 
 impl SharedScan for RecordSets {
     const NAME: &'static str = "compare";
@@ -107,13 +98,7 @@ impl SharedScan for RecordSets {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(Option<Self::Answer>, Coverage), ReadError> {
         let FieldComparison { fields, records, more, coverage } = part.compare(self, cancelled)?;
-        let remote = |place| match place {
-            ComparedPlace::Signal => RemotePlace::Signal,
-            ComparedPlace::Column(name) => RemotePlace::Column(name.to_owned()),
-            ComparedPlace::Attribute(key) => RemotePlace::Attribute(key),
-            ComparedPlace::Resource(key) => RemotePlace::Resource(key),
-        };
-        let fields = fields.into_iter().map(|(place, field)| (remote(place), field)).collect();
+        let fields = Vec::from_iter(fields);
         Ok(((!more).then_some((records, fields)), coverage))
     }
 }
@@ -151,15 +136,7 @@ impl<'c> ComparisonCollector<'c> {
 
     /// Adds the counts of another node.
     fn add_remote(&mut self, (records, fields): RemoteComparison, _: &PartSources) {
-        let own = |place| match place {
-            RemotePlace::Signal => Some(ComparedPlace::Signal),
-            RemotePlace::Column(name) => RecordField::all()
-                .find(|(column, _)| *column == name)
-                .map(|(column, _)| ComparedPlace::Column(column)),
-            RemotePlace::Attribute(key) => Some(ComparedPlace::Attribute(key)),
-            RemotePlace::Resource(key) => Some(ComparedPlace::Resource(key)),
-        };
-        let fields = fields.into_iter().filter_map(|(place, it)| Some((own(place)?, it))).collect();
+        let fields = fields.into_iter().collect();
         self.counts.add_counts(&FieldComparison { fields, records, ..FieldComparison::default() });
     }
 

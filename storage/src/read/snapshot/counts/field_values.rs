@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::model::RecordField;
 use crate::read::snapshot::Coverage;
 
 /// The number of selected records, and of those in the baseline.
@@ -45,16 +46,25 @@ impl FieldComparison {
 }
 
 /// The location of a field.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ComparedPlace {
     /// The signal: log or span.
     Signal,
     /// A column.
-    Column(&'static str),
+    Column(#[serde(deserialize_with = "known_column")] ColumnName),
     /// An attribute of the record, with this key.
     Attribute(String),
     /// An attribute of the resource.
     Resource(String),
+}
+
+/// Without this alias, serde would borrow the name from its input.
+type ColumnName = &'static str;
+
+fn known_column<'de, D: Deserializer<'de>>(input: D) -> Result<ColumnName, D::Error> {
+    let name = String::deserialize(input)?;
+    let known = RecordField::all().map(|(column, _)| column).find(|column| *column == name);
+    known.ok_or_else(|| serde::de::Error::custom(format!("there is no column {name}")))
 }
 
 /// The values of one field.

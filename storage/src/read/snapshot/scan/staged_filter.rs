@@ -50,8 +50,7 @@ struct FilterStep<'a> {
 
 impl<'a> FilterSteps<'a> {
     pub(crate) fn of(predicate: &'a Predicate) -> FilterSteps<'a> {
-        let mut all = Vec::new();
-        flatten(predicate, &mut all);
+        let all = predicate.conditions();
         let (last, mut first): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|condition| matches!(condition, Predicate::Not(_)));
         first.sort_by_key(|condition| weight(condition));
@@ -158,14 +157,6 @@ fn left_by(
         },
     )?;
     Ok(goes_on.then_some(left))
-}
-
-fn flatten<'a>(predicate: &'a Predicate, all: &mut Vec<&'a Predicate>) {
-    match predicate {
-        Predicate::And(inner) => inner.iter().for_each(|inner| flatten(inner, all)),
-        Predicate::All => {}
-        other => all.push(other),
-    }
 }
 
 /// The estimated cost and selectivity of a filter, the best first: dictionary codes that must equal
