@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use needle_ingest::SOURCES;
-use needle_web::{DiskSpace, Listener, Protocol, ServerStatus, StatusSource};
+use needle_storage::model::Signal;
+use needle_web::{DiskSpace, Listener, Protocol, Retention, StatusAnswer, StatusSource};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType;
@@ -37,14 +38,19 @@ pub(crate) fn source(
     let protocols = Vec::from_iter(protocols);
     let (data, retention, started) =
         (settings.storage.data.clone(), settings.storage.retention.clone(), Timestamp::now());
-    Arc::new(move || ServerStatus {
-        version: env!("CARGO_PKG_VERSION"),
-        started,
-        listeners: listeners.clone(),
-        protocols: protocols.clone(),
-        refused: refused.list(),
-        disk: disk_space(&data),
-        retention: retention.clone(),
+    Arc::new(move |tenant| {
+        let [logs_ms, spans_ms] =
+            Signal::ALL.map(|signal| retention.of_tenant(tenant).kept_ms(signal, ""));
+        StatusAnswer {
+            version: env!("CARGO_PKG_VERSION"),
+            started,
+            listeners: listeners.clone(),
+            protocols: protocols.clone(),
+            refused: refused.list(),
+            disk: disk_space(&data),
+            retention: Retention { logs_ms, spans_ms },
+            ..StatusAnswer::default()
+        }
     })
 }
 

@@ -73,26 +73,20 @@ impl RequestDecoder for Decoder {
     }
 
     fn like(&self, description: &str) -> Result<SharedDecoder, String> {
-        let ReaderDescription {
-            version,
-            record_bytes_max,
-            elements_max,
-            nesting_max,
-            request_id_keys,
-            retention,
-        } = serde_json::from_str(description)
+        let reader: ReaderDescription = serde_json::from_str(description)
             .map_err(|error| format!("its reader is unknown ({error}): upgrade this node"))?;
+        let version = reader.version;
         if version > READER_VERSION {
             return Err(format!(
                 "it needs reader {version}, and this node has {READER_VERSION}: upgrade this node"
             ));
         }
         Ok(decoder(&IngestSettings {
-            record_bytes_max,
-            elements_max,
-            nesting_max,
-            request_id_keys,
-            retention,
+            record_bytes_max: reader.record_bytes_max,
+            elements_max: reader.elements_max,
+            nesting_max: reader.nesting_max,
+            request_id_keys: reader.request_id_keys,
+            retention: reader.retention,
             ..IngestSettings::default()
         }))
     }

@@ -6,13 +6,14 @@ use bytes::Bytes;
 use http::header::{ACCEPT_ENCODING, ALLOW, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use needle_storage::model::Tenant;
+use needle_storage::model::UnixNanos;
 use needle_storage::{BodyFormat, RawRequest};
 
 use crate::body::{idempotency_key, receive};
 use crate::compression::{Compression, EXPANSION};
 use crate::error::{ACCEPTED, IngestError};
 use crate::notes::note_client;
-use crate::service::{ExportResult, Ingest, Transport, now, tenant_of};
+use crate::service::{ExportResult, Ingest, Transport, tenant_of};
 use crate::tenant_limits::ByteReservation;
 
 /// How the body of a request is read.
@@ -54,7 +55,7 @@ impl Ingest {
         request: Request,
         Reading { format, service, timezone, mut options, compression }: Reading,
     ) -> Result<Received, IngestError> {
-        let (arrival, tenant) = (now(), tenant_of(request.extensions())?);
+        let (arrival, tenant) = (UnixNanos::now(), tenant_of(request.extensions())?);
         let _request_guard = self.begin_request()?;
         let client = request.extensions().get().copied();
         let (headers, body, _in_flight) = self.read_http(&tenant, request, compression).await?;
@@ -115,7 +116,9 @@ pub(crate) fn with_counts(mut response: Response, result: &ExportResult) -> Resp
 pub(crate) fn with_status(mut response: Response, error: &IngestError) -> Response {
     *response.status_mut() = error.http_status();
     let header = match error {
-        _ if error.is_temporary() => Some((RETRY_AFTER, error.retry_after_seconds(now().0).into())),
+        _ if error.is_temporary() => {
+            Some((RETRY_AFTER, error.retry_after_seconds(UnixNanos::now().0).into()))
+        }
         IngestError::Method { .. } => Some((ALLOW, HeaderValue::from_static("POST"))),
         IngestError::Encoding(_) => Some((ACCEPT_ENCODING, HeaderValue::from_static(ACCEPTED))),
         _ => None,

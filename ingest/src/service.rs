@@ -2,10 +2,9 @@
 //! acknowledge.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use ::http::Extensions;
-use needle_storage::model::{Signal, Tenant, UnixNanos};
+use needle_storage::model::{Signal, Tenant};
 use needle_storage::{
     AccountLabels, AppendError, InFlightRecords, PreparedWrite, RawRequest, RecordAccounting,
     Store, WriteRequest, WriteResult,
@@ -468,10 +467,4 @@ pub(crate) fn tenant_of(extensions: &Extensions) -> Result<Tenant, IngestError> 
         tracing::error!("the request has no tenant because the authentication layer is missing");
         IngestError::Fault
     })
-}
-
-/// The arrival time of a request.
-pub(crate) fn now() -> UnixNanos {
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    UnixNanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
 }

@@ -30,7 +30,7 @@ mod why;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use needle_sql::Executor;
 use needle_storage::model::{Tenant, UnixNanos};
@@ -343,7 +343,7 @@ impl QueryEngine {
             let scope = GraphScope { predicate, start, end, is_late: context.is_late() };
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
-            Ok(graph::answer((reader, context), &scope, exact_max(approximate), now())?)
+            Ok(graph::answer((reader, context), &scope, exact_max(approximate), UnixNanos::now())?)
         })
         .await
     }
@@ -477,10 +477,4 @@ impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
-}
-
-/// The time of the system clock.
-pub fn now() -> UnixNanos {
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    UnixNanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
 }

@@ -20,7 +20,7 @@ mod tests;
 pub use alerts::*;
 pub use engine::summarizer::summarize;
 pub use engine::trace_view::TraceView;
-pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, compared_services, now};
+pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, compared_services};
 pub use error::QueryError;
 pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{

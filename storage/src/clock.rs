@@ -1,7 +1,7 @@
 //! Defines the clock interface, so that tests can set the time.
 
 use std::fmt::Debug;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use crate::model::UnixNanos;
 
@@ -27,8 +27,7 @@ impl Default for SystemClock {
 
 impl Clock for SystemClock {
     fn now(&self) -> UnixNanos {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        UnixNanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
+        UnixNanos::now()
     }
 
     fn monotonic(&self) -> Duration {

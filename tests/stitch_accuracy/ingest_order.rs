@@ -70,7 +70,7 @@ fn settle(fleet: &Fleet, mut sent: Vec<Sent>, random: &mut Random) -> Town {
 /// the order of lines of one node that were written at the same time, which stand as they arrived.
 fn canonical(journey: Option<Journey>) -> String {
     let mut journey = journey.expect("the id is carried");
-    journey.completeness.shards_searched = 0;
+    journey.head.completeness.shards_searched = 0;
     for node in &mut journey.nodes {
         node.span.iter_mut().for_each(|span| span.common.record_id = RecordId(0));
         node.logs.iter_mut().for_each(|log| forget_number(&mut log.record));

@@ -24,5 +24,7 @@ pub use identity::{AUDIT_TARGET, AuditEvent, Identity};
 pub use metrics::WebMetrics;
 pub use settings::{SettingsError, WebSettings};
 pub use state::Web;
-pub use status::{DiskSpace, Listener, Protocol, RefusedSender, ServerStatus, StatusSource};
+pub use status::{
+    DiskSpace, Listener, Protocol, RefusedSender, Retention, StatusAnswer, StatusSource,
+};
 pub use ui_settings::{FieldLink, UiSettings};

@@ -22,7 +22,7 @@ use crate::metrics::WebMetrics;
 use crate::middleware;
 use crate::saved::SavedSearches;
 use crate::settings::WebSettings;
-use crate::status::{ServerStatus, StatusSource};
+use crate::status::{StatusAnswer, StatusSource};
 use crate::ui_settings::UiSettings;
 
 /// The HTTP API and the UI. Clones share their state.
@@ -89,7 +89,7 @@ impl Web {
     ) -> Web {
         let closing = CancellationToken::new();
         let shared = ApiState { settings, registry, further_routes, closing };
-        let status: StatusSource = Arc::new(ServerStatus::default);
+        let status: StatusSource = Arc::new(|_| StatusAnswer::default());
         Web {
             shared: Arc::new(shared),
             engine: Arc::new(engine),
@@ -258,8 +258,8 @@ impl Web {
         &self.external_url
     }
 
-    pub(crate) fn status(&self) -> ServerStatus {
-        (self.status)()
+    pub(crate) fn status(&self, tenant: &Tenant) -> StatusAnswer {
+        (self.status)(tenant)
     }
 
     pub(crate) fn closing(&self) -> &CancellationToken {

@@ -7,23 +7,41 @@ use needle_query::model::Tenant;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Where the server listens, which requests it refused, how much room it has.
-#[derive(Clone, Debug, Default)]
-pub struct ServerStatus {
+/// Whether the server receives and keeps everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct StatusAnswer {
     /// The version of the program.
     pub version: &'static str,
-    /// When it started.
+    /// When it started: RFC 3339.
+    #[schema(value_type = String, format = DateTime)]
     pub started: Timestamp,
-    /// Where it listens.
+    /// Why records are not accepted just now; empty when they are.
+    pub not_ready: Vec<String>,
+    /// What every answer is missing just now; empty when nothing is.
+    pub partial: Vec<String>,
+    /// Where the server listens.
     pub listeners: Vec<Listener>,
     /// What it can receive.
     pub protocols: Vec<Protocol>,
-    /// Senders that were refused lately, the latest first.
+    /// Senders of this tenant that were refused lately, the latest first. The scope `admin` also
+    /// sees those without a valid token.
     pub refused: Vec<RefusedSender>,
-    /// The disk of the data folder, where it can be read.
+    /// The disk of the data folder; null where it cannot be read.
+    #[schema(required)]
     pub disk: Option<DiskSpace>,
     /// How long records are kept.
-    pub retention: needle_query::Retention,
+    pub retention: Retention,
+}
+
+/// How long the records of this tenant are kept, where services have no retention of their own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct Retention {
+    /// Log records, in milliseconds; null: they never expire.
+    #[schema(required)]
+    pub logs_ms: Option<u64>,
+    /// Spans, in milliseconds; null: they never expire.
+    #[schema(required)]
+    pub spans_ms: Option<u64>,
 }
 
 /// A port.
@@ -79,5 +97,5 @@ pub struct DiskSpace {
     pub total_bytes: u64,
 }
 
-/// Gives the status as it is now.
-pub type StatusSource = Arc<dyn Fn() -> ServerStatus + Send + Sync>;
+/// Gives the current status for a tenant, with the refused senders of all tenants.
+pub type StatusSource = Arc<dyn Fn(&Tenant) -> StatusAnswer + Send + Sync>;

@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn every_form_reads_its_example() {
-        let times = TimestampParser::at(crate::service::now());
+        let times = TimestampParser::at(UnixNanos::now());
         let (mut name, mut line, mut read_back) = ("", "", std::collections::BTreeSet::new());
         for source in SOURCE.lines() {
             let value = source.get(5..).unwrap_or_default().trim();

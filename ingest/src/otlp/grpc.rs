@@ -11,6 +11,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, Version};
 use http_body_util::{BodyExt as _, Full};
+use needle_storage::model::UnixNanos;
 use needle_storage::model::{Signal, Tenant};
 use needle_storage::{BodyFormat, RawRequest};
 
@@ -19,7 +20,7 @@ use crate::body::{idempotency_key, receive};
 use crate::compression::{Compression, EXPANSION};
 use crate::error::IngestError;
 use crate::notes::note_client;
-use crate::service::{Ingest, Transport, now, tenant_of};
+use crate::service::{Ingest, Transport, tenant_of};
 use crate::settings::MetricsPolicy;
 use crate::tenant_limits::ByteReservation;
 
@@ -67,7 +68,7 @@ async fn discard_metrics(State(ingest): State<Ingest>, request: Request) -> Resp
 }
 
 async fn accept(ingest: &Ingest, request: Request, signal: Signal) -> Result<Vec<u8>, IngestError> {
-    let arrival = now();
+    let arrival = UnixNanos::now();
     let tenant = tenant_of(request.extensions())?;
     let _request_guard = ingest.begin_request()?;
     let client = request.extensions().get().copied();
@@ -187,7 +188,7 @@ pub(super) fn message_response(message: &[u8]) -> Response {
 
 /// Builds the gRPC status of an error, with its details.
 fn grpc_status(error: &IngestError) -> tonic::Status {
-    status::grpc(error, error.retry_after_seconds(now().0))
+    status::grpc(error, error.retry_after_seconds(UnixNanos::now().0))
 }
 
 async fn unknown_method(request: Request) -> Response {

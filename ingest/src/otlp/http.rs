@@ -10,12 +10,13 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use needle_storage::BodyFormat;
+use needle_storage::model::UnixNanos;
 
 use super::{discard_metrics, response, status};
 use crate::compression::Compression;
 use crate::error::IngestError;
 use crate::request::{Reading, media_type, with_counts, with_status};
-use crate::service::{Ingest, Transport, now, tenant_of};
+use crate::service::{Ingest, Transport, tenant_of};
 use crate::settings::MetricsPolicy;
 
 pub(crate) fn routes(ingest: &Ingest) -> Router {
@@ -189,7 +190,7 @@ fn respond(status: StatusCode, encoding: Encoding, body: Vec<u8>) -> Response {
 }
 
 fn error_response(error: &IngestError, encoding: Encoding) -> Response {
-    let seconds = error.retry_after_seconds(now().0);
+    let seconds = error.retry_after_seconds(UnixNanos::now().0);
     let body = match encoding {
         Encoding::Protobuf => status::protobuf(error, seconds),
         Encoding::Json => status::json(error, seconds),

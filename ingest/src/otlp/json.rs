@@ -9,6 +9,9 @@ use needle_storage::RawRequest;
 use needle_storage::model::{
     Attributes, AttributesBuilder, SpanId, SpanRow, TraceId, UnixNanos, Value,
 };
+use opentelemetry_proto::tonic::logs::v1::SeverityNumber;
+use opentelemetry_proto::tonic::trace::v1::span::SpanKind;
+use opentelemetry_proto::tonic::trace::v1::status::StatusCode;
 use serde_json::value::RawValue;
 
 use super::json_any::{
@@ -24,44 +27,6 @@ use crate::ids::{IdFinder, IdSource};
 use crate::lines::LineReader;
 use crate::lines::rows::{RawLog, Resource, SpanAppender};
 use crate::parse_warnings::ParseWarnings;
-
-const SEVERITY_NAMES: [(&str, i32); 25] = [
-    ("SEVERITY_NUMBER_UNSPECIFIED", 0),
-    ("SEVERITY_NUMBER_TRACE", 1),
-    ("SEVERITY_NUMBER_TRACE2", 2),
-    ("SEVERITY_NUMBER_TRACE3", 3),
-    ("SEVERITY_NUMBER_TRACE4", 4),
-    ("SEVERITY_NUMBER_DEBUG", 5),
-    ("SEVERITY_NUMBER_DEBUG2", 6),
-    ("SEVERITY_NUMBER_DEBUG3", 7),
-    ("SEVERITY_NUMBER_DEBUG4", 8),
-    ("SEVERITY_NUMBER_INFO", 9),
-    ("SEVERITY_NUMBER_INFO2", 10),
-    ("SEVERITY_NUMBER_INFO3", 11),
-    ("SEVERITY_NUMBER_INFO4", 12),
-    ("SEVERITY_NUMBER_WARN", 13),
-    ("SEVERITY_NUMBER_WARN2", 14),
-    ("SEVERITY_NUMBER_WARN3", 15),
-    ("SEVERITY_NUMBER_WARN4", 16),
-    ("SEVERITY_NUMBER_ERROR", 17),
-    ("SEVERITY_NUMBER_ERROR2", 18),
-    ("SEVERITY_NUMBER_ERROR3", 19),
-    ("SEVERITY_NUMBER_ERROR4", 20),
-    ("SEVERITY_NUMBER_FATAL", 21),
-    ("SEVERITY_NUMBER_FATAL2", 22),
-    ("SEVERITY_NUMBER_FATAL3", 23),
-    ("SEVERITY_NUMBER_FATAL4", 24),
-];
-const KIND_NAMES: [(&str, i32); 6] = [
-    ("SPAN_KIND_UNSPECIFIED", 0),
-    ("SPAN_KIND_INTERNAL", 1),
-    ("SPAN_KIND_SERVER", 2),
-    ("SPAN_KIND_CLIENT", 3),
-    ("SPAN_KIND_PRODUCER", 4),
-    ("SPAN_KIND_CONSUMER", 5),
-];
-const STATUS_NAMES: [(&str, i32); 3] =
-    [("STATUS_CODE_UNSET", 0), ("STATUS_CODE_OK", 1), ("STATUS_CODE_ERROR", 2)];
 
 pub(crate) fn decode_logs(
     decoder: &Decoder,
@@ -321,7 +286,7 @@ fn log_record(
             "observedTimeUnixNano" => raw.observed_time = scalar(name, value)?.unsigned()?,
             "severityNumber" => {
                 raw.severity_number =
-                    scalar(name, value)?.enumeration(&SEVERITY_NAMES, &warnings)?;
+                    scalar(name, value)?.enumeration(SeverityNumber::from_str_name, &warnings)?;
             }
             "severityText" => severity_text = scalar(name, value)?.text()?,
             "eventName" => event_name = scalar(name, value)?.text()?,
@@ -371,7 +336,9 @@ fn span(
             "parentSpanId" => row.parent_span_id = SpanId::from_bytes(&hex_id(name, value, 8)?),
             "traceState" => trace_state = scalar(name, value)?.text()?,
             "name" => name_text = scalar(name, value)?.text()?,
-            "kind" => row.kind = scalar(name, value)?.enumeration(&KIND_NAMES, &warnings)?,
+            "kind" => {
+                row.kind = scalar(name, value)?.enumeration(SpanKind::from_str_name, &warnings)?;
+            }
             "startTimeUnixNano" => row.start = UnixNanos(scalar(name, value)?.unsigned()?),
             "endTimeUnixNano" => row.end = UnixNanos(scalar(name, value)?.unsigned()?),
             "attributes" => listed = Some(value),
@@ -409,7 +376,9 @@ fn status<'a>(json: &'a RawValue, warnings: &ParseWarnings) -> JsonResult<(i32, 
     let (mut code, mut message) = (0, Cow::Borrowed(""));
     each_field(warnings, json, |name, value| {
         match name {
-            "code" => code = scalar(name, value)?.enumeration(&STATUS_NAMES, warnings)?,
+            "code" => {
+                code = scalar(name, value)?.enumeration(StatusCode::from_str_name, warnings)?;
+            }
             "message" => message = scalar(name, value)?.text()?,
             _ => {}
         }

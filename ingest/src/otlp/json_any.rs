@@ -60,19 +60,11 @@ pub(super) fn each_field<'a>(
 ) -> JsonResult<()> {
     let mut failed = None;
     let fields = EachField(|name: Cow<'a, str>, value: &'a RawValue| {
-        match field(&warnings.camel_case(name), value) {
-            Ok(()) => true,
-            Err(error) => {
-                failed = Some(error);
-                false
-            }
-        }
+        failed = field(&warnings.camel_case(name), value).err();
+        failed.is_none()
     });
     let read = serde_json::Deserializer::from_str(json.get()).deserialize_map(fields);
-    match failed {
-        Some(error) => Err(error),
-        None => Ok(read?),
-    }
+    failed.map_or_else(|| Ok(read?), Err)
 }
 
 struct EachField<F>(F);
@@ -105,18 +97,12 @@ pub(super) fn each_item<'a>(
     mut item: impl FnMut(&'a RawValue) -> JsonResult<()>,
 ) -> JsonResult<()> {
     let mut failed = None;
-    let items = EachItem(|value: &'a RawValue| match item(value) {
-        Ok(()) => true,
-        Err(error) => {
-            failed = Some(error);
-            false
-        }
+    let items = EachItem(|value: &'a RawValue| {
+        failed = item(value).err();
+        failed.is_none()
     });
     let read = serde_json::Deserializer::from_str(json.get()).deserialize_seq(items);
-    match failed {
-        Some(error) => Err(error),
-        None => Ok(read?),
-    }
+    failed.map_or_else(|| Ok(read?), Err)
 }
 
 struct EachItem<F>(F);

@@ -77,17 +77,16 @@ impl<'a> Scalar<'a> {
     }
 
     /// Returns the number of an enum value. Names are not allowed but some clients send them.
-    pub(super) fn enumeration(
+    pub(super) fn enumeration<E: Into<i32>>(
         &self,
-        names: &[(&str, i32)],
+        of_name: fn(&str) -> Option<E>,
         warnings: &ParseWarnings,
     ) -> Result<i32, String> {
         if let Scalar::Text(text) = self
-            && let Some((_, number)) =
-                names.iter().find(|(name, _)| name.eq_ignore_ascii_case(text))
+            && let Some(known) = of_name(&text.to_ascii_uppercase())
         {
             count(&warnings.enum_names);
-            return Ok(*number);
+            return Ok(known.into());
         }
         i32::try_from(self.signed()?).map_err(|_| self.misfit("an enum's number"))
     }

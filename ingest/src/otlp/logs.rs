@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use needle_storage::RawRequest;
 use needle_storage::model::{SpanId, TraceId};
 
-use super::protobuf_reader::ProtobufReader;
+use super::protobuf_reader::{ProtobufReader, each_message};
 use super::value::{Any, key_value, push_attribute, write_map};
 use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
@@ -25,28 +25,18 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
         place: 0,
         scratch: Scratch::default(),
     };
-    let mut fields = ProtobufReader::of(&request.body);
-    while let Some((field, wire)) = fields.next()? {
-        if field == 1 {
-            walk.resource_logs(wire.bytes()?)?;
-        }
-    }
+    each_message(&request.body, 1, |inner| walk.resource_logs(inner))?;
     walk.reader.finish()
 }
 
 /// Counts the records of logs or traces before any row is built.
 pub(super) fn count_records(request: &[u8]) -> Result<usize, DecodeError> {
     let mut records = 0;
-    let mut fields = ProtobufReader::of(request);
-    while let Some((field, wire)) = fields.next()? {
-        let mut groups = ProtobufReader::of(if field == 1 { wire.bytes()? } else { &[] });
-        while let Some((field, wire)) = groups.next()? {
-            let mut scopes = ProtobufReader::of(if field == 2 { wire.bytes()? } else { &[] });
-            while let Some((field, _)) = scopes.next()? {
-                records += usize::from(field == 2);
-            }
-        }
-    }
+    let mut count = |_| {
+        records += 1;
+        Ok(())
+    };
+    each_message(request, 1, |group| each_message(group, 2, |it| each_message(it, 2, &mut count)))?;
     Ok(records)
 }
 
@@ -69,27 +59,18 @@ impl LogsDecoder<'_> {
     fn resource_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
         self.reader.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
         self.budget.warnings.replacements.end_resource();
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            if field == 2 {
-                self.scope_logs(wire.bytes()?)?;
-            }
-        }
-        Ok(())
+        each_message(message, 2, |inner| self.scope_logs(inner))
     }
 
     fn scope_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
         scope(message, &mut self.scratch.scope, &mut self.budget)?;
         self.reader.rows.set_scope(&self.scratch.scope);
         self.budget.warnings.replacements.end_scope();
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            if field == 2 {
-                self.log_record(wire.bytes()?)?;
-                self.place += 1;
-            }
-        }
-        Ok(())
+        each_message(message, 2, |inner| {
+            self.log_record(inner)?;
+            self.place += 1;
+            Ok(())
+        })
     }
 
     fn log_record(&mut self, message: &[u8]) -> Result<(), DecodeError> {
@@ -151,20 +132,7 @@ pub(super) fn resource(
     finder: &IdFinder,
     budget: &mut DecodeBudget,
 ) -> Result<Resource, DecodeError> {
-    let (mut parts, mut schema_url) = (Vec::new(), Cow::Borrowed(""));
-    let mut fields = ProtobufReader::of(message);
-    while let Some((field, wire)) = fields.next()? {
-        match field {
-            1 => parts.push(wire.bytes()?),
-            3 => schema_url = wire.text(&budget.warnings.replacements)?,
-            _ => {}
-        }
-    }
-    // Protobuf merges the parts of a repeated submessage as if their bytes were concatenated.
-    let merged = match parts.as_slice() {
-        [one] => Cow::Borrowed(*one),
-        parts => Cow::Owned(parts.concat()),
-    };
+    let (merged, schema_url) = head(message, budget)?;
     let mut resource = Resource::default();
     let mut dropped = 0;
     let mut scratch = String::new();
@@ -192,12 +160,11 @@ pub(super) fn resource(
     Ok(resource)
 }
 
-/// Writes the scope of a `ScopeLogs` or `ScopeSpans` to `json`.
-pub(super) fn scope(
-    message: &[u8],
-    json: &mut String,
-    budget: &mut DecodeBudget,
-) -> Result<(), DecodeError> {
+/// The resource or the scope of a group of records, and its schema URL.
+fn head<'a>(
+    message: &'a [u8],
+    budget: &DecodeBudget,
+) -> Result<(Cow<'a, [u8]>, Cow<'a, str>), DecodeError> {
     let (mut parts, mut schema_url) = (Vec::new(), Cow::Borrowed(""));
     let mut fields = ProtobufReader::of(message);
     while let Some((field, wire)) = fields.next()? {
@@ -207,7 +174,21 @@ pub(super) fn scope(
             _ => {}
         }
     }
-    let merged = parts.concat();
+    // Protobuf merges the parts of a repeated submessage as if their bytes were concatenated.
+    let merged = match parts.as_slice() {
+        [one] => Cow::Borrowed(*one),
+        parts => Cow::Owned(parts.concat()),
+    };
+    Ok((merged, schema_url))
+}
+
+/// Writes the scope of a `ScopeLogs` or `ScopeSpans` to `json`.
+pub(super) fn scope(
+    message: &[u8],
+    json: &mut String,
+    budget: &mut DecodeBudget,
+) -> Result<(), DecodeError> {
+    let (merged, schema_url) = head(message, budget)?;
     let (mut name, mut version, mut dropped) = (Cow::Borrowed(""), Cow::Borrowed(""), 0);
     let mut fields = ProtobufReader::of(&merged);
     while let Some((field, wire)) = fields.next()? {

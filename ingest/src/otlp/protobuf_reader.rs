@@ -22,6 +22,22 @@ pub(crate) enum WireValue<'a> {
     Bytes(&'a [u8]),
 }
 
+/// Calls `visit` with each submessage in the field `number` of a message.
+#[inline]
+pub(crate) fn each_message<'a>(
+    message: &'a [u8],
+    number: u32,
+    mut visit: impl FnMut(&'a [u8]) -> Result<(), DecodeError>,
+) -> Result<(), DecodeError> {
+    let mut fields = ProtobufReader::of(message);
+    while let Some((field, wire)) = fields.next()? {
+        if field == number {
+            visit(wire.bytes()?)?;
+        }
+    }
+    Ok(())
+}
+
 impl<'a> ProtobufReader<'a> {
     pub(crate) fn of(message: &'a [u8]) -> ProtobufReader<'a> {
         ProtobufReader { rest: message }

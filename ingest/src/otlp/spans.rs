@@ -6,7 +6,7 @@ use needle_storage::RawRequest;
 use needle_storage::model::{SpanId, SpanRow, TraceId, UnixNanos};
 
 use super::logs::{count_records, resource, scope};
-use super::protobuf_reader::ProtobufReader;
+use super::protobuf_reader::{ProtobufReader, each_message};
 use super::typed_json::Object;
 use super::value::{push_attribute, write_map};
 use super::{DecodeBudget, DecodeError};
@@ -25,12 +25,7 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
         place: 0,
         scratch: Scratch::default(),
     };
-    let mut fields = ProtobufReader::of(&request.body);
-    while let Some((field, wire)) = fields.next()? {
-        if field == 1 {
-            walk.resource_spans(wire.bytes()?)?;
-        }
-    }
+    each_message(&request.body, 1, |inner| walk.resource_spans(inner))?;
     Ok(walk.rows.finish(&walk.budget))
 }
 
@@ -54,27 +49,18 @@ impl SpansDecoder<'_> {
     fn resource_spans(&mut self, message: &[u8]) -> Result<(), DecodeError> {
         self.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
         self.budget.warnings.replacements.end_resource();
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            if field == 2 {
-                self.scope_spans(wire.bytes()?)?;
-            }
-        }
-        Ok(())
+        each_message(message, 2, |inner| self.scope_spans(inner))
     }
 
     fn scope_spans(&mut self, message: &[u8]) -> Result<(), DecodeError> {
         scope(message, &mut self.scratch.scope, &mut self.budget)?;
         self.rows.set_scope(&self.scratch.scope);
         self.budget.warnings.replacements.end_scope();
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            if field == 2 {
-                self.span(wire.bytes()?)?;
-                self.place += 1;
-            }
-        }
-        Ok(())
+        each_message(message, 2, |inner| {
+            self.span(inner)?;
+            self.place += 1;
+            Ok(())
+        })
     }
 
     fn span(&mut self, message: &[u8]) -> Result<(), DecodeError> {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use needle_storage::model::{AttributesBuilder, ValueKind};
 
-use super::protobuf_reader::ProtobufReader;
+use super::protobuf_reader::{ProtobufReader, each_message};
 use super::typed_json::{self, Object};
 use super::{DecodeBudget, DecodeError};
 use crate::parse_warnings::count;
@@ -123,19 +123,17 @@ fn write_array(
 ) -> Result<(), DecodeError> {
     out.push('[');
     let mut first = true;
-    let mut fields = ProtobufReader::of(message);
-    while let Some((field, wire)) = fields.next()? {
-        if field == 1 {
-            budget.element()?;
-            if !first {
-                out.push(',');
-            }
-            first = false;
-            let mut any = Any::Empty;
-            any.read(wire.bytes()?, budget)?;
-            any.write_json(out, budget)?;
+    each_message(message, 1, |inner| {
+        budget.element()?;
+        if !first {
+            out.push(',');
         }
-    }
+        first = false;
+        let mut any = Any::Empty;
+        any.read(inner, budget)?;
+        any.write_json(out, budget)?;
+        Ok(())
+    })?;
     out.push(']');
     Ok(())
 }
@@ -149,14 +147,12 @@ pub(crate) fn write_map(
     budget: &mut DecodeBudget,
 ) -> Result<(), DecodeError> {
     let mut object = Object::begin(out);
-    let mut fields = ProtobufReader::of(message);
-    while let Some((field, wire)) = fields.next()? {
-        if field == number {
-            budget.element()?;
-            let (key, any) = key_value(wire.bytes()?, budget)?;
-            any.write_json(object.attribute(&key), budget)?;
-        }
-    }
+    each_message(message, number, |inner| {
+        budget.element()?;
+        let (key, any) = key_value(inner, budget)?;
+        any.write_json(object.attribute(&key), budget)?;
+        Ok(())
+    })?;
     object.end();
     Ok(())
 }

@@ -5,6 +5,73 @@ use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
 use crate::time::{self, Rfc3339Time};
+use crate::{Completeness, CompletenessState};
+
+/// The properties of the journey as a whole.
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+pub struct JourneyHead {
+    /// The id in the request.
+    pub id: String,
+    /// The trace ids of the records, with 32 hex digits.
+    #[serde(serialize_with = "all_in_digits")]
+    #[schema(value_type = Vec<String>)]
+    pub trace_ids: Vec<TraceId>,
+    /// The request ids of the records, as they were sent.
+    pub request_ids: Vec<String>,
+    /// Ids that were not followed, because too many requests share them.
+    pub hubs: Vec<Hub>,
+    /// Time of the first record.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub start: UnixNanos,
+    /// End of the last record.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub end: UnixNanos,
+    /// Duration in nanoseconds.
+    pub duration_ns: i64,
+    /// The services, in order of their first record.
+    pub services: Vec<JourneyService>,
+    /// Number of nodes in the whole tree, including other pages.
+    pub nodes_total: usize,
+    /// Periods without a child or a log in spans of the critical path, if they take at least a
+    /// tenth of the journey. Longest first.
+    pub gaps: Vec<Gap>,
+    /// Long periods in which no service recorded anything, in time order. User interfaces should
+    /// shorten them, and show the time until the first one by default.
+    pub pauses: Vec<Pause>,
+    /// Groups of five or more similar siblings, in tree order of their first member.
+    pub groups: Vec<SiblingGroup>,
+    /// Journeys that are connected by span links.
+    pub linked: Vec<LinkedJourney>,
+    /// The estimated clock offsets.
+    pub clock: Vec<ClockOffset>,
+    /// Whether records are missing.
+    pub completeness: JourneyCompleteness,
+}
+
+/// Whether a journey is complete.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct JourneyCompleteness {
+    /// Whether the journey is complete.
+    pub state: CompletenessState,
+    /// Number of spans whose parent was not received.
+    pub missing_parents: usize,
+    /// What is missing, as text.
+    pub reasons: Vec<String>,
+    /// Number of shards that were read, or skipped because of their index, time range or ids.
+    pub shards_searched: usize,
+    /// Number of shards that could not be read.
+    pub shards_failed: usize,
+}
+
+impl From<&JourneyCompleteness> for Completeness {
+    fn from(journey: &JourneyCompleteness) -> Completeness {
+        let JourneyCompleteness { state, reasons, shards_searched, shards_failed, .. } =
+            journey.clone();
+        Completeness { state, reasons, shards_searched, shards_failed, covered: None }
+    }
+}
 
 /// An id that was not followed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -191,6 +258,10 @@ pub struct LinkedJourney {
 
 fn in_digits<S: Serializer>(id: &TraceId, json: S) -> Result<S::Ok, S::Error> {
     json.collect_str(id)
+}
+
+fn all_in_digits<S: Serializer>(ids: &[TraceId], json: S) -> Result<S::Ok, S::Error> {
+    json.collect_seq(ids.iter().map(ToString::to_string))
 }
 
 fn optional_in_digits<S: Serializer>(id: &Option<SpanId>, json: S) -> Result<S::Ok, S::Error> {

@@ -17,6 +17,7 @@ pub mod record;
 mod search;
 mod services;
 pub mod time;
+mod tree;
 mod value;
 mod why;
 
@@ -34,4 +35,5 @@ pub use patterns::*;
 pub use reading::{lenient, name_of};
 pub use search::*;
 pub use services::*;
+pub use tree::*;
 pub use why::*;

@@ -351,6 +351,16 @@ impl RecordField for Vec<model::Record> {
     }
 }
 
+impl RecordField for Option<Box<model::Span>> {
+    fn converted(&self) -> impl Serialize {
+        self.as_deref().cloned().map(Record::of_span)
+    }
+
+    fn unread() -> Self {
+        None
+    }
+}
+
 pub(crate) fn serialize<S: Serializer>(
     field: &impl RecordField,
     json: S,

@@ -38,7 +38,7 @@ pub use error_group::{ErrorText, FRAME_START};
 pub use execute::Executor;
 pub use limits::REGEX_BYTES_MAX;
 pub use memory_charge::MemoryCharge;
-pub use named_journeys::{JourneyTables, NamedJourney, NamedJourneyVisitor, NodeRow};
+pub use named_journeys::{JourneyTables, NamedJourney, NamedJourneyVisitor};
 pub use names::NameResolver;
 pub use rows::Rows;
 pub use select::{StatementResult, run_statement};

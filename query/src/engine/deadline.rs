@@ -12,7 +12,6 @@ use needle_storage::{CoveredTime, ReadError, ScanProgress};
 
 use super::context::QueryContext;
 use super::forecast::Forecast;
-use super::now;
 use super::report::Answer;
 use crate::error::QueryError;
 use crate::language::Query;
@@ -70,7 +69,7 @@ impl QueryContext {
             return compute(self, start);
         };
         let first = start.map_or(first, |start| start.max(first));
-        let last = end.map_or(last.min(now()), |end| end.min(last));
+        let last = end.map_or(last.min(UnixNanos::now()), |end| end.min(last));
         let lengths =
             std::iter::successors(Some(FIRST_RANGE_NS), |it| it.checked_mul(RANGE_GROWTH));
         let starts = lengths.map_while(|length| last.0.checked_sub(length).map(UnixNanos));

@@ -1,13 +1,12 @@
 //! Queries that give an overview of many records.
 
-use needle_storage::model::Tenant;
+use needle_storage::model::{Tenant, UnixNanos};
 
+use super::QueryEngine;
 use super::deadline::AskedRange;
-use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::response::{
-    IdsAnswer, IdsRequest, LatencyAnswer, LatencyRequest, QueryId, TimeSpentAnswer,
-    TimeSpentRequest,
+    HistogramRequest, IdsAnswer, IdsRequest, LatencyAnswer, QueryId, Scope, TimeSpentAnswer,
 };
 use crate::search::id_prefix::Finder;
 use crate::search::latency;
@@ -20,7 +19,7 @@ impl QueryEngine {
     pub async fn latency(
         &self,
         tenant: &Tenant,
-        request: LatencyRequest,
+        request: HistogramRequest,
     ) -> Result<LatencyAnswer, QueryError> {
         self.answer("latency", tenant, move |reading| {
             let (snapshot, predicate) =
@@ -63,19 +62,19 @@ impl QueryEngine {
         .await
     }
 
-    /// Where the time of journeys that contain a match goes.
+    /// Where the time of journeys that contain a match goes. It reads at most `limit` of them.
     pub async fn time_spent(
         &self,
         tenant: &Tenant,
-        request: TimeSpentRequest,
+        Scope { query, start, end }: Scope,
+        limit: Option<usize>,
     ) -> Result<TimeSpentAnswer, QueryError> {
-        let end = request.end;
-        let range = AskedRange::of(&request.query, request.start, end);
+        let range = AskedRange::of(&query, start, end);
         self.answer_in_time("time_spent", tenant, range, move |reading, start| {
-            let predicate = reading.select(&request.query, start, end)?.stored()?;
+            let predicate = reading.select(&query, start, end)?.stored()?;
             let wanted = GraphScope { predicate, start, end, is_late: reading.is_late() };
-            let options = StitchOptions { inferred: true, corrected: false, now: now() };
-            Ok(graph::time_spent(reading, &wanted, request.limit, options)?)
+            let options = StitchOptions { inferred: true, corrected: false, now: UnixNanos::now() };
+            Ok(graph::time_spent(reading, &wanted, limit, options)?)
         })
         .await
     }

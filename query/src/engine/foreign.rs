@@ -1,10 +1,10 @@
 //! Serves the APIs of other tools, beyond the queries that they translate.
 
 use needle_storage::FieldCounts;
-use needle_storage::model::{RecordId, Tenant};
+use needle_storage::model::{RecordId, Tenant, UnixNanos};
 
+use super::QueryEngine;
 use super::context::QueryContext;
-use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::language::{KnownKeys, Query};
 use crate::output::completeness::completeness;
@@ -50,7 +50,12 @@ impl QueryEngine {
     pub async fn span_metrics(&self, tenant: &Tenant) -> Result<SpanMetrics, QueryError> {
         let (metadata, own) = (self.store.metadata(), tenant.clone());
         self.run("span_metrics", tenant, move |context| {
-            span_metrics::scrape((&context.snapshot, &own), &*metadata, now(), &context.cancelled())
+            span_metrics::scrape(
+                (&context.snapshot, &own),
+                &*metadata,
+                UnixNanos::now(),
+                &context.cancelled(),
+            )
         })
         .await
     }

@@ -1,20 +1,16 @@
 //! Gives the steps of a query the journeys of their records.
 
-use needle_sql::steps::{
-    JourneyDetail, JourneyRow, JourneySource, JourneyTree, JourneyVisitor, Seeds,
-};
-use needle_sql::{JourneyTables, NamedJourney, NamedJourneyVisitor, NodeRow, SqlError};
+use needle_sql::steps::{JourneyDetail, JourneySource, JourneyTree, JourneyVisitor, Seeds};
+use needle_sql::{JourneyTables, NamedJourney, NamedJourneyVisitor, SqlError};
 use needle_storage::Coverage;
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::context::QueryContext;
-use super::now;
 use crate::journey::bulk::{self, BulkJourney, Detail};
 use crate::journey::list::summary_without_error;
-use crate::response::{Journey, JourneySummary, Node};
 use crate::search::prefer_ids::prefer_ids;
-use crate::stitch::{NodeRecords, is_arriving};
+use crate::stitch::is_arriving;
 
 impl JourneySource for QueryContext {
     fn journeys(
@@ -24,7 +20,7 @@ impl JourneySource for QueryContext {
         trees_with: &Predicate,
         visit: &mut JourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError> {
-        let now = now();
+        let now = UnixNanos::now();
         let wanted = match detail {
             JourneyDetail::Members => Detail::Members,
             JourneyDetail::Shape => Detail::Shape(now),
@@ -52,10 +48,14 @@ impl JourneyTables for QueryContext {
         with_nodes: bool,
         visit: &mut NamedJourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError> {
-        let detail = if with_nodes { Detail::Tree(now()) } else { Detail::Members };
+        let detail = if with_nodes { Detail::Tree(UnixNanos::now()) } else { Detail::Members };
         let named = |BulkJourney { id, members, tree, .. }| {
             let nodes =
                 tree.into_iter().flat_map(|it| it.journey.nodes.into_iter().zip(it.records));
+            let nodes = nodes.map(|(node, records)| {
+                let span = records.span_of(&node);
+                (node, span)
+            });
             let records = |is_seed| {
                 let own = members.iter().filter(|member| member.is_seed == is_seed);
                 own.map(|member| (member.record_id, member.time)).collect()
@@ -64,29 +64,10 @@ impl JourneyTables for QueryContext {
                 id,
                 seeds: records(true),
                 others: records(false),
-                nodes: nodes.map(node_row).collect(),
+                nodes: nodes.collect(),
             }
         };
         bulk::journeys(self, seeds, detail, &mut |all| visit(all.into_iter().map(named).collect()))
-    }
-}
-
-fn node_row((node, records): (Node, NodeRecords)) -> NodeRow {
-    NodeRow {
-        record_id: records.span_of(&node),
-        node_id: node.node_id,
-        parent_node_id: node.parent_node_id,
-        depth: node.depth,
-        service: node.service,
-        name: node.name,
-        kind: node.kind,
-        start: node.start,
-        duration_ns: node.duration_ns,
-        self_time_ns: node.self_time_ns,
-        status: node.status,
-        is_inferred: node.inferred.is_some(),
-        is_missing: node.missing,
-        logs: node.logs_total,
     }
 }
 
@@ -95,15 +76,9 @@ fn tree_of(found: BulkJourney, detail: JourneyDetail, now: UnixNanos) -> Journey
     JourneyTree {
         nodes: found.nodes,
         is_open: found.lacks_parents || is_arriving(found.extent.1, now),
-        summary: journey.filter(|_| detail == JourneyDetail::Summary).map(row_of),
+        summary: journey.filter(|_| detail == JourneyDetail::Summary).map(summary_without_error),
         members: found.members,
     }
-}
-
-fn row_of(journey: &Journey) -> JourneyRow {
-    let JourneySummary { id, start, duration_ns, root, services, spans, logs, errors, .. } =
-        summary_without_error(journey);
-    JourneyRow { id, start, duration_ns, root, services, spans, logs, errors }
 }
 
 #[cfg(test)]

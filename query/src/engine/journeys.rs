@@ -9,9 +9,9 @@ use std::sync::Arc;
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
 use needle_storage::predicate::IdKind;
 
+use super::QueryEngine;
 use super::context::QueryContext;
 use super::visible::note_filter;
-use super::{QueryEngine, now};
 use crate::error::QueryError;
 use crate::journey::cache::{CacheKey, CachedJourney};
 use crate::journey::{JourneyOutline, JourneyPage};
@@ -92,7 +92,7 @@ impl QueryEngine {
             let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
-            Ok(list::find(context, &wanted, now())?)
+            Ok(list::find(context, &wanted, UnixNanos::now())?)
         })
         .await
     }
@@ -107,7 +107,7 @@ impl QueryEngine {
             let after = request.cursor.take();
             let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
             let wanted = search::plan(&request, predicate)?;
-            slowest::find(context, &wanted, after.as_deref(), now())
+            slowest::find(context, &wanted, after.as_deref(), UnixNanos::now())
         })
         .await
     }
@@ -124,7 +124,7 @@ impl QueryEngine {
             let until = until.flatten().unwrap_or(context.snapshot.next_record_id());
             let cursor = position.map(str::to_owned);
             let mut answer = find(&context.before(until), SearchRequest { cursor, ..request })?;
-            note_filter(context.snapshot.filter(), &mut answer.completeness);
+            note_filter(context.snapshot.filter(), &mut answer.completeness.reasons);
             answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
             Ok(answer)
         })
@@ -140,7 +140,12 @@ fn stitch_present(
     request: &JourneyRequest,
     whole_max: usize,
 ) -> Result<Stitched, QueryError> {
-    match stitch(context, request, (context.snapshot.next_record_id(), now()), whole_max)? {
+    match stitch(
+        context,
+        request,
+        (context.snapshot.next_record_id(), UnixNanos::now()),
+        whole_max,
+    )? {
         Err(reasons) if !reasons.is_empty() => {
             Err(QueryError::IdNotSearched { id: request.id.clone(), reasons })
         }
@@ -190,7 +195,7 @@ fn stitch(
     let outline =
         neighbor_clocks::outline(&context.before(until), &request.id, options, whole_max)?;
     Ok(outline.map(|mut outline| {
-        note_filter(context.snapshot.filter(), &mut outline.journey.completeness);
+        note_filter(context.snapshot.filter(), &mut outline.journey.head.completeness.reasons);
         let name = JourneySnapshot { until, now, digest: outline.digest() };
         (outline, name)
     }))

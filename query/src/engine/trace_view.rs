@@ -53,7 +53,7 @@ impl QueryEngine {
             });
             let is_partial = page.completeness.state == CompletenessState::Partial;
             if (is_partial || self.filter().is_some()) && view.warnings.is_empty() {
-                view.warnings = page.completeness.reasons;
+                view.warnings.clone_from(&page.completeness.reasons);
             }
             let first = page.trace_ids.iter().min().copied().unwrap_or(view.id);
             // The logs of a node may go on over several pages.

@@ -6,8 +6,6 @@ use needle_storage::model::Tenant;
 use needle_storage::predicate::RecordFilter;
 use needle_storage::{Snapshot, Store};
 
-use crate::response::Completeness;
-
 /// The records of one tenant that match the filter of a reader.
 pub(super) struct VisibleRecords {
     store: Arc<Store>,
@@ -38,10 +36,10 @@ impl VisibleRecords {
 
 /// Tells a reader with a filter that journeys may be incomplete. It does so also if nothing is
 /// hidden: a difference would tell where something is.
-pub(super) fn note_filter(filter: Option<&RecordFilter>, completeness: &mut Completeness) {
+pub(super) fn note_filter(filter: Option<&RecordFilter>, reasons: &mut Vec<String>) {
     let Some(filter) = filter.map(RecordFilter::text) else { return };
     let reason = format!("a journey may be incomplete: you see only records with {filter}");
-    if !completeness.reasons.contains(&reason) {
-        completeness.reasons.push(reason);
+    if !reasons.contains(&reason) {
+        reasons.push(reason);
     }
 }

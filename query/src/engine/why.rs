@@ -1,9 +1,9 @@
 //! Finds the causes of a trouble.
 
-use needle_storage::model::Tenant;
+use needle_storage::model::{Tenant, UnixNanos};
 
+use super::QueryEngine;
 use super::context::QueryContext;
-use super::{QueryEngine, now};
 use crate::analysis::{self, Budget, Source};
 use crate::error::{QueryError, in_order};
 use crate::limits::WHY_RECORDS_MAX;
@@ -36,7 +36,7 @@ fn why(
         context.report.add_notes(vec![note.to_owned()]);
         request.query.filter = filter;
     }
-    let now = now();
+    let now = UnixNanos::now();
     let periods = analysis::periods(&request, context.snapshot.time_bounds(), now)?;
     let all = || periods.others.iter().chain([&periods.range]);
     let (start, end) = (all().map(|it| it.start).min(), all().map(|it| it.end).max());

@@ -165,48 +165,6 @@ impl JourneyOutline {
         let JourneyOutline { journey, records, mut log_bodies, .. } = self;
         filled(read, journey, records, |record_id| log_bodies.remove(&record_id))
     }
-
-    /// What is said of the journey as a whole, without its nodes.
-    fn head(&self) -> Journey {
-        let Journey {
-            id,
-            trace_ids,
-            request_ids,
-            hubs,
-            start,
-            end,
-            services,
-            nodes: _,
-            nodes_total,
-            gaps,
-            pauses,
-            groups,
-            linked,
-            clock,
-            completeness,
-            missing_parents,
-            next_cursor: _,
-        } = &self.journey;
-        Journey {
-            id: id.clone(),
-            trace_ids: trace_ids.clone(),
-            request_ids: request_ids.clone(),
-            hubs: hubs.clone(),
-            start: *start,
-            end: *end,
-            services: services.clone(),
-            nodes: Vec::new(),
-            nodes_total: *nodes_total,
-            gaps: gaps.clone(),
-            pauses: pauses.clone(),
-            groups: groups.clone(),
-            linked: linked.clone(),
-            clock: clock.clone(),
-            completeness: completeness.clone(),
-            missing_parents: *missing_parents,
-            next_cursor: None,
-        }
-    }
 }
 
 /// Reads the whole of spans that share an id: whether they are copies is told by all that they say.
@@ -318,11 +276,11 @@ impl JourneyPage {
         let mut journey = Journey {
             nodes: journey.nodes[range.clone()].to_vec(),
             next_cursor: (end.node < records.len()).then(|| cursor::of_node(end, snapshot)),
-            ..outlined.head()
+            head: journey.head.clone(),
         };
         if self.tree == CursorTree::Unknown {
-            journey.completeness.state = CompletenessState::Partial;
-            journey.completeness.reasons.push(
+            journey.head.completeness.state = CompletenessState::Partial;
+            journey.head.completeness.reasons.push(
                 "the cursor is from an older version of needle, so this page may repeat or skip \
                  nodes: load the journey again"
                     .to_owned(),
@@ -390,10 +348,11 @@ fn filled(
     if missing > 0 {
         let failures = found.coverage.failures.join("; ");
         journey
+            .head
             .completeness
             .reasons
             .push(format!("what {missing} records of this page say could not be read: {failures}"));
-        journey.completeness.state = CompletenessState::Partial;
+        journey.head.completeness.state = CompletenessState::Partial;
     }
     Ok(journey)
 }
@@ -534,7 +493,7 @@ mod tests {
         let stitched = |read: &Blind, whole_max| {
             let outlined = outline(read, &trace(1).to_string(), options(), whole_max)
                 .expect("memory does not fail");
-            outlined.expect("the id is carried").whole(read).completeness
+            outlined.expect("the id is carried").whole(read).head.completeness
         };
         let blind = Blind(checkout());
         assert_eq!(

@@ -1,7 +1,6 @@
 //! Defines the requests of the engine, and the answers that the API sends in another form.
 
 pub(crate) mod cursor;
-mod journey;
 mod requests;
 mod tail;
 
@@ -9,7 +8,6 @@ use needle_storage::model::Record;
 
 pub use needle_api::*;
 
-pub use self::journey::*;
 pub use self::requests::*;
 pub use self::tail::*;
 

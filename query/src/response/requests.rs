@@ -46,7 +46,7 @@ pub struct AggregateRequest {
     pub approximate: bool,
 }
 
-/// Parameters for a histogram.
+/// Parameters for a histogram, or for a heat map of durations.
 #[derive(Clone, Debug, Default)]
 pub struct HistogramRequest {
     /// The query. An empty one matches everything.
@@ -80,19 +80,6 @@ pub struct JourneyRequest {
     pub cursor: Option<String>,
 }
 
-/// A query for how long records took over time.
-#[derive(Clone, Debug, Default)]
-pub struct LatencyRequest {
-    /// In the query language; empty is every span.
-    pub query: Query,
-    /// Spans that began from this time on, inclusive.
-    pub start: Option<UnixNanos>,
-    /// Spans that began up to this time, exclusive.
-    pub end: Option<UnixNanos>,
-    /// At most this many buckets of time; none for the default.
-    pub buckets: Option<usize>,
-}
-
 /// A query for ids that begin in a certain way.
 #[derive(Clone, Debug, Default)]
 pub struct IdsRequest {
@@ -102,19 +89,6 @@ pub struct IdsRequest {
     pub start: Option<UnixNanos>,
     /// On records up to this time, exclusive.
     pub end: Option<UnixNanos>,
-}
-
-/// A question for where the time goes.
-#[derive(Clone, Debug, Default)]
-pub struct TimeSpentRequest {
-    /// In the query language: journeys with a match.
-    pub query: Query,
-    /// Matches from this time on, inclusive.
-    pub start: Option<UnixNanos>,
-    /// Matches up to this time, exclusive.
-    pub end: Option<UnixNanos>,
-    /// How many journeys are read at most; the most that is read is 100.
-    pub limit: Option<usize>,
 }
 
 /// Parameters for the values of a field.

@@ -13,7 +13,7 @@ use needle_storage::{ColumnScan, Coverage, TimeBuckets};
 use super::histogram;
 use crate::error::QueryError;
 use crate::output::completeness::completeness;
-use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, LatencyRequest};
+use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand};
 
 const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::STATUS_CODE, column::SEVERITY_NUMBER];
 static HAS_DURATION: Predicate =
@@ -30,23 +30,17 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn of(
-        request: &LatencyRequest,
+        request: &HistogramRequest,
         predicate: Predicate,
         bounds: Option<(UnixNanos, UnixNanos)>,
     ) -> Result<Plan, QueryError> {
-        let LatencyRequest { start, end, buckets, .. } = request;
+        let HistogramRequest { start, end, .. } = request;
         let predicate = Predicate::And(vec![HAS_DURATION.clone(), predicate]);
-        let divided = HistogramRequest {
-            start: *start,
-            end: *end,
-            buckets: *buckets,
-            ..HistogramRequest::default()
-        };
         Ok(Plan {
             predicate,
             start: *start,
             end: *end,
-            buckets: histogram::buckets(&divided, bounds)?,
+            buckets: histogram::buckets(request, bounds)?,
         })
     }
 
@@ -167,11 +161,11 @@ mod tests {
                 ..SpanRow::default()
             });
         }
-        let request = LatencyRequest {
+        let request = HistogramRequest {
             start: Some(UnixNanos(0)),
             end: Some(UnixNanos(30)),
             buckets: Some(3),
-            ..LatencyRequest::default()
+            ..HistogramRequest::default()
         };
         let plan = Plan::of(&request, Predicate::All, None).expect("a plan");
         let mut tally = plan.tally();

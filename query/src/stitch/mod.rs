@@ -84,7 +84,7 @@ pub(crate) use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub(crate) use infer::clock_observations::OffsetObservation;
 pub(crate) use report::{NodeRecords, explain_failure, is_arriving};
 
-use crate::response::{Hub, Journey};
+use crate::response::{Hub, Journey, JourneyHead};
 use collect::{join_cut_traces, name_services_of_logs, sort_by_time};
 use infer::calls::CallIndex;
 use infer::clock_evidence::uncertain_clocks;
@@ -160,7 +160,7 @@ pub(crate) fn stitch(
         service.exclusive_time_ns = times.exclusive_ns;
     }
     let TreeAnnotations { gaps, groups, pauses, .. } = annotations;
-    let journey = Journey {
+    let head = JourneyHead {
         id: id.to_owned(),
         completeness: completeness_of(collected, summary.end, missing_parents, options.now),
         trace_ids: summary.trace_ids,
@@ -168,17 +168,16 @@ pub(crate) fn stitch(
         hubs: std::mem::take(&mut collected.hubs),
         start,
         end,
+        duration_ns: end.since(start),
         services: summary.services,
         nodes_total: nodes.len(),
-        nodes,
         gaps,
         pauses,
         groups,
         linked,
         clock: clocks.into_offsets(),
-        missing_parents,
-        next_cursor: None,
     };
+    let journey = Journey { head, nodes, next_cursor: None };
     Some(StitchedJourney { journey, records, uncertain_clocks })
 }
 

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::test_store::{Row, TestStore, WITHOUT_RESOURCE, texts};
 use crate::Query;
-use crate::response::{AggregateRequest, FieldValuesRequest, LatencyRequest};
+use crate::response::{AggregateRequest, FieldValuesRequest, HistogramRequest};
 
 const UUID: &str = "7d3f9a52-11c0-4f0e-9a7b-2f6f0b1c2d3e";
 
@@ -144,7 +144,7 @@ fn the_attributes_of_logs_are_read_by_their_names() {
         assert_eq!(durations, [["3", "1500000000", "6500000000"]]);
 
         let (engine, tenant) = (store.engine(), Tenant::default());
-        let map = store.runtime.block_on(engine.latency(&tenant, LatencyRequest::default()));
+        let map = store.runtime.block_on(engine.latency(&tenant, HistogramRequest::default()));
         let bands = map.expect("a heat map").bands;
         assert_eq!(bands.iter().flat_map(|band| &band.counts).sum::<u64>(), 3);
         assert_eq!(bands.iter().flat_map(|band| &band.errors).sum::<u64>(), 2);

@@ -5,7 +5,6 @@ mod preview;
 mod rules;
 
 use clap::{Args, Subcommand};
-use jiff::Zoned;
 use needle_api::alert::{Alert, AlertHistoryAnswer, AlertsAnswer};
 
 use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
@@ -78,7 +77,7 @@ fn list(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
     let firing = alerts.iter().filter(|(_, alert)| alert::is_firing(alert)).count();
     let pending = (alerts.len() - firing) as u64;
     alerts.retain(|(_, alert)| command.pending || alert::is_firing(alert));
-    let now = now(output);
+    let now = output.now();
     rows::print_whole(output, &alerts, |alerts, paint| {
         let all = alerts
             .iter()
@@ -99,7 +98,7 @@ fn list(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {
 }
 
 fn history(command: &HistoryCommand) -> anyhow::Result<ExitStatus> {
-    let (output, now) = (&command.output, now(&command.output));
+    let (output, now) = (&command.output, command.output.now());
     let mut parameters = command.time.range(&now)?.parameters();
     parameters.push(("limit", command.limit.to_string()));
     let answer: Received<AlertHistoryAnswer> =
@@ -118,10 +117,6 @@ fn history(command: &HistoryCommand) -> anyhow::Result<ExitStatus> {
         _ => {}
     }
     Ok(found(answer.total > 0))
-}
-
-fn now(output: &OutputArguments) -> Zoned {
-    Zoned::now().with_time_zone(output.timezone.clone())
 }
 
 fn found(is_found: bool) -> ExitStatus {

@@ -13,7 +13,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::alert;
-use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
+use crate::cli::arguments::{QuestionArguments, TimeRange};
 use crate::cli::client::Client;
 use crate::cli::output::plural;
 use crate::cli::output::rows;
@@ -34,15 +34,8 @@ pub(super) struct TestCommand {
     /// Only check the file, without a server. The exit code is 0 if it is valid.
     #[arg(long)]
     check: bool,
-    /// Exit with 0 or 1 also if an answer was partial.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(24);
@@ -58,16 +51,17 @@ struct Page {
 }
 
 pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
-    let (output, now) = (&command.output, super::now(&command.output));
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
     let rules = chosen_rules(command)?;
     if command.check {
         output.note(&format!("the file is valid and has {}", plural(rules.len() as u64, "rule")));
         return Ok(ExitStatus::Found);
     }
-    let mut range = command.time.range(&now)?;
+    let mut range = time.range(&now)?;
     let end = *range.end.get_or_insert(now.timestamp());
     range.start = Some(range.start.map_or_else(|| end.checked_sub(RANGE_DEFAULT), Ok)?);
-    let (client, mut all) = (Client::new(&command.server)?, Page::default());
+    let (client, mut all) = (Client::new(server)?, Page::default());
     for rule in &rules {
         let whole = preview(&client, rule, range, output.quiet);
         let Page { alerts, notes, partial, .. } = match whole {
@@ -86,10 +80,10 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
     alerts.sort_by_key(|(_, alert)| alert.fired);
     rows::print(output, &alerts, |alerts, _| alert::table(alerts, &now))?;
     output.notes(&all.notes);
-    if command.time.is_empty() {
+    if time.is_empty() {
         output.note("looked at the last day (--since changes that)");
     }
-    if all.partial && !command.allow_partial {
+    if all.partial && !allow_partial {
         output.note("alerts may be missing (exit code 2; --allow-partial accepts it)");
         return Ok(ExitStatus::Partial);
     }
@@ -97,9 +91,10 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
 }
 
 fn chosen_rules(command: &TestCommand) -> anyhow::Result<Vec<RuleText>> {
+    let output = &command.question.output;
     let rules = RuleFile::rules_of(&command.file).map_err(anyhow::Error::msg)?;
     for (name, warning) in rules.iter().filter_map(|it| Some((&it.id.name, it.warning()?))) {
-        command.output.notes(&[format!("rule {name:?}: {warning}")]);
+        output.notes(&[format!("rule {name:?}: {warning}")]);
     }
     let mut rules = Vec::from_iter(rules.into_iter().map(|rule| rule.text));
     if let Some(name) = command.rule.iter().find(|name| rules.iter().all(|it| it.name != **name)) {

@@ -23,7 +23,7 @@ pub(super) struct RulesCommand {
 }
 
 pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
-    let (output, now) = (&command.output, super::now(&command.output));
+    let (output, now) = (&command.output, command.output.now());
     let answer: Received<AlertRulesAnswer> =
         Client::new(&command.server)?.fetch("/api/v1/alerts/rules", &[])?;
     let rules = rows::parse::<AlertRuleStatus>(&answer.rows)?;

@@ -1,12 +1,9 @@
 //! `needle compare`: finds field values that set matching records apart.
 
 use clap::Args;
-use jiff::Zoned;
 use needle_api::{CompareAnswer, FieldDifference, ValueDifference};
 
-use crate::cli::arguments::{
-    OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange,
-};
+use crate::cli::arguments::{QuestionArguments, SelectionArguments, TimeRange};
 use crate::cli::client::{Client, Search};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, shown, verdict};
@@ -31,15 +28,8 @@ pub(crate) struct CompareCommand {
     /// Maximum number of fields, most different first.
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 /// Values of a field in the table.
@@ -47,16 +37,16 @@ const VALUES_SHOWN: usize = 3;
 
 /// Runs the command.
 pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-    let range = command.time.range(&now)?;
-    let query =
-        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?;
-    let client = Client::new(&command.server)?;
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
+    let range = time.range(&now)?;
+    let query = command.selection.query(&command.query, Some(server), output.quiet)?;
+    let client = Client::new(server)?;
     let baseline = match &command.baseline {
         Some(baseline) => Some(command.selection.query(
             std::slice::from_ref(baseline),
-            Some(&command.server),
-            command.output.quiet,
+            Some(server),
+            output.quiet,
         )?),
         None => others_of_kind(&client, &query, range)?,
     };
@@ -66,12 +56,10 @@ pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     let answer: Received<CompareAnswer> =
         client.ask_allowing_part("/api/v1/compare", &parameters)?;
-    rows::print(&command.output, &rows::parse::<FieldDifference>(&answer.rows)?, |rows, _| {
-        table(rows)
-    })?;
+    rows::print(output, &rows::parse::<FieldDifference>(&answer.rows)?, |rows, _| table(rows))?;
     notes(command, &answer);
-    command.output.notes(&answer.notes);
-    Ok(verdict(!answer.fields.is_empty(), &answer.completeness, command.allow_partial))
+    output.notes(&answer.notes);
+    Ok(verdict(!answer.fields.is_empty(), &answer.completeness, *allow_partial))
 }
 
 /// If a query selects only logs, the other logs, and the same for spans: otherwise the fields that
@@ -100,22 +88,23 @@ fn others_of_kind(
 }
 
 fn notes(command: &CompareCommand, answer: &CompareAnswer) {
+    let output = &command.question.output;
     let (selected, baseline) = (commas(answer.selected_total), commas(answer.baseline_total));
-    command.output.note(&format!("{selected} records compared with {baseline}"));
+    output.note(&format!("{selected} records compared with {baseline}"));
     let left = answer.total.saturating_sub(answer.fields.len()) as u64;
     if left > 0 {
-        command.output.note(&format!("{} more fields differ (--limit shows more)", commas(left)));
+        output.note(&format!("{} more fields differ (--limit shows more)", commas(left)));
     }
     let mut skipped = answer.skipped.as_slice();
     while let Some(first) = skipped.first() {
         let (same, rest) =
             skipped.split_at(skipped.partition_point(|one| one.reason <= first.reason));
         let names: Vec<String> = same.iter().map(|one| shown(&one.field)).collect();
-        command.output.note(&format!("left out: {} ({})", names.join(", "), shown(&first.reason)));
+        output.note(&format!("left out: {} ({})", names.join(", "), shown(&first.reason)));
         skipped = rest;
     }
     if answer.more {
-        command.output.note("not all fields were compared: narrow the queries");
+        output.note("not all fields were compared: narrow the queries");
     }
 }
 

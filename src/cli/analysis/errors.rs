@@ -7,7 +7,7 @@ use needle_api::time::Rfc3339Time;
 use needle_api::{ErrorGroup, ErrorsAnswer};
 
 use super::patterns::sparkline;
-use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
+use crate::cli::arguments::{QuestionArguments, SelectionArguments};
 use crate::cli::client::Client;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
@@ -33,27 +33,19 @@ pub(crate) struct ErrorsCommand {
     /// Show the N most frequent groups [default: 50].
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
-    let output = &command.output;
-    let now = Zoned::now().with_time_zone(output.timezone.clone());
-    let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
-    parameters
-        .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
+    let mut parameters = time.range_or_last_hour(&now)?.parameters();
+    parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     let answer: Received<ErrorsAnswer> =
-        Client::new(&command.server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
+        Client::new(server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, ErrorGroup>], paint: TextStyler| {
         let all = groups.iter().map(|(_, group)| lines(group, &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
@@ -66,11 +58,11 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
         let all = plural(answer.total_groups as u64, "group");
         output.note(&format!("showing {} of {all} (--limit shows more)", commas(listed)));
     }
-    if command.time.is_empty() {
+    if time.is_empty() {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);
-    Ok(verdict(listed > 0, &answer.completeness, command.allow_partial))
+    Ok(verdict(listed > 0, &answer.completeness, *allow_partial))
 }
 
 impl Row for ErrorGroup {

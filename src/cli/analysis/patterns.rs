@@ -2,12 +2,11 @@
 
 use anyhow::Context;
 use clap::Args;
-use jiff::Zoned;
 use needle_api::time::Rfc3339Time;
 use needle_api::{NamedCount, Pattern, PatternsAnswer};
 
 use crate::cli::arguments::time;
-use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
+use crate::cli::arguments::{OutputArguments, QuestionArguments, SelectionArguments};
 use crate::cli::client::{Client, Parameters};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, shown, verdict};
@@ -32,21 +31,15 @@ pub(crate) struct PatternsCommand {
     /// Show the N most frequent patterns.
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-    let mut parameters = command.time.range(&now)?.parameters();
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
+    let mut parameters = time.range(&now)?.parameters();
     let new = command
         .new
         .as_deref()
@@ -54,11 +47,8 @@ pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
         .transpose()?;
     parameters.extend(new.map(|time| ("since", time.to_string())));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    parameters.push((
-        "q",
-        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?,
-    ));
-    print(&Client::new(&command.server)?, &parameters, &command.output, command.allow_partial)
+    parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
+    print(&Client::new(server)?, &parameters, output, *allow_partial)
 }
 
 /// Requests patterns and prints them.

@@ -8,7 +8,7 @@ use needle_api::time::Rfc3339Time;
 use needle_api::{Cause, CauseField, WhyAnswer, name_of};
 
 use crate::cli::arguments::time::parse_time;
-use crate::cli::arguments::{OutputArguments, SelectionArguments, ServerArguments, TimeArguments};
+use crate::cli::arguments::{QuestionArguments, SelectionArguments};
 use crate::cli::client::Client;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
@@ -37,24 +37,16 @@ pub(crate) struct WhyCommand {
     /// End of that time [default: the start of the time range].
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     baseline_until: Option<String>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
-    let output = &command.output;
-    let now = Zoned::now().with_time_zone(output.timezone.clone());
-    let mut parameters = command.time.range_or_last_hour(&now)?.parameters();
-    parameters
-        .push(("q", command.selection.query(&command.query, Some(&command.server), output.quiet)?));
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
+    let mut parameters = time.range_or_last_hour(&now)?.parameters();
+    parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
     for (name, flag, text) in [
         ("baseline_start", "--baseline-since", &command.baseline_since),
         ("baseline_end", "--baseline-until", &command.baseline_until),
@@ -63,7 +55,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
         parameters.extend(time.map(|time| (name, time.to_string())));
     }
     let answer: Received<WhyAnswer> =
-        Client::new(&command.server)?.ask_allowing_part("/api/v1/why", &parameters)?;
+        Client::new(server)?.ask_allowing_part("/api/v1/why", &parameters)?;
     let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
         let all = causes.iter().map(|(_, cause)| lines(cause, &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
@@ -72,11 +64,11 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     if answer.causes.is_empty() {
         output.note(&shown(&answer.summary));
     }
-    if command.time.is_empty() {
+    if time.is_empty() {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);
-    Ok(verdict(!answer.causes.is_empty(), &answer.completeness, command.allow_partial))
+    Ok(verdict(!answer.causes.is_empty(), &answer.completeness, *allow_partial))
 }
 
 impl Row for Cause {

@@ -81,6 +81,11 @@ pub(crate) struct OutputArguments {
 }
 
 impl OutputArguments {
+    /// The current time in the zone of the output.
+    pub(crate) fn now(&self) -> Zoned {
+        Zoned::now().with_time_zone(self.timezone.clone())
+    }
+
     /// The format asked for.
     pub(crate) fn format(&self) -> Format {
         if self.json { Format::Json } else { self.output }
@@ -218,6 +223,20 @@ impl TimeArguments {
         }
         Ok(range)
     }
+}
+
+/// The flags of all commands that ask a server about a time range and print its answer.
+#[derive(Debug, Args)]
+pub(crate) struct QuestionArguments {
+    /// Exit with 0 or 1 also for a partial answer.
+    #[arg(long)]
+    pub(crate) allow_partial: bool,
+    #[command(flatten)]
+    pub(crate) time: TimeArguments,
+    #[command(flatten)]
+    pub(crate) output: OutputArguments,
+    #[command(flatten)]
+    pub(crate) server: ServerArguments,
 }
 
 impl TimeRange {

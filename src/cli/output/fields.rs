@@ -3,6 +3,7 @@
 use anyhow::Context;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_storage::model::conventions::ENVIRONMENT;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
@@ -92,6 +93,7 @@ fn field<'a>(record: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     if name == "request_id" {
         return record.get("request_ids").and_then(|ids| ids.get(0));
     }
-    let key = if name == "env" { "deployment.environment.name" } else { name };
-    record.get(alias).or_else(|| inner("attributes", key)).or_else(|| inner("resource", key))
+    let of_key = |key: &str| inner("attributes", key).or_else(|| inner("resource", key));
+    let of_env = || ENVIRONMENT.keys().filter(|_| name == "env").find_map(of_key);
+    record.get(alias).or_else(of_env).or_else(|| of_key(name))
 }

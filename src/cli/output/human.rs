@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use anstyle::{AnsiColor, Color, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_storage::model::Severity;
 use needle_storage::model::{CONTINUES_KEY, MESSAGE_KEY, STACK_TRACE_KEY};
 use regex::Regex;
 use serde_json::Value;
@@ -169,12 +170,11 @@ fn level(record: &Record, paint: TextStyler) -> String {
 
 /// The level as a word. Some libraries write a number (pino: 50) or a letter (klog: E).
 fn level_name(record: &Record) -> String {
-    const NAMES: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
     let severity = record.severity.as_deref().unwrap_or_default();
     let is_word = severity.chars().filter(|c| c.is_alphabetic()).count() > 1;
     let number = record.severity_number.filter(|number| (1..=24).contains(number));
     match number {
-        Some(number) if !is_word => NAMES[usize::from(number - 1) / 4].to_owned(),
+        Some(number) if !is_word => Severity(number).level().to_uppercase(),
         _ if severity.eq_ignore_ascii_case("warning") => "WARN".to_owned(),
         _ if severity.is_empty() => "-".to_owned(),
         _ => visible(severity).to_uppercase(),

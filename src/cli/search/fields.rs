@@ -1,10 +1,9 @@
 //! `needle fields`: which fields records have, and the values of one.
 
 use clap::Args;
-use jiff::Zoned;
 use needle_api::{FieldSummary, FieldValue, FieldValuesAnswer, FieldsAnswer, name_of};
 
-use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments};
+use crate::cli::arguments::QuestionArguments;
 use crate::cli::client::{Client, Parameters, path_segment};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, shown, verdict};
@@ -29,23 +28,17 @@ pub(crate) struct FieldsCommand {
     /// Maximum number of values.
     #[arg(long, value_name = "N", requires = "name")]
     limit: Option<usize>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &FieldsCommand) -> anyhow::Result<ExitStatus> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-    let mut parameters = command.time.range(&now)?.parameters();
+    let QuestionArguments { time, output, server, .. } = &command.question;
+    let now = output.now();
+    let mut parameters = time.range(&now)?.parameters();
     parameters.extend(command.query.clone().map(|query| ("q", query)));
-    let client = Client::new(&command.server)?;
+    let client = Client::new(server)?;
     match &command.name {
         None => list_fields(command, &client, &parameters),
         Some(name) => list_values(command, &client, name, parameters),
@@ -57,15 +50,14 @@ fn list_fields(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
+    let QuestionArguments { allow_partial, output, .. } = &command.question;
     let answer: Received<FieldsAnswer> = client.ask_allowing_part("/api/v1/fields", parameters)?;
-    rows::print(&command.output, &rows::parse::<FieldSummary>(&answer.rows)?, |rows, _| {
-        table(rows)
-    })?;
+    rows::print(output, &rows::parse::<FieldSummary>(&answer.rows)?, |rows, _| table(rows))?;
     if answer.more {
-        command.output.note("not all fields are listed: narrow them with --query or --since");
+        output.note("not all fields are listed: narrow them with --query or --since");
     }
-    command.output.notes(&answer.notes);
-    Ok(verdict(!answer.fields.is_empty(), &answer.completeness, command.allow_partial))
+    output.notes(&answer.notes);
+    Ok(verdict(!answer.fields.is_empty(), &answer.completeness, *allow_partial))
 }
 
 fn list_values(
@@ -74,26 +66,27 @@ fn list_values(
     name: &str,
     mut parameters: Parameters,
 ) -> anyhow::Result<ExitStatus> {
+    let QuestionArguments { allow_partial, output, .. } = &command.question;
     parameters.extend(command.prefix.clone().map(|prefix| ("prefix", prefix)));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     let answer: Received<FieldValuesAnswer> = client
         .ask_allowing_part(&format!("/api/v1/fields/{}/values", path_segment(name)), &parameters)?;
     let values = rows::parse::<FieldValue>(&answer.rows)?;
-    rows::print(&command.output, &values, |rows, _| table(rows))?;
+    rows::print(output, &values, |rows, _| table(rows))?;
     if answer.other > 0 {
-        command.output.note(&format!(
+        output.note(&format!(
             "{} more records have other values (--limit shows more)",
             commas(answer.other)
         ));
     }
     if !answer.exact {
-        command.output.note(
+        output.note(
             "some values may be missing because there are too many: narrow them \
             with --query or --since",
         );
     }
-    command.output.notes(&answer.notes);
-    Ok(verdict(!answer.values.is_empty(), &answer.completeness, command.allow_partial))
+    output.notes(&answer.notes);
+    Ok(verdict(!answer.values.is_empty(), &answer.completeness, *allow_partial))
 }
 
 impl Row for FieldSummary {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use needle_query::model::UnixNanos;
-use needle_query::{AlertStore, QueryEngine, Rule, RuleSource, RuleState, now};
+use needle_query::{AlertStore, QueryEngine, Rule, RuleSource, RuleState};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -110,17 +110,17 @@ impl RuleTask {
 
     /// Never ends. It begins at once, and skips the times that pass during an evaluation.
     async fn evaluate_on_schedule(&self, rule: &Arc<Rule>) {
-        let mut due = now();
+        let mut due = UnixNanos::now();
         loop {
             let turn = self.shared.evaluations.acquire().await;
             self.lease_is_checked().await;
-            let time = due.max(rule.last_until(now())).min(now());
+            let time = due.max(rule.last_until(UnixNanos::now())).min(UnixNanos::now());
             let alerts = self.state.borrow().alerts.clone();
             let Shared { engine, timeout, metrics, receiver_names, .. } = &*self.shared;
             let evaluation = engine.evaluate_rule(rule, &alerts, time, *timeout).await;
             drop(turn);
             metrics.count_evaluation(!evaluation.has_failed());
-            let retry = evaluation.has_failed().then_some(UnixNanos(now().0 + RETRY_NS));
+            let retry = evaluation.has_failed().then_some(UnixNanos(UnixNanos::now().0 + RETRY_NS));
             due = retry.into_iter().fold(rule.next_after(time), UnixNanos::min);
             self.change(|state| {
                 let before = state.problem.take();
@@ -130,9 +130,9 @@ impl RuleTask {
                 }
             })
             .await;
-            while let left @ 1.. = due.0.saturating_sub(now().0) {
+            while let left @ 1.. = due.0.saturating_sub(UnixNanos::now().0) {
                 sleep(Duration::from_nanos(left).min(CLOCK_CHECK)).await;
-                due = due.min(rule.next_after(now()));
+                due = due.min(rule.next_after(UnixNanos::now()));
             }
         }
     }
@@ -142,14 +142,14 @@ impl RuleTask {
         let mut states = self.state.subscribe();
         // Each round also drops the ends that were offered for too long.
         loop {
-            self.change(|state| state.remove(now(), &self.shared.receiver_names)).await;
+            self.change(|state| state.remove(UnixNanos::now(), &self.shared.receiver_names)).await;
             if timeout(REPEAT, states.wait_for(is_sent)).await.is_ok() {
                 break;
             }
         }
         let RuleState { source, evaluated, .. } = *self.state.borrow();
         if let Some(last) = evaluated.filter(|_| source == RuleSource::File) {
-            let passed = Duration::from_nanos(now().0.saturating_sub(last.0));
+            let passed = Duration::from_nanos(UnixNanos::now().0.saturating_sub(last.0));
             sleep(REMOVED_KEPT.saturating_sub(passed)).await;
         }
     }
@@ -159,7 +159,7 @@ impl RuleTask {
         self.lease_is_checked().await;
         self.state.send_modify(|state| {
             change(state);
-            state.trim(now(), &self.shared.receiver_names);
+            state.trim(UnixNanos::now(), &self.shared.receiver_names);
         });
         let (time, mut saved) = (self.state.borrow().evaluated, self.saved.subscribe());
         drop(timeout(SAVE_WAIT, saved.wait_for(|saved| *saved == time)).await);
@@ -239,7 +239,7 @@ impl RuleTask {
         };
         due.retain(|alert| !refused.contains(&(alert.fingerprint(), alert.ended)));
         let external_url = &self.shared.external_url;
-        let writer = Writer { rule: &rule, receiver: name, external_url, now: now() };
+        let writer = Writer { rule: &rule, receiver: name, external_url, now: UnixNanos::now() };
         let mut outcome = Ok(());
         let mut messages = writer.messages(format, &due);
         messages.reverse();

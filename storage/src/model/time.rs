@@ -9,6 +9,12 @@ use serde::{Deserialize, Serialize};
 pub struct UnixNanos(pub u64);
 
 impl UnixNanos {
+    /// The time of the system clock.
+    pub fn now() -> UnixNanos {
+        let since_epoch = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        UnixNanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
+    }
+
     /// The earliest time.
     pub const MIN: UnixNanos = UnixNanos(0);
     /// The latest time, in the year 2554.

@@ -30,8 +30,3 @@ export function levelOfText(text: string): Level {
 export function isErrorStatus(status: string | undefined): boolean {
   return status !== undefined && /error/i.test(status);
 }
-
-export function isErrorLog(record: LogOrSpan): boolean {
-  const level = levelOf(record);
-  return record.kind === "log" && (level === "error" || level === "fatal");
-}

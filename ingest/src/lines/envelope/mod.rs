@@ -343,7 +343,7 @@ mod tests {
 
     #[test]
     fn every_envelope_opens_its_example_and_no_other_does_before_it() {
-        let times = TimestampParser::at(crate::service::now());
+        let times = TimestampParser::at(needle_storage::model::UnixNanos::now());
         for (name, _, example) in ENVELOPES {
             let (by, envelope) = ENVELOPES
                 .iter()
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn lines_without_an_envelope_stay_whole() {
-        let times = TimestampParser::at(crate::service::now());
+        let times = TimestampParser::at(needle_storage::model::UnixNanos::now());
         for line in [
             "2026-12-18 01:12:03 INFO payment: failed",
             "2026-12-18 10:00:00 connection failed: timeout",

@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use needle_storage::model::Tenant;
+use needle_storage::model::UnixNanos;
 use needle_storage::{AppendError, RawRequest};
 
 use crate::decode::DecodeError;
 use crate::error::IngestError;
 use crate::notes::{ClientAddress, note_client};
-use crate::service::{ExportResult, Ingest, Transport, now};
+use crate::service::{ExportResult, Ingest, Transport};
 use crate::sources::source::{Source, StreamSource};
 use crate::tenant_limits::ByteReservation;
 
@@ -136,7 +137,7 @@ impl Batcher<'_> {
         let is_unique = acknowledgement.is_none() && !self.stream().is_equal_a_retry;
         let key = is_unique.then(|| uuid::Uuid::new_v4().to_string());
         let mut request =
-            RawRequest::of(self.tenant.clone(), self.stream().format, now(), body.bytes);
+            RawRequest::of(self.tenant.clone(), self.stream().format, UnixNanos::now(), body.bytes);
         // A batch of datagrams may have several senders, and each message names its host.
         note_client(
             &mut request,

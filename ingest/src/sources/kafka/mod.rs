@@ -18,7 +18,7 @@ use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::error::IngestError;
 use crate::lines::{Evidence, Field, Kind, LineReader, Message, bytes_of};
 use crate::otlp::{ProtobufReader, WireValue};
-use crate::service::{Ingest, now};
+use crate::service::Ingest;
 pub use batches::KafkaFetch;
 
 pub(super) static SOURCE: Source = Source {
@@ -97,7 +97,8 @@ impl Ingest {
         }
         let store = async |(offset, format, body): (i64, BodyFormat, Body)| {
             let (count, limit) = (body.messages.max(1), self.settings().request_bytes_max);
-            let mut request = RawRequest::of(origin.tenant.clone(), format, now(), body.bytes);
+            let mut request =
+                RawRequest::of(origin.tenant.clone(), format, UnixNanos::now(), body.bytes);
             if format == BodyFormat::KafkaLines {
                 request.options.push((TOPIC.to_owned(), origin.topic.to_owned()));
                 request.options.push((PARTITION.to_owned(), origin.partition.to_string()));

@@ -10,12 +10,14 @@ use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
+use needle_api::Node;
+use needle_storage::model::RecordId;
 use needle_storage::predicate::Predicate;
 use needle_storage::{RecordColumn, TableColumn};
 
 use super::scan::{self, JOURNEY_ID, Journeys, carriers};
 use crate::columns::{ColumnKind, NamedColumn};
-use crate::named_journeys::{NodeRow, Seeds};
+use crate::named_journeys::Seeds;
 use crate::pushdown::{RowCondition, push_filter};
 use crate::rows::VALUES_KEY;
 
@@ -27,8 +29,8 @@ pub(crate) const NODES: &str = "nodes";
 const RECORD_BEFORE_NS: i64 = 60 * 1_000_000_000;
 const RECORD_AFTER_NS: i64 = 3_600 * 1_000_000_000;
 
-/// Nodes, each with the id of its journey.
-type Rows<'a> = [(&'a str, &'a NodeRow)];
+/// Nodes, each with the id of its journey and the record of its span.
+type Rows<'a> = [(&'a str, &'a Node, Option<RecordId>)];
 
 /// Makes a column of some nodes.
 type Column = fn(&Rows<'_>) -> ArrayRef;
@@ -42,30 +44,30 @@ const COLUMNS: [(&str, Column); 15] = [
     ("name", |rows| texts(rows, |node| Some(&node.name))),
     ("kind", |rows| texts(rows, |node| Some(node.kind.name()))),
     ("start", |rows| {
-        let times = rows.iter().map(|(_, node)| node.start.saturating_i64());
+        let times = rows.iter().map(|(_, node, _)| node.start.saturating_i64());
         Arc::new(TimestampNanosecondArray::from_iter_values(times).with_timezone("UTC"))
     }),
     ("duration_ns", |rows| integers(rows, |node| node.duration_ns)),
     ("self_time_ns", |rows| integers(rows, |node| node.self_time_ns)),
     ("status", |rows| texts(rows, |node| Some(node.status.name()))),
-    ("inferred", |rows| truths(rows, |node| node.is_inferred)),
-    ("missing", |rows| truths(rows, |node| node.is_missing)),
-    ("logs", |rows| integers(rows, |node| node.logs as i64)),
+    ("inferred", |rows| truths(rows, |node| node.inferred.is_some())),
+    ("missing", |rows| truths(rows, |node| node.missing)),
+    ("logs", |rows| integers(rows, |node| node.logs_total as i64)),
     ("record_id", |rows| {
-        Arc::new(rows.iter().map(|(_, node)| Some(node.record_id?.0)).collect::<UInt64Array>())
+        Arc::new(rows.iter().map(|(.., record)| record.map(|it| it.0)).collect::<UInt64Array>())
     }),
 ];
 
-fn texts(rows: &Rows<'_>, value: fn(&NodeRow) -> Option<&str>) -> ArrayRef {
-    Arc::new(rows.iter().map(|(_, node)| value(node)).collect::<StringArray>())
+fn texts(rows: &Rows<'_>, value: fn(&Node) -> Option<&str>) -> ArrayRef {
+    Arc::new(rows.iter().map(|(_, node, _)| value(node)).collect::<StringArray>())
 }
 
-fn integers(rows: &Rows<'_>, value: fn(&NodeRow) -> i64) -> ArrayRef {
-    Arc::new(Int64Array::from_iter_values(rows.iter().map(|(_, node)| value(node))))
+fn integers(rows: &Rows<'_>, value: fn(&Node) -> i64) -> ArrayRef {
+    Arc::new(Int64Array::from_iter_values(rows.iter().map(|(_, node, _)| value(node))))
 }
 
-fn truths(rows: &Rows<'_>, value: fn(&NodeRow) -> bool) -> ArrayRef {
-    Arc::new(rows.iter().map(|(_, node)| Some(value(node))).collect::<BooleanArray>())
+fn truths(rows: &Rows<'_>, value: fn(&Node) -> bool) -> ArrayRef {
+    Arc::new(rows.iter().map(|(_, node, _)| Some(value(node))).collect::<BooleanArray>())
 }
 
 pub(crate) fn schema() -> SchemaRef {
@@ -130,7 +132,7 @@ impl TableProvider for NodesTable {
         scan::plan(Arc::new(schema().project(&places)?), limit, move |send| {
             source.note(tables.named_journeys(&seeds, true, &mut |journeys| {
                 let nodes = journeys.iter().flat_map(|journey| {
-                    journey.nodes.iter().map(|node| (journey.id.as_str(), node))
+                    journey.nodes.iter().map(|(node, span)| (journey.id.as_str(), node, *span))
                 });
                 let rows: Vec<_> = nodes.collect();
                 send(places.iter().map(|place| COLUMNS[*place].1(&rows)).collect(), rows.len())

@@ -1,7 +1,6 @@
 //! Closes an open time range, for rates and for buckets without rows.
 
 use std::ops::Range;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use needle_storage::Snapshot;
 use needle_storage::model::UnixNanos;
@@ -17,8 +16,7 @@ pub fn covered_time(
     found: Option<(UnixNanos, UnixNanos)>,
     snapshot: &Snapshot,
 ) -> Range<UnixNanos> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let now = UnixNanos(now.as_nanos().try_into().unwrap_or(u64::MAX));
+    let now = UnixNanos::now();
     let newest = start.and(snapshot.time_bounds()).map(|(_, newest)| newest.min(now));
     let second = |time: UnixNanos| time.0 - time.0 % SECOND_NS;
     let (first, last) = found.unzip();

@@ -1,5 +1,6 @@
 //! Defines what steps need to know of journeys. The query crate stitches them.
 
+use needle_api::JourneySummary;
 use needle_storage::Coverage;
 use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::{Predicate, RecordSet};
@@ -55,7 +56,7 @@ pub struct JourneyTree {
     /// Whether it is still arriving or lacks parents.
     pub is_open: bool,
     /// Only for [`JourneyDetail::Summary`].
-    pub summary: Option<JourneyRow>,
+    pub summary: Option<JourneySummary>,
 }
 
 /// A record of a journey.
@@ -85,25 +86,4 @@ pub struct TreeNode {
     pub is_inferred: bool,
     /// The time in which none of its children ran.
     pub self_time_ns: i64,
-}
-
-/// A journey as `/api/v1/journeys` lists it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct JourneyRow {
-    /// An id that opens the journey.
-    pub id: String,
-    /// The time of the first record.
-    pub start: UnixNanos,
-    /// From the first to the last record.
-    pub duration_ns: i64,
-    /// Service and operation of the root.
-    pub root: String,
-    /// The services with records.
-    pub services: Vec<String>,
-    /// The number of spans.
-    pub spans: usize,
-    /// The number of logs.
-    pub logs: usize,
-    /// The number of errors.
-    pub errors: usize,
 }

@@ -16,6 +16,7 @@ use crate::journey::bulk::{nodes_of, opening_id};
 use crate::journey::neighbor_clocks;
 use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
+use crate::response::{Journey, JourneySummary, Node};
 use crate::stitch::StitchOptions;
 use crate::stitch::tests::builder::{Shop, at, checkout, trace};
 use crate::tests::test_requests::requests;
@@ -55,7 +56,7 @@ fn in_bulk(context: &QueryContext, seeds: &Seeds, detail: JourneyDetail) -> Vec<
 
 /// The single journeys of all opening ids.
 fn singles(context: &QueryContext) -> HashMap<String, Journey> {
-    let options = StitchOptions { inferred: true, corrected: false, now: now() };
+    let options = StitchOptions { inferred: true, corrected: false, now: UnixNanos::now() };
     let ids: BTreeSet<_> =
         matching(context, seeds("", None)).iter().filter_map(opening_id).collect();
     let single = |id: String| {
@@ -110,9 +111,22 @@ fn check(context: &QueryContext, singles: &HashMap<String, Journey>, seeds: &See
             if let Some(row) = &tree.summary {
                 assert_eq!(members, members_of(single), "{case}");
                 assert_eq!(tree.nodes, nodes_of(&single.nodes), "{case}");
-                assert_eq!(*row, JourneyRow { id: row.id.clone(), ..row_of(single) }, "{case}");
+                let JourneySummary {
+                    start, duration_ns, root, services, spans, logs, errors, ..
+                } = summary_without_error(single);
+                let wanted = JourneySummary {
+                    start,
+                    duration_ns,
+                    root,
+                    services,
+                    spans,
+                    logs,
+                    errors,
+                    ..row.clone()
+                };
+                assert_eq!(*row, wanted, "{case}");
                 assert_eq!(members_of(&singles[&row.id]), members, "{case}");
-                assert_eq!(tree.is_open, single.missing_parents > 0, "{case}");
+                assert_eq!(tree.is_open, single.completeness.missing_parents > 0, "{case}");
             }
         }
         assert!(by_seed.is_empty(), "{case}: seeds that do not match");

@@ -47,7 +47,7 @@ impl TestStore {
         let first = self.page(&engine(), Some(cursor));
         let next = |page: &Journey| Some(self.page(&engine(), Some(page.next_cursor.as_ref()?)));
         let text = |mut page: Journey| {
-            page.completeness.shards_searched = 0;
+            page.head.completeness.shards_searched = 0;
             format!("{page:?}")
         };
         std::iter::successors(Some(first), next).map(text).collect()

@@ -58,8 +58,8 @@ fn attributes(records: &[Record], name: &str) -> String {
 
 /// Runs a method of the engine.
 macro_rules! ask {
-    ($store:expr, $route:ident, $request:expr) => {
-        $store.runtime.block_on($store.engine().$route(&Tenant::default(), $request))
+    ($store:expr, $route:ident, $($argument:expr),+) => {
+        $store.runtime.block_on($store.engine().$route(&Tenant::default(), $($argument),+))
     };
 }
 
@@ -140,7 +140,7 @@ fn counts_see_the_rows_and_the_fields_of_the_steps() {
     let values = ask!(store, field_values, request).unwrap();
     assert_eq!((values.values.len(), values.without), (4, 2));
 
-    let request = LatencyRequest { query: query("| set duration = 1s"), ..Default::default() };
+    let request = HistogramRequest { query: query("| set duration = 1s"), ..Default::default() };
     let bands = ask!(store, latency, request).unwrap().bands;
     assert!((bands[0].from_ns..bands[0].to_ns).contains(&1_000_000_000), "{bands:?}");
 }
@@ -185,8 +185,8 @@ fn routes_that_follow_ids_begin_with_the_records_that_pass_the_steps() {
     assert_eq!(ask!(store, slowest_journeys, search(&text, 10)).unwrap().journeys.len(), 2);
     let request = ServicesRequest { query: query(&text), ..ServicesRequest::default() };
     assert_eq!(ask!(store, graph, request).unwrap().nodes[0].logs, 2);
-    let request = TimeSpentRequest { query: query(&text), ..TimeSpentRequest::default() };
-    assert_eq!(ask!(store, time_spent, request).unwrap().journeys.ids, 2);
+    let request = Scope { query: query(&text), ..Scope::default() };
+    assert_eq!(ask!(store, time_spent, request, None).unwrap().journeys.ids, 2);
 }
 
 #[test]

@@ -13,8 +13,7 @@ use crate::engine::QueryEngine;
 use crate::error::QueryError;
 use crate::language::{Query, listed};
 use crate::response::{
-    ComparePlan, ComparedStep, ErrorOrigin, Scope, Sides, TimeSpentAnswer, TimeSpentRequest,
-    TimeSpentStep,
+    ComparePlan, ComparedStep, ErrorOrigin, Scope, Sides, TimeSpentAnswer, TimeSpentStep,
 };
 
 /// The journeys of each side whose time is added up, and the failed ones that are read.
@@ -143,12 +142,7 @@ impl QueryEngine {
         plan: &mut ComparePlan,
     ) -> Result<(), QueryError> {
         let time_spent = async |text: &str| {
-            let Scope { query, start, end } = scope.with(text)?;
-            self.time_spent(
-                tenant,
-                TimeSpentRequest { query, start, end, limit: Some(TIMED_JOURNEYS) },
-            )
-            .await
+            self.time_spent(tenant, scope.with(text)?, Some(TIMED_JOURNEYS)).await
         };
         let (selected, baseline) =
             (time_spent(&plan.selected).await?, time_spent(&plan.baseline).await?);

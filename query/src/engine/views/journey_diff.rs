@@ -38,8 +38,8 @@ impl QueryEngine {
             given => given,
         };
         let mut completeness = Completeness::default();
-        completeness.include(this.completeness.clone());
-        note_filter(self.filter(), &mut completeness);
+        completeness.include((&this.completeness).into());
+        note_filter(self.filter(), &mut completeness.reasons);
         let Some(id) = other else {
             return Ok(Ok(JourneyDiff {
                 this: totals(&this),
@@ -52,7 +52,7 @@ impl QueryEngine {
         let Some((other, _)) = self.journey_outline(tenant, request).await? else {
             return Ok(Err(id));
         };
-        completeness.include(other.completeness.clone());
+        completeness.include((&other.completeness).into());
         let steps = steps([&this, &other]);
         Ok(Ok(JourneyDiff {
             this: totals(&this),

@@ -150,7 +150,7 @@ fn place_members(journey: &mut BulkJourney) {
     let mut nodes: Vec<(RecordId, u32)> = Vec::with_capacity(journey.members.len());
     if let Some(tree) = &journey.tree {
         journey.nodes = nodes_of(&tree.journey.nodes);
-        journey.lacks_parents = tree.journey.missing_parents > 0;
+        journey.lacks_parents = tree.journey.completeness.missing_parents > 0;
         for (number, (node, records)) in (0..).zip(tree.journey.nodes.iter().zip(&tree.records)) {
             let span = records.span_of(node);
             let logs = records.logs.iter().map(|log| log.record_id);

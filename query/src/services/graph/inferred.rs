@@ -141,21 +141,32 @@ pub(super) fn count_calls(
     now: UnixNanos,
     edges: &mut Edges,
 ) -> Result<InferredFrom, ReadError> {
-    let ids = sample.chosen.len().min(scope.journeys_max());
-    let from = InferredFrom { ids: ids as u64, of: sample.seen.len() as u64, more: sample.more };
+    let options = StitchOptions { inferred: true, corrected: false, now };
+    stitch_each(read, sample, scope.journeys_max(), options, |journey| {
+        count_journey(journey, scope, log_only, edges);
+    })
+}
+
+/// Stitches the journeys of at most `limit` ids of a sample, each once.
+pub(super) fn stitch_each(
+    read: &impl journey::JourneyReader,
+    sample: JourneySample,
+    limit: usize,
+    options: StitchOptions,
+    mut visit: impl FnMut(&Journey),
+) -> Result<InferredFrom, ReadError> {
+    let ids = sample.chosen.len().min(limit);
     let mut stitched: HashSet<CanonicalId> = HashSet::new();
     for id in sample.chosen.into_values().take(ids) {
         if CanonicalId::of(&id).is_some_and(|id| stitched.contains(&id)) {
             continue;
         }
-        let options = StitchOptions { inferred: true, corrected: false, now };
-        let Some(JourneyOutline { journey, .. }) = journey::outline(read, &id, options, 0)? else {
-            continue;
-        };
-        stitched.extend(ids_of(&journey));
-        count_journey(&journey, scope, log_only, edges);
+        if let Some(JourneyOutline { journey, .. }) = journey::outline(read, &id, options, 0)? {
+            stitched.extend(ids_of(&journey));
+            visit(&journey);
+        }
     }
-    Ok(from)
+    Ok(InferredFrom { ids: ids as u64, of: sample.seen.len() as u64, more: sample.more })
 }
 
 fn count_journey(

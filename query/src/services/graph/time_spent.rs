@@ -3,14 +3,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use needle_storage::model::{CanonicalId, column};
+use needle_storage::model::column;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use super::inferred::{JourneySample, add_ids};
+use super::inferred::{JourneySample, add_ids, stitch_each};
 use super::{GraphReader, GraphScope};
-use crate::journey::{self, JourneyOutline, ids_of};
 use crate::output::completeness::completeness;
-use crate::response::{InferredFrom, Journey, TimeSpentAnswer, TimeSpentStep};
+use crate::response::{Journey, TimeSpentAnswer, TimeSpentStep};
 use crate::stitch::StitchOptions;
 
 const COLUMNS: [&str; 2] = [column::TRACE_ID, column::REQUEST_ID];
@@ -26,23 +25,13 @@ pub(crate) fn answer(
 ) -> Result<TimeSpentAnswer, ReadError> {
     let mut sample = JourneySample::new();
     let coverage = read_ids(read, wanted, &mut sample)?;
-    let limit = limit.unwrap_or(usize::MAX).min(sample.chosen.len()).min(wanted.journeys_max());
-    let journeys =
-        InferredFrom { ids: limit as u64, of: sample.seen.len() as u64, more: sample.more };
+    let limit = limit.unwrap_or(usize::MAX).min(wanted.journeys_max());
     // Self times are by the corrected clocks, so the durations must be, too.
     let options = StitchOptions { corrected: true, ..options };
     let (mut steps, mut total_ns) = (Steps::default(), 0);
-    let mut stitched: HashSet<CanonicalId> = HashSet::new();
-    for id in sample.chosen.into_values().take(limit) {
-        if CanonicalId::of(&id).is_some_and(|id| stitched.contains(&id)) {
-            continue;
-        }
-        let Some(JourneyOutline { journey, .. }) = journey::outline(read, &id, options, 0)? else {
-            continue;
-        };
-        stitched.extend(ids_of(&journey));
-        total_ns = steps.add(&journey).saturating_add(total_ns);
-    }
+    let journeys = stitch_each(read, sample, limit, options, |journey| {
+        total_ns = steps.add(journey).saturating_add(total_ns);
+    })?;
     Ok(TimeSpentAnswer {
         steps: steps.into_answer(),
         journeys,

@@ -3,7 +3,7 @@
 use needle_storage::model::UnixNanos;
 
 use crate::limits::SETTLE_NS;
-use crate::response::{Completeness, CompletenessState};
+use crate::response::{CompletenessState, JourneyCompleteness};
 use crate::stitch::collect::CollectedRecords;
 
 /// Whether a journey is complete, and the reasons if it is not.
@@ -15,7 +15,7 @@ pub(crate) fn completeness_of(
     last_record: UnixNanos,
     missing_parents: usize,
     now: UnixNanos,
-) -> Completeness {
+) -> JourneyCompleteness {
     let is_shard = |failure: &&str| failure.starts_with("shard ");
     let failures = collected.failures.iter().map(String::as_str);
     let (shards, others): (Vec<&str>, Vec<&str>) = failures.partition(is_shard);
@@ -49,12 +49,12 @@ pub(crate) fn completeness_of(
     } else {
         CompletenessState::Complete
     };
-    Completeness {
+    JourneyCompleteness {
         state,
         reasons,
         shards_searched: collected.shards_searched,
         shards_failed,
-        covered: None,
+        missing_parents,
     }
 }
 

@@ -14,6 +14,7 @@ fn a_gap_is_where_a_span_says_nothing_for_long() {
     shop.log("a", 700, "still here").of_trace(1).on_span(1);
     let gaps: Vec<(String, i64, i64)> = shop
         .stitched()
+        .head
         .gaps
         .into_iter()
         .map(|gap| (gap.node_id, gap.start.since(at(0)) / 1_000_000, gap.duration_ns / 1_000_000))
@@ -88,6 +89,7 @@ fn a_service_has_the_time_that_its_children_do_not_take() {
         .span("a", SERVER, 3, 2, 20, 30);
     let times: Vec<(String, i64)> = shop
         .stitched()
+        .head
         .services
         .into_iter()
         .map(|service| (service.name, service.self_time_ns / 1_000_000))

@@ -208,6 +208,7 @@ fn parallel_calls_share_their_self_time_and_each_has_its_whole_exclusive_time() 
 fn completeness_tells_what_may_come_and_what_could_not_be_read() {
     let stitched = |now_ms: i64, failures: Vec<String>| {
         stitched_as(&checkout().records, StitchOptions { now: at(now_ms), ..options() }, failures)
+            .head
             .completeness
     };
     assert_eq!(stitched(60_000, Vec::new()).state, CompletenessState::Complete);

@@ -436,7 +436,7 @@ fn without_spans_the_services_stand_in_time_order() {
         &journey,
         &["~inferred-api-1 [a, d]", "  ~inferred-worker-1 [b, c]", "~inferred-mailer-1 [e]"],
     );
-    assert_eq!(journey.duration_ns(), 200_000_000);
+    assert_eq!(journey.duration_ns, 200_000_000);
 }
 
 #[test]
@@ -449,12 +449,6 @@ fn low_halves_of_trace_ids_join() {
     check(&journey, &expected);
     assert!(inference(&journey, "inferred-datadog-app-1").reason.contains("low 64 bits"));
     check(&shop.journey("0101010101010101"), &expected);
-}
-
-impl Journey {
-    fn duration_ns(&self) -> i64 {
-        self.end.since(self.start)
-    }
 }
 
 #[test]

@@ -73,7 +73,7 @@ fn a_missing_parent_has_a_place_with_its_children_under_it() {
     shop.log("cart", 12, "on the missing one").of_trace(1).on_span(9);
     let journey = shop.stitched();
     check(&journey, &["1", "  ?missing-0000000000000009 [on the missing one]", "    2", "    3"]);
-    assert_eq!(journey.missing_parents, 1);
+    assert_eq!(journey.completeness.missing_parents, 1);
     assert_eq!(
         journey.completeness.reasons,
         ["1 span that others name as their parent was not received"]
@@ -230,7 +230,10 @@ fn a_trace_id_that_one_service_cut_to_64_bits_is_the_same_trace() {
     for id in [trace(1), cut(trace(1))] {
         let journey = shop.journey(&id.to_string());
         check(&journey, &expected);
-        assert_eq!((journey.missing_parents, journey.trace_ids), (0, vec![trace(1)]));
+        assert_eq!(
+            (journey.completeness.missing_parents, journey.head.trace_ids),
+            (0, vec![trace(1)])
+        );
     }
 }
 

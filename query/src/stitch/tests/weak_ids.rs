@@ -113,7 +113,7 @@ fn a_short_id_that_is_passed_on_joins_a_trace_that_lost_its_context() {
     shop.span("web", SpanKind::SERVER, 1, 0, 0, 100).request("42");
     shop.span("cart", SpanKind::SERVER, 2, 0, 10, 90).of_trace(2).request("42");
     let journey = shop.stitched();
-    assert_eq!((journey.trace_ids, journey.hubs), (vec![trace(1), trace(2)], Vec::new()));
+    assert_eq!((journey.head.trace_ids, journey.head.hubs), (vec![trace(1), trace(2)], Vec::new()));
 }
 
 #[test]

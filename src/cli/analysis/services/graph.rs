@@ -3,6 +3,7 @@
 use needle_api::{CallKind, GraphAnswer, GraphEdge, GraphNode, name_of};
 
 use super::{ServicesCommand, duration, optional};
+use crate::cli::arguments::QuestionArguments;
 use crate::cli::client::{Client, Parameters};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, shown, verdict};
@@ -19,22 +20,23 @@ pub(super) fn run(
     client: &Client,
     parameters: &Parameters,
 ) -> anyhow::Result<ExitStatus> {
+    let QuestionArguments { allow_partial, output, .. } = &command.question;
     let graph: Received<GraphAnswer> =
         client.ask_allowing_part("/api/v1/services/graph", parameters)?;
     let edges = rows::parse::<GraphEdge>(&graph.rows)?;
     if command.dot {
-        let mut output = command.output.paged_stdout()?;
-        let lines = if command.output.quiet { Vec::new() } else { dot(&graph.nodes, &edges) };
-        lines.iter().try_for_each(|line| output.line(line))?;
-        output.finish()?;
+        let mut stdout = output.paged_stdout()?;
+        let lines = if output.quiet { Vec::new() } else { dot(&graph.nodes, &edges) };
+        lines.iter().try_for_each(|line| stdout.line(line))?;
+        stdout.finish()?;
     } else {
-        rows::print(&command.output, &edges, |edges, paint| table(&graph.nodes, edges, paint))?;
+        rows::print(output, &edges, |edges, paint| table(&graph.nodes, edges, paint))?;
     }
     for note in notes(&graph) {
-        command.output.note(&note);
+        output.note(&note);
     }
-    command.output.notes(&graph.notes);
-    Ok(verdict(!graph.edges.is_empty(), &graph.completeness, command.allow_partial))
+    output.notes(&graph.notes);
+    Ok(verdict(!graph.edges.is_empty(), &graph.completeness, *allow_partial))
 }
 
 /// Failed calls are red.

@@ -4,14 +4,11 @@ mod graph;
 pub(crate) mod top;
 
 use clap::Args;
-use jiff::Zoned;
 use needle_api::time::Rfc3339Time;
 use needle_api::{RequestSource, ServiceSummary, ServicesAnswer, name_of};
 
 use crate::cli::arguments::time::human_duration;
-use crate::cli::arguments::{
-    Format, OutputArguments, SelectionArguments, ServerArguments, TimeArguments,
-};
+use crate::cli::arguments::{Format, QuestionArguments, SelectionArguments, ServerArguments};
 use crate::cli::client::Client;
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, paint_service, shown, verdict};
@@ -48,15 +45,8 @@ pub(crate) struct ServicesCommand {
     /// The same as QUERY.
     #[arg(long, value_name = "QUERY", conflicts_with = "words")]
     query: Option<String>,
-    /// Exit with 0 or 1 also for a partial answer.
-    #[arg(long)]
-    allow_partial: bool,
     #[command(flatten)]
-    time: TimeArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-    #[command(flatten)]
-    server: ServerArguments,
+    question: QuestionArguments,
 }
 
 const HEADER: [&str; 10] =
@@ -64,17 +54,15 @@ const HEADER: [&str; 10] =
 
 /// Runs the command.
 pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
-    let range = command.time.range(&now)?;
-    let client = Client::new(&command.server)?;
+    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let now = output.now();
+    let range = time.range(&now)?;
+    let client = Client::new(server)?;
     let mut parameters = range.parameters();
     let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
-    parameters.extend(query_parameter(&words, &command.server, command.output.quiet)?);
+    parameters.extend(query_parameter(&words, server, output.quiet)?);
     // Only a table for people marks the percentiles that are not exact.
-    if !command.exact
-        && command.output.format() == Format::Human
-        && command.output.fields.is_empty()
-    {
+    if !command.exact && output.format() == Format::Human && output.fields.is_empty() {
         parameters.push(approximate());
     }
     if command.graph || command.dot {
@@ -82,9 +70,9 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     }
     let answer: Received<ServicesAnswer> =
         client.ask_allowing_part("/api/v1/services", &parameters)?;
-    rows::print(&command.output, &rows::parse(&answer.rows)?, table)?;
-    command.output.notes(&answer.notes);
-    Ok(verdict(!answer.services.is_empty(), &answer.completeness, command.allow_partial))
+    rows::print(output, &rows::parse(&answer.rows)?, table)?;
+    output.notes(&answer.notes);
+    Ok(verdict(!answer.services.is_empty(), &answer.completeness, *allow_partial))
 }
 
 fn approximate() -> (&'static str, String) {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 use clap::Args;
-use jiff::{ToSpan, Zoned};
+use jiff::ToSpan;
 use needle_api::Completeness;
 use serde_json::value::RawValue;
 
@@ -256,7 +256,7 @@ fn finish(
 
 /// The range of the flags; without them the last hour, unless the query names an id.
 fn range(command: &GrepCommand) -> anyhow::Result<TimeRange> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
+    let now = command.output.now();
     let mut range = command.time.range(&now)?;
     if command.searches_last_hour() {
         range.start = Some(now.checked_sub(1.hour())?.timestamp());

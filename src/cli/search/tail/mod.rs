@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use jiff::Zoned;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -79,7 +78,7 @@ pub(crate) fn follow(
     server: &ServerArguments,
 ) -> anyhow::Result<ExitStatus> {
     anyhow::ensure!(time.until.is_none(), "--until has no effect on new records: leave it out");
-    let now = Zoned::now().with_time_zone(output.timezone.clone());
+    let now = output.now();
     let since = (!time.is_empty()).then(|| time.range(&now)).transpose()?;
     end_with_ctrl_c()?;
     let mut tail = Tail {

@@ -2,7 +2,7 @@
 //! `pkg/api` of the second).
 
 use needle_query::model::UnixNanos;
-use needle_query::{LogQl, SampleTimes, now};
+use needle_query::{LogQl, SampleTimes};
 
 use super::call::{Call, Range};
 use crate::error::ApiError;
@@ -45,7 +45,7 @@ impl Call {
 
     /// `start` and `end`. The range ends now, and lasts `since` or else so many hours.
     pub(in crate::api) fn range_ns(&self, hours: i64) -> Result<(i64, i64), ApiError> {
-        let now = now().saturating_i64();
+        let now = UnixNanos::now().saturating_i64();
         let end = self.time_ns("end")?.unwrap_or(now);
         let since = self.duration_ns("since")?.unwrap_or(hours * 3_600 * SECOND_NS);
         let start = self.time_ns("start")?.unwrap_or((end.min(now) - since).max(0));

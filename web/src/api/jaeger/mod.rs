@@ -9,7 +9,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use needle_query::model::UnixNanos;
-use needle_query::{Query, ServicesRequest, TraceView, now, quoted_text};
+use needle_query::{Query, ServicesRequest, TraceView, quoted_text};
 use serde_json::{Value, json};
 
 use self::search::{OLD, V3, traces};
@@ -143,7 +143,7 @@ async fn dependencies(call: Call) -> Answer {
         let millis = millis.map_err(|_| call.invalid(name, "give a number of milliseconds"))?;
         Ok(millis.unwrap_or(default).saturating_mul(1_000_000))
     };
-    let end = nanos("endTs", now().0.div_ceil(1_000_000))?;
+    let end = nanos("endTs", UnixNanos::now().0.div_ceil(1_000_000))?;
     let start = Some(UnixNanos(end.saturating_sub(nanos("lookback", LOOKBACK_MS)?)));
     let request = ServicesRequest {
         query: Query::default(),

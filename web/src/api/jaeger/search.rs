@@ -2,7 +2,7 @@
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use needle_query::model::UnixNanos;
-use needle_query::{LogQl, Query, TraceView, attribute_condition, now, quoted_text};
+use needle_query::{LogQl, Query, TraceView, attribute_condition, quoted_text};
 use serde_json::{Map, Value};
 
 use crate::api::foreign::{ANSWER_SPANS_MAX, Call};
@@ -49,7 +49,7 @@ pub(super) async fn traces(
     let (mut ids, mut warnings) =
         (Vec::from_iter(call.all("traceID").map(str::to_owned)), Vec::new());
     if ids.is_empty() {
-        let end = point(call, names.times[1])?.unwrap_or(now());
+        let end = point(call, names.times[1])?.unwrap_or(UnixNanos::now());
         let start =
             point(call, names.times[0])?.unwrap_or(UnixNanos(end.0.saturating_sub(LOOKBACK_NS)));
         let range = (Some(start), Some(end.saturating_add_signed(1)));

@@ -1,7 +1,7 @@
 //! Answers queries for lines and for samples.
 
-use needle_query::model::Record;
-use needle_query::{LabelPlan, LogQl, LokiSeries, Order, SampleTimes, now};
+use needle_query::model::{Record, UnixNanos};
+use needle_query::{LabelPlan, LogQl, LokiSeries, Order, SampleTimes};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -80,7 +80,7 @@ pub(super) async fn range(call: Call) -> Answer {
 
 pub(super) async fn instant(call: Call) -> Answer {
     let query = parsed(&call, Some(call.required("query")?)).await?;
-    let time_ns = call.time_ns("time")?.unwrap_or(now().saturating_i64());
+    let time_ns = call.time_ns("time")?.unwrap_or(UnixNanos::now().saturating_i64());
     if !query.is_metric() {
         return Err(call.invalid("query", "lines have no instant query: use a range query"));
     }

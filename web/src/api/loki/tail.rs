@@ -7,7 +7,8 @@ use axum::extract::FromRequestParts as _;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::response::IntoResponse as _;
 use futures::{SinkExt as _, Stream, StreamExt as _};
-use needle_query::{LabelPlan, TailEvent, now};
+use needle_query::model::UnixNanos;
+use needle_query::{LabelPlan, TailEvent};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -91,8 +92,9 @@ impl Tail {
         });
         let streams = streams::streams(logs, &self.plan, !self.encoding_flags.is_empty());
         let gaps = events.iter().filter(|event| matches!(event, TailEvent::Gap { .. }));
-        let dropped_entries =
-            Vec::from_iter(gaps.map(|_| json!({"labels": {}, "timestamp": now().0.to_string()})));
+        let dropped_entries = Vec::from_iter(
+            gaps.map(|_| json!({"labels": {}, "timestamp": UnixNanos::now().0.to_string()})),
+        );
         if streams.is_empty() && dropped_entries.is_empty() {
             return Message::Ping(bytes::Bytes::new());
         }

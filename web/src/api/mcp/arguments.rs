@@ -78,7 +78,7 @@ impl Call {
         }
         let query = web.parse("search", texts.get("query").map(String::as_str)).await?;
         let limit = number("limit", texts.get("limit").cloned(), usize::MAX)?;
-        let (limit, now) = (limit.map(|limit| limit.clamp(1, LIMIT_MAX)), needle_query::now());
+        let (limit, now) = (limit.map(|limit| limit.clamp(1, LIMIT_MAX)), UnixNanos::now());
         let mut call = Call { web, tenant, query, start: None, end: None, limit, texts, now };
         (call.start, call.end) = (call.time("since")?, call.time("until")?);
         if call.text("since").is_none() && certain_ids(call.query.text()).is_empty() {

@@ -75,7 +75,7 @@ fn write(journey: &Journey, mut text: Text) -> String {
     }
     let hubs =
         journey.hubs.iter().map(|hub| format!("{} was not followed: {}", hub.id, hub.reason));
-    text.finish(&hubs.collect::<Vec<_>>(), &journey.completeness)
+    text.finish(&Vec::from_iter(hubs), &(&journey.completeness).into())
 }
 
 fn lines(journey: &Journey) -> Vec<Line> {

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use needle_api::alert::{Alert, AlertRuleStatus, AlertRulesAnswer, RuleText};
 use needle_query as query;
-use needle_query::model::Tenant;
+use needle_query::model::{Tenant, UnixNanos};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -190,7 +190,7 @@ pub(crate) async fn preview(
     refuse_cross_site(&headers)?;
     let AlertPreviewRequest { rule, start, end, cursor } = read(&body)?;
     let (name, rule) = (rule.name.clone(), checked(rule, &tenant).await?);
-    let ((start, end), now) = (time_range(start, end)?, query::now());
+    let ((start, end), now) = (time_range(start, end)?, UnixNanos::now());
     let request = query::PreviewRequest {
         rule,
         start: start.unwrap_or_default(),

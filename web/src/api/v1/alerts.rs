@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use axum::response::Response;
 use needle_api::alert::{Alert, AlertCause, AlertHistoryAnswer, AlertState, AlertsAnswer};
 use needle_query as query;
-use needle_query::model::Tenant;
+use needle_query::model::{Tenant, UnixNanos};
 use serde::Deserialize;
 
 use super::parameters::{CurrentTenant, NoParameters, Parameters, number, time_range};
@@ -91,7 +91,7 @@ pub(super) async fn rules_of(web: &Web, tenant: Tenant) -> Result<query::RuleLis
         return Ok(query::RuleList { rules: Vec::new(), problems: vec![problem.to_owned()] });
     }
     let store = web.alerts().clone();
-    Ok(blocking(move || store.list(&tenant, query::now())).await?)
+    Ok(blocking(move || store.list(&tenant, UnixNanos::now())).await?)
 }
 
 /// The problems of the rules, and one for each receiver that gets no alerts.

@@ -35,6 +35,6 @@ pub(crate) async fn latency(
 ) -> Result<Response, ApiError> {
     let query::Scope { query, start, end } = call.scope("latency", parameters.q.as_deref()).await?;
     let buckets = number("buckets", parameters.buckets, usize::MAX)?;
-    let request = query::LatencyRequest { query, start, end, buckets };
+    let request = query::HistogramRequest { query, start, end, buckets, ..Default::default() };
     call.json(call.engine.latency(&call.tenant, request)).await
 }

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use needle_api::ServicesAnswer;
 use needle_query as query;
+use needle_query::model::UnixNanos;
 use serde::Deserialize;
 
 use super::call::InRange;
@@ -48,7 +49,7 @@ pub(crate) async fn services(
     };
     let request = query::ServicesRequest { query, start, end, approximate };
     let earlier = start.filter(|_| has_baseline).map(|start| {
-        let length_ns = end.unwrap_or_else(query::now).since(start).max(0);
+        let length_ns = end.unwrap_or_else(UnixNanos::now).since(start).max(0);
         let (start, end) = (Some(start.saturating_add_signed(-length_ns)), Some(start));
         query::ServicesRequest { start, end, ..request.clone() }
     });

@@ -2,7 +2,6 @@
 
 use axum::response::Response;
 use needle_api::TimeSpentAnswer;
-use needle_query as query;
 use serde::Deserialize;
 
 use super::call::InRange;
@@ -34,9 +33,7 @@ pub(crate) struct TimeSpentParameters {
 pub(crate) async fn time_spent(
     InRange(call, parameters): InRange<TimeSpentParameters>,
 ) -> Result<Response, ApiError> {
-    let query::Scope { query, start, end } =
-        call.scope("time_spent", parameters.q.as_deref()).await?;
+    let scope = call.scope("time_spent", parameters.q.as_deref()).await?;
     let limit = number("limit", parameters.limit, JOURNEYS_MAX)?;
-    let request = query::TimeSpentRequest { query, start, end, limit };
-    call.json(call.engine.time_spent(&call.tenant, request)).await
+    call.json(call.engine.time_spent(&call.tenant, scope, limit)).await
 }

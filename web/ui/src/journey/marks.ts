@@ -40,6 +40,7 @@ export function buildMarks(head: Pick<JourneyHead, "gaps">, model: JourneyModel)
 }
 
 const PEER_KEYS = [
+  "service.peer.name",
   "peer.service",
   "db.system.name",
   "db.system",

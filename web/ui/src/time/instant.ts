@@ -37,10 +37,6 @@ export function instantOfMillis(millis: number): Instant {
   return { seconds, nanos: Math.round((millis - seconds * 1000) * 1e6) };
 }
 
-export function millisOf(instant: Instant): number {
-  return instant.seconds * 1000 + Math.floor(instant.nanos / 1e6);
-}
-
 /** `a - b` in nanoseconds; exact for spans of time below 104 days. */
 export function nanosBetween(a: Instant, b: Instant): number {
   return (a.seconds - b.seconds) * 1e9 + (a.nanos - b.nanos);

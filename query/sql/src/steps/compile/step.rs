@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampNanosecondArray};
 use datafusion::logical_expr::ident;
+use needle_api::JourneySummary;
 use needle_storage::model::{Scalar, ScalarBuilder};
 use needle_storage::predicate::Predicate;
 
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
 use crate::steps::compute::Operation;
-use crate::steps::journeys::{JourneyDetail, JourneyRow};
+use crate::steps::journeys::JourneyDetail;
 use crate::steps::tree::{
     ColumnId, Condition, Direction, Expression, JOURNEY_COLUMNS, Output, Part, Step,
 };
@@ -189,11 +190,11 @@ pub(super) fn show(plan: &mut Plan, name: &str, value: Value) {
     }
 }
 
-fn journey_batch(rows: &[&JourneyRow]) -> RecordBatch {
-    let texts = |text: fn(&JourneyRow) -> &str| -> ArrayRef {
+fn journey_batch(rows: &[&JourneySummary]) -> RecordBatch {
+    let texts = |text: fn(&JourneySummary) -> &str| -> ArrayRef {
         Arc::new(StringArray::from_iter_values(rows.iter().map(|row| text(row))))
     };
-    let numbers = |number: fn(&JourneyRow) -> i64| -> ArrayRef {
+    let numbers = |number: fn(&JourneySummary) -> i64| -> ArrayRef {
         Arc::new(Int64Array::from_iter_values(rows.iter().map(|row| number(row))))
     };
     let starts = rows.iter().map(|row| row.start.saturating_i64());

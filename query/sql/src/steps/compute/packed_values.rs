@@ -3,6 +3,8 @@
 //! Values are sorted in *runs* of some thousand, and a run stores the gaps between them. A duration
 //! then takes about 3 bytes.
 
+use needle_storage::varint;
+
 /// The values of a run.
 const RUN_VALUES: usize = if cfg!(test) { 16 } else { 8_192 };
 /// One of so many values of each run is sampled, to find the values near a rank.

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use anyhow::bail;
-use jiff::{Timestamp, Zoned};
+use jiff::Timestamp;
 use needle_ingest::{IngestSettings, Previewer};
 use needle_storage::model::{
     LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, Value, ValueKind,
@@ -64,7 +64,7 @@ impl RecordReader {
         query: &str,
         prints_lines: bool,
     ) -> anyhow::Result<RecordReader> {
-        let now = Zoned::now().with_time_zone(command.output.timezone.clone());
+        let now = command.output.now();
         let query = parse_query(query)?;
         query.expect_no_requests()?;
         query.notes().iter().for_each(|text| command.output.note(text));

@@ -11,7 +11,6 @@ use anyhow::{Context, anyhow, bail};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
-use jiff::Zoned;
 use needle_api::PatternsAnswer;
 use needle_ingest::{Ingest, IngestSettings, decoder};
 use needle_query::{Query, QueryEngine};
@@ -42,7 +41,7 @@ const INTERRUPTED: i32 = 130;
 
 /// Runs a query that makes a table or patterns.
 pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitStatus> {
-    let now = Zoned::now().with_time_zone(command.output.timezone.clone());
+    let now = command.output.now();
     let mut parameters = command.time.range(&now)?.parameters();
     if query.makes_table() {
         refuse_flags_of_records(command)?;

@@ -1,8 +1,9 @@
 //! Implements `GET /api/v1/journey/{id}`: all records that are connected to an id, as a tree.
 
 pub(super) mod diff;
+#[cfg(test)]
+mod json_tests;
 mod skeleton;
-mod wire;
 
 use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
@@ -76,7 +77,7 @@ pub(crate) async fn skeleton(
     params(("id" = String, Path, description = "A trace id, span id, request id or correlation id, \
         in any format"), JourneyParameters, TimeoutParameter),
     responses(
-        (status = 200, description = "The journey", body = wire::Journey),
+        (status = 200, description = "The journey", body = needle_api::Journey),
         (status = 400, description = "Invalid id or parameter", body = ErrorBody),
         (status = 404, description = "No record has the id", body = ErrorBody),
         (status = 409, description = "Records of the earlier pages are gone", body = ErrorBody)
@@ -90,7 +91,7 @@ pub(crate) async fn journey(
 ) -> Result<Response, ApiError> {
     let request = parameters.request(id.clone())?;
     match web.within(timeout, web.engine().journey(&tenant, request)).await? {
-        Some(journey) => Ok(response::json(move || wire::Journey::from(journey)).await),
+        Some(journey) => Ok(response::json(move || journey).await),
         None => Err(unknown_id(&web, &tenant, id, timeout).await),
     }
 }

@@ -3,13 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use needle_api::Inference;
+use needle_api::{Inference, JourneyHead};
 use needle_query as query;
 use needle_query::model::UnixNanos;
 use serde::Serialize;
 use utoipa::ToSchema;
-
-use super::wire::JourneyHead;
 
 /// The whole tree in columns. Properties that few nodes have are lists with the indexes of these
 /// nodes. Attributes and texts are not included.
@@ -110,9 +108,8 @@ pub(crate) struct FlaggedNode {
 }
 
 impl Skeleton {
-    pub(super) fn of(mut journey: query::Journey, snapshot: String) -> Skeleton {
-        let nodes = std::mem::take(&mut journey.nodes);
-        let start = journey.start;
+    pub(super) fn of(journey: query::Journey, snapshot: String) -> Skeleton {
+        let query::Journey { head, nodes, .. } = journey;
         let mut columns = Columns::default();
         let (mut critical, mut missing, mut inferred, mut flags) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -122,7 +119,7 @@ impl Skeleton {
             above.truncate(node.depth);
             columns.parent.push(above.last().map_or(-1, |parent| *parent as i64));
             above.push(place);
-            columns.push(&node, start);
+            columns.push(&node, head.start);
             critical.extend(node.critical.then_some(place));
             missing.extend(node.missing.then_some(place));
             inferred.extend(node.inferred.map(|why| InferredNode { node: place, why }));
@@ -130,15 +127,7 @@ impl Skeleton {
                 flags.push(FlaggedNode { node: place, flags: node.flags });
             }
         }
-        Skeleton {
-            head: JourneyHead::from(journey),
-            snapshot,
-            columns,
-            critical,
-            missing,
-            inferred,
-            flags,
-        }
+        Skeleton { head, snapshot, columns, critical, missing, inferred, flags }
     }
 }
 

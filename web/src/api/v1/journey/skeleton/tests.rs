@@ -1,7 +1,6 @@
 use serde_json::{Value, json};
 
-use super::super::wire;
-use super::super::wire::tests::{journey, log_only, root};
+use super::super::json_tests::{journey, log_only, root};
 use super::*;
 
 #[test]
@@ -12,7 +11,7 @@ fn columns_have_the_same_values_as_the_nodes() {
     let second_root =
         query::Node { node_id: "n4".into(), missing: true, critical: false, ..root() };
     whole.nodes = vec![root(), log_only(), below, second_root];
-    let pages = serde_json::to_value(wire::Journey::from(whole.clone())).unwrap();
+    let pages = serde_json::to_value(&whole).unwrap();
     let skeleton = serde_json::to_value(Skeleton::of(whole.clone(), "1-2-3".to_owned())).unwrap();
     let columns = &skeleton["columns"];
     for (place, node) in pages["nodes"].as_array().unwrap().iter().enumerate() {

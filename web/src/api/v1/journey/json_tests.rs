@@ -1,11 +1,11 @@
+use needle_api::record::Record;
+use needle_query as query;
 use needle_query::model::{
     Log, Record as ModelRecord, SpanId, SpanKind, StatusCode, TraceId, UnixNanos,
 };
 use serde_json::json;
 
-use super::*;
-
-pub(in crate::api::v1::journey) fn root() -> query::Node {
+pub(super) fn root() -> query::Node {
     query::Node {
         node_id: "n1".into(),
         parent_node_id: None,
@@ -41,7 +41,7 @@ pub(in crate::api::v1::journey) fn root() -> query::Node {
     }
 }
 
-pub(in crate::api::v1::journey) fn log_only() -> query::Node {
+pub(super) fn log_only() -> query::Node {
     query::Node {
         node_id: "n2".into(),
         parent_node_id: Some("n1".into()),
@@ -63,8 +63,8 @@ pub(in crate::api::v1::journey) fn log_only() -> query::Node {
     }
 }
 
-pub(in crate::api::v1::journey) fn journey() -> query::Journey {
-    query::Journey {
+pub(super) fn journey() -> query::Journey {
+    let head = query::JourneyHead {
         id: "req-1".to_owned(),
         trace_ids: vec![TraceId([0xab; 16])],
         request_ids: vec!["req-1".to_owned()],
@@ -80,7 +80,7 @@ pub(in crate::api::v1::journey) fn journey() -> query::Journey {
             inferred: true,
             ..Default::default()
         }],
-        nodes: vec![root(), log_only()],
+        duration_ns: 90,
         nodes_total: 7,
         gaps: vec![query::Gap { node_id: "n1".to_owned(), start: UnixNanos(20), duration_ns: 30 }],
         pauses: vec![query::Pause { start: UnixNanos(50), duration_ns: 40 }],
@@ -106,18 +106,18 @@ pub(in crate::api::v1::journey) fn journey() -> query::Journey {
             offset_ns: -80,
             confidence: 0.9,
         }],
-        completeness: query::Completeness {
+        completeness: query::JourneyCompleteness {
             state: query::CompletenessState::Arriving,
+            missing_parents: 3,
             ..Default::default()
         },
-        missing_parents: 3,
-        next_cursor: Some("n2".to_owned()),
-    }
+    };
+    query::Journey { head, nodes: vec![root(), log_only()], next_cursor: Some("n2".to_owned()) }
 }
 
 #[test]
 fn a_journey_has_the_fields_of_the_contract() {
-    let mut written = serde_json::to_value(Journey::from(journey())).unwrap();
+    let mut written = serde_json::to_value(journey()).unwrap();
     let nodes = written.as_object_mut().unwrap().remove("nodes").unwrap();
     assert_eq!(nodes.as_array().unwrap().len(), 2);
     assert_eq!(
@@ -154,7 +154,7 @@ fn a_journey_has_the_fields_of_the_contract() {
 
 #[test]
 fn a_root_has_no_parent_but_its_span_and_logs() {
-    let written = serde_json::to_value(Node::from(root())).unwrap();
+    let written = serde_json::to_value(root()).unwrap();
     assert_eq!(written["parent_node_id"], serde_json::Value::Null);
     assert_eq!(
         written["span"],
@@ -183,7 +183,7 @@ fn a_failed_node_has_the_reason() {
         stacktrace: None,
     };
     let node = query::Node { failure: Some(failure), exceptions: vec![exception], ..root() };
-    let written = serde_json::to_value(Node::from(node)).unwrap();
+    let written = serde_json::to_value(node).unwrap();
     assert_eq!(written["failure"], json!({"source": "log", "message": "no stock"}));
     let expected = json!([{"source": "event", "timestamp": "1970-01-01T00:00:00.000000020Z",
         "type": "IOError"}]);
@@ -192,7 +192,7 @@ fn a_failed_node_has_the_reason() {
 
 #[test]
 fn an_inferred_node_has_the_reason() {
-    let mut written = serde_json::to_value(Node::from(log_only())).unwrap();
+    let mut written = serde_json::to_value(log_only()).unwrap();
     written.as_object_mut().unwrap().remove("logs");
     assert_eq!(
         written,
