@@ -1,5 +1,6 @@
 //! Tests that span several modules, and the records that tests share.
 
+mod agreement_tests;
 mod differential_tests;
 pub(crate) mod name_tests;
 pub(crate) mod test_requests;
