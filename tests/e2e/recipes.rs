@@ -2,7 +2,7 @@
 
 use needle_test_support::recipes;
 
-use crate::harness::Server;
+use crate::harness::{Server, repository, stdout_of};
 
 #[test]
 fn the_recipes_of_the_manual_have_their_results() {
@@ -12,6 +12,27 @@ fn the_recipes_of_the_manual_have_their_results() {
     server.flush();
     recipes::check(&server.url());
     recipes::check_command_line(&server.url());
+}
+
+#[test]
+fn the_recipes_in_sql_have_their_results() {
+    const RESULTS: [&str; 4] = [
+        "11,2",
+        "h1,order paid,15000000000\nh2,scan of users took 12 ms,10000000000\n\
+         h2,scan of users took 18 ms,10000000000",
+        "",
+        "SELECT,6\nPOST /checkout,2\nother,7",
+    ];
+    let server = Server::start();
+    recipes::send(&server.url());
+    let page = std::fs::read_to_string(repository().join("docs/recipes.md")).unwrap();
+    let block = page.split("```sql\n").nth(1).unwrap().split("```").next().unwrap();
+    let statements = Vec::from_iter(block.trim().split("\n\n"));
+    assert_eq!(statements.len(), RESULTS.len());
+    for (statement, rows) in statements.into_iter().zip(RESULTS) {
+        let printed = stdout_of(&server.cli(&["sql", "-o", "csv", "--", statement]));
+        assert_eq!(printed.trim().split_once('\n').unwrap().1, rows, "{statement}");
+    }
 }
 
 #[test]

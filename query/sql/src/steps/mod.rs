@@ -5,7 +5,6 @@ mod compute;
 mod covered;
 mod journeys;
 mod pipeline;
-mod predicates;
 mod tree;
 
 use self::compile::Planner;

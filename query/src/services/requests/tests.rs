@@ -224,6 +224,43 @@ fn a_span_whose_parent_began_before_the_time_range_is_no_request() {
 }
 
 #[test]
+fn sampled_spans_do_not_hide_the_failed_requests_of_logs() {
+    let mut records = Records::new();
+    for (service, spans) in [("sampled", 1), ("traced", 95)] {
+        for number in 1..=100 {
+            let status = if number % 2 == 0 { 502 } else { 200 };
+            let line = format!("method=GET,path=/a,status={status},duration_ms=7");
+            records.of(service, 1).log("", 0, false, &line);
+        }
+        (1..=spans).for_each(|trace| records.span(SpanKind::SERVER, [trace, 1, 0], 9, false));
+    }
+    for (service, kind) in [("ids", SpanKind::SERVER), ("entry", SpanKind::INTERNAL)] {
+        records.of(service, 1).span(kind, [200, 1, 0], 9, false);
+        (0..10).for_each(|number| records.log(&format!("r-{number}"), 0, number < 4, ""));
+    }
+    let expected = [
+        "entry LogIds 10 4 -1",
+        "ids LogIds 10 4 -1",
+        "sampled AccessLines 100 50 7",
+        "traced ServerSpans 95 0 9",
+    ];
+    assert_eq!(lines(&records.stored(), "", (None, None)), expected);
+}
+
+#[test]
+fn the_children_of_a_long_job_are_no_requests() {
+    let mut records = Records::new();
+    records.of("job", 0).span(SpanKind::INTERNAL, [1, 1, 0], 600_000, false);
+    for child in 0..60 {
+        let span = [1, 2 + child, 1];
+        records.of("job", 10 * u64::from(child)).span(SpanKind::INTERNAL, span, 5, false);
+    }
+    let store = records.stored();
+    assert_eq!(lines(&store, "", (None, None)), ["job EntrySpans 1 0 600000"]);
+    assert_eq!(lines(&store, "", (Some(at(300)), None)), ["job none 0 0 -1"]);
+}
+
+#[test]
 fn the_numbers_of_records_stand_beside_those_of_requests() {
     let store = shop();
     let answer = services(&store, "service:(cart OR plain)", (Some(at(0)), Some(at(10))));

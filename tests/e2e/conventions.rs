@@ -1,0 +1,180 @@
+//! Takes each key of the table of conventions through queries, journeys, services and context.
+
+use needle_storage::model::conventions::{self as table, Convention, DURATIONS};
+use needle_test_support::generated::assert_current;
+use serde_json::{Value, json};
+
+use crate::harness::{Server, stdout_of};
+use crate::search::START;
+
+/// Each convention with its name in queries and its meaning.
+const ROWS: [(&str, &str, Convention); 21] = [
+    ("`method`", "the method of an HTTP request", table::METHOD),
+    ("`path`", "its path", table::PATH),
+    ("`route`", "the template of its path", table::ROUTE),
+    ("`url`", "its whole URL", table::URL),
+    ("`status_code`", "the status of its response", table::STATUS),
+    ("`instance`", "the process; the context of a record stays in it", table::INSTANCE),
+    ("`pod`", "its pod", table::POD),
+    ("`namespace`", "its namespace", table::NAMESPACE),
+    ("`host`", "its host name", table::HOST),
+    ("", "its machine, which has one clock", table::MACHINE),
+    ("", "its address, by which callers name it", table::ADDRESS),
+    ("`version`", "the version of its service", table::VERSION),
+    ("`env`", "its environment", table::ENVIRONMENT),
+    ("`needle.peer`", "the other side of a call", table::PEER),
+    ("`needle.statement`", "the statement of a database", table::STATEMENT),
+    ("", "the name of a database", table::DATABASE),
+    ("", "the product behind a database", table::DATABASE_SYSTEM),
+    ("", "the product behind a queue", table::MESSAGING_SYSTEM),
+    ("", "the type of an exception", table::EXCEPTION_TYPE),
+    ("", "its message", table::EXCEPTION_MESSAGE),
+    ("", "its stack trace", table::STACK_TRACE),
+];
+
+fn listed(keys: &[&str]) -> String {
+    Vec::from_iter(keys.iter().map(|key| format!("`{key}`"))).join(", ")
+}
+
+#[test]
+fn the_page_of_attributes_is_current() {
+    let mut page = "# Attributes
+
+Queries, journeys, services, context and causes give these keys the same meaning. If a record has
+several keys of a row, the first one counts. `make docs` generates this page.
+
+| name in queries | meaning | OpenTelemetry | loggers, proxies and shippers |
+|---|---|---|---|
+"
+    .to_owned();
+    for (name, meaning, Convention { standard, others }) in ROWS {
+        page += &format!("| {name} | {meaning} | {} | {} |\n", listed(standard), listed(others));
+    }
+    page += "
+An attribute of a record may be about another process, such as the `pod` that an operator restarts.
+So the resource comes first for the last column of `instance`, `pod`, `namespace`, `host`, `version`
+and `env`.
+
+## Durations
+
+A log states its duration in the first of these attributes that has one. Text such as `1.5s` has its
+own unit. A number without any unit is no duration; `attr.duration` reads it.
+
+| attributes | unit of a number | only in a log with one of |
+|---|---|---|
+";
+    for row in DURATIONS {
+        let unit = match row.unit_ns {
+            None => "none",
+            Some(1) => "nanoseconds",
+            Some(1_000) => "microseconds",
+            Some(1_000_000) => "milliseconds",
+            Some(_) => "seconds",
+        };
+        page += &format!("| {} | {unit} | {} |\n", listed(row.keys), listed(row.beside));
+    }
+    page += "
+## Old and current keys
+
+A query for one key of a line also finds the others. `attr.exact.` before a key leaves them out.
+
+";
+    page.extend(
+        table::SAME_ATTRIBUTE.map(|keys| format!("- {}\n", listed(keys).replace(", ", ",\n  "))),
+    );
+    assert_current("docs/attributes.md", &page);
+}
+
+/// A line of a service, some seconds after the start.
+fn line(service: &str, second: u64, attributes: &[(&str, Value)]) -> Value {
+    let mut line = json!({"ts": START + second * 1_000_000_000, "service": service, "msg": "done"});
+    attributes.iter().for_each(|(key, value)| line[key] = value.clone());
+    line
+}
+
+/// The attributes of an access line that has failed after 250 ms, once for each key.
+fn access_lines() -> Vec<Vec<(&'static str, Value)>> {
+    let usual =
+        [(table::METHOD, json!("POST")), (table::PATH, json!("/pay")), (table::STATUS, json!(502))];
+    let with = |changed: Option<&'static str>| {
+        Vec::from_iter(usual.iter().map(|(convention, value)| {
+            let key = changed.filter(|key| convention.has(key));
+            (key.unwrap_or(convention.standard[0]), value.clone())
+        }))
+    };
+    let mut lines = Vec::new();
+    for key in usual.iter().flat_map(|(convention, _)| convention.keys()) {
+        lines.push([with(Some(key)), vec![("duration_ms", json!(250))]].concat());
+    }
+    for row in DURATIONS {
+        let value = row.unit_ns.map_or(json!("250ms"), |unit| json!(250e6 / unit as f64));
+        for key in row.keys {
+            let beside = row.beside.first().copied();
+            let mut line = with(beside);
+            line.extend(beside.filter(|it| !table::STATUS.has(it)).map(|it| (it, json!("-"))));
+            line.push((key, value.clone()));
+            lines.push(line);
+        }
+    }
+    lines
+}
+
+#[test]
+fn each_key_of_a_request_means_the_same_in_queries_journeys_and_services() {
+    let server = Server::start();
+    let cases = access_lines();
+    for (number, attributes) in cases.iter().enumerate() {
+        let mut line = line(&format!("s{number}"), 1, attributes);
+        line["request_id"] = json!(format!("req-case-{number}"));
+        server.send_lines(&[line]);
+    }
+    for _state in ["in memory", "flushed"] {
+        let found = server.search("method:POST path:/pay status:502 duration:250ms is:failed");
+        let services = server.get("/api/v1/services", &[]).expect(200);
+        for (number, case) in cases.iter().enumerate() {
+            let name = format!("s{number}");
+            assert!(found.iter().any(|record| record["service"] == name), "{case:?}");
+            let mut all = services["services"].as_array().unwrap().iter();
+            let service = all.find(|service| service["name"] == name).unwrap();
+            let numbers = json!([service["failed_requests"], service["request_p50_ns"]]);
+            assert_eq!(numbers, json!([1, 250_000_000]), "{case:?}");
+            let node = &server.journey(&format!("req-case-{number}"))["nodes"][0];
+            let shown = json!([node["name"], node["status"], node["duration_ns"]]);
+            assert_eq!(shown, json!(["POST /pay", "error", 250_000_000]), "{case:?}");
+        }
+        server.flush();
+    }
+}
+
+#[test]
+fn each_key_of_an_instance_keeps_the_context_in_it() {
+    let server = Server::start();
+    for key in table::INSTANCE.keys() {
+        let lines = (0..5).map(|second| {
+            let instance = json!(if second % 2 == 0 { "a" } else { "b" });
+            line(key, second, &[(key, instance), ("msg", json!(format!("step {second}")))])
+        });
+        server.send_lines(&Vec::from_iter(lines));
+        assert_eq!(server.search(&format!("service:{key} instance:a")).len(), 3, "{key}");
+        let query = format!("service:{key} \"step 2\"");
+        let found = server.cli(&["grep", "-C1", "--since", "2026-01-01", "--json", &query]);
+        let printed = crate::harness::json_lines(&stdout_of(&found));
+        let bodies = Vec::from_iter(printed.iter().map(|record| &record["body"]));
+        assert_eq!(bodies, ["step 0", "step 2", "step 4"], "{key}");
+    }
+}
+
+#[test]
+fn each_key_is_found_by_the_name_of_its_convention() {
+    let server = Server::start();
+    for (name, _, convention) in ROWS.into_iter().filter(|(name, ..)| !name.is_empty()) {
+        let name = name.trim_matches('`');
+        let lines = convention.keys().map(|key| line(name, 1, &[(key, json!("201"))]));
+        server.send_lines(&Vec::from_iter(lines));
+        let count = convention.keys().count();
+        assert_eq!(server.search(&format!("service:{name} {name}:201")).len(), count, "{name}");
+        let query = format!("service:{name} | count() by {name}");
+        let groups = server.get("/api/v1/aggregate", &[("q", &query)]).expect(200);
+        assert_eq!(groups["rows"], json!([["201", count]]), "{name}");
+    }
+}

@@ -1,0 +1,104 @@
+//! Tests that steps read values as conditions do, and that a note names the values they skip.
+
+use serde_json::{Value, json};
+
+use crate::harness::Server;
+use crate::search::START;
+
+/// The records of a service, a query for them, its rows, and a part of its notes.
+const CASES: [(&str, &str, &str, &str); 15] = [
+    (r#"[{"rt":2000,"elapsed_ms":200}]"#, "| where rt > elapsed_ms | count()", "[[0]]", "$b"),
+    (r#"[{"duration":120}]"#, "| avg(duration)", "[[null]]", "attr.duration"),
+    (r#"[{"qt":"12s"},{"qt":"900ms"}]"#, "| max(qt)", "[[12000000000]]", ""),
+    (
+        r#"[{"qt":"900ms"},{"qt":"12s"}]"#,
+        "| sort -qt | limit 1 | count() by qt",
+        r#"[["12s",1]]"#,
+        "",
+    ),
+    (r#"[{"qt":"12s"},{"qt":3}]"#, "| max(qt)", "[[3]]", "1 value of `qt` was skipped"),
+    (r#"[{"elapsed_ms":1500}]"#, "| max(elapsed_ms) as m | where m>1s", "[[1500]]", ""),
+    (
+        r#"[{"created":"2026-01-05T09:00:00Z","done":"2026-01-05T09:00:02Z"}]"#,
+        "| set d = done - created | max(d)",
+        "[[2000000000]]",
+        "",
+    ),
+    (r#"[{"items":[{"p":1},{"p":5}]}]"#, "| sum(items.p)", "[[1]]", "expand"),
+    (r#"[{"data":[]}]"#, "| where length(data)>0 | count()", "[[1]]", "1 value of `data`"),
+    (
+        r#"[{"msg":"client 1.10 ok"},{"msg":"client 1.1 ok"}]"#,
+        "| parse 'client <v> ok' | count() by v | count()",
+        "[[2]]",
+        "",
+    ),
+    (r#"[{"ip":"10.0.0.9"}]"#, "ip:10.0.0.0/24 | count()", "[[0]]", "subnet"),
+    ("[{},{}]", "| count(*)", "[[2]]", ""),
+    (r#"[{"n":1},{"n":"x"},{"n":true},{}]"#, "| sum(n)", "[[1]]", "2 values of `n` were skipped"),
+    (r#"[{"n":9},{"n":"x"},{"n":"y"}]"#, "n>5 | count()", "[[1]]", "2 values of `n` were skipped"),
+    (
+        r#"[{"p":"/a%20b+?q=%C3%A9+c%zz"}]"#,
+        "| set d = url_decode(p) | count() by d",
+        r#"[["/a b+?q=é c%zz",1]]"#,
+        "",
+    ),
+];
+
+fn send(server: &Server, service: &str, records: &str) {
+    let records: Vec<Value> = serde_json::from_str(records).unwrap();
+    let lines = (0..).zip(records).map(|(place, record)| {
+        let mut line = json!({"ts": START + place, "service": service, "msg": "done"});
+        line.as_object_mut().unwrap().extend(record.as_object().unwrap().clone());
+        line
+    });
+    server.send_lines(&Vec::from_iter(lines));
+}
+
+fn sql(server: &Server, statement: &str) -> Value {
+    let body = json!({"query": statement}).to_string();
+    server.post("/api/v1/sql", "application/json", body).expect(200)
+}
+
+#[test]
+fn a_step_uses_a_value_or_says_why_not() {
+    let server = Server::start();
+    for (number, (records, ..)) in CASES.into_iter().enumerate() {
+        send(&server, &format!("s{number}"), records);
+    }
+    for state in ["in memory", "flushed"] {
+        for (number, (_, steps, rows, note)) in CASES.into_iter().enumerate() {
+            let query = format!("service:s{number} {steps}");
+            let answer = server.get("/api/v1/aggregate", &[("q", &query)]).expect(200);
+            assert_eq!(answer["rows"].to_string(), rows, "{query} {state}");
+            let notes = answer.get("notes").map(Value::to_string).unwrap_or_default();
+            let fits = notes.contains(note) && note.is_empty() == notes.is_empty();
+            assert!(fits, "{query} {state}: {notes}");
+        }
+        server.flush();
+    }
+    let refused = server.get("/api/v1/search", &[("q", "| where isnull(amount)")]).expect(400);
+    assert!(refused.to_string().contains("isnull"), "{refused}");
+}
+
+#[test]
+fn sql_counts_the_texts_among_numbers() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"n":4},{"n":"x"},{"n":"y"},{}]"#);
+    let answer = sql(&server, "SELECT sum(n) FROM logs");
+    assert_eq!(answer["rows"], json!([[4]]));
+    assert!(answer["notes"].to_string().contains("2 values of `n` were skipped"), "{answer}");
+}
+
+#[test]
+fn is_distinct_from_binds_closer_than_and() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"a":true,"b":false},{"a":false,"b":false},{"a":false,"b":true}]"#);
+    for (condition, count) in [
+        ("a IS DISTINCT FROM true AND b", 1),
+        ("a IS NOT DISTINCT FROM true OR b", 2),
+        ("service IS DISTINCT FROM 'x' AND b", 1),
+    ] {
+        let answer = sql(&server, &format!("SELECT count(*) FROM logs WHERE {condition}"));
+        assert_eq!(answer["rows"], json!([[count]]), "{condition}");
+    }
+}
