@@ -236,7 +236,7 @@ impl Service {
         let duration_ns = view.duration_ns(row);
         if view.kind(row).is_some_and(serves_request) {
             self.served.add(time, failed, duration_ns, budget);
-        } else if let Some(duration_ns) = duration_ns.filter(|_| self.sent.served_spans == 0) {
+        } else if let Some(duration_ns) = duration_ns.filter(|_| self.sent.served.all == 0) {
             self.durations.add(duration_ns, budget);
         }
     }
@@ -255,14 +255,14 @@ impl Service {
         self.errors += if failed { total.rows } else { 0 };
         if serves_request(kind) {
             self.served.add_total(total, failed, budget);
-        } else if self.sent.served_spans == 0 {
+        } else if self.sent.served.all == 0 {
             self.durations.add_sketch(total.sketch, budget);
         }
     }
 
     /// The number of durations that its percentiles are of.
     fn shown_durations(&self) -> u64 {
-        if self.sent.served_spans > 0 { self.served.durations.len() } else { self.durations.len() }
+        if self.sent.served.all > 0 { self.served.durations.len() } else { self.durations.len() }
     }
 
     fn summary(self, name: String, seconds: f64, requests: RequestSummary) -> ServiceSummary {
@@ -270,7 +270,7 @@ impl Service {
         const SECONDS_MIN: f64 = 1.0;
         let records = self.spans + self.logs;
         let Percentiles { p50_ns, p95_ns, p99_ns, exact } = match requests.source {
-            _ if self.sent.served_spans == 0 => self.durations.percentiles(),
+            _ if self.sent.served.all == 0 => self.durations.percentiles(),
             Some(RequestSource::ServerSpans) => requests.percentiles,
             _ => self.served.durations.percentiles(),
         };

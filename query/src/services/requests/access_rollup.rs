@@ -7,6 +7,7 @@ use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, ReadError, Rollup, RollupContent, TimeBuckets};
 use serde::{Deserialize, Serialize};
 
+use super::Count;
 use super::by_service::{ByService, of_services};
 use crate::rollups::reader::Reader;
 use crate::rollups::sketch::SketchBuilder;
@@ -109,15 +110,19 @@ type TotalVisitor<'a> = dyn FnMut(&str, UnixNanos, bool, Total<'_>) + 'a;
 
 impl LineQuery<'_> {
     /// Their number, for each of the services that has any.
-    pub(super) fn count(&self, reader: &Reader<'_>) -> Result<BTreeMap<String, u64>, ReadError> {
-        let mut counts = ByService::<u64>::default();
+    pub(super) fn count(&self, reader: &Reader<'_>) -> Result<BTreeMap<String, Count>, ReadError> {
+        let mut counts = ByService::<Count>::default();
         if !self.services.is_empty() {
             let rollups = (reader.rollups()?, TimeBuckets::ONE);
-            let rest = self.ask(reader, rollups, &mut |name, _, _, total| {
-                *counts.get_mut(name) += total.rows;
+            let rest = self.ask(reader, rollups, &mut |name, _, failed, total| {
+                counts.get_mut(name).add(total.rows, failed);
             })?;
-            self.scan(reader, &rest, &[column::SERVICE_NAME], None, &mut |view, rows| {
-                counts.for_each(view, rows, |count, _| *count += 1);
+            let failed = access_lines::failed();
+            self.scan(reader, &rest, &[column::SERVICE_NAME], Some(&failed), &mut |view, rows| {
+                let failed = failed.select(view, rows);
+                counts.for_each(view, rows, |count, row| {
+                    count.add(1, failed.binary_search(&(row as u32)).is_ok());
+                });
             })?;
         }
         Ok(counts.into_iter().collect())

@@ -1,9 +1,9 @@
 //! Defines what a request of a service is, and when it has failed.
 //!
 //! One record stands for each request. A service has one *source* of requests in a time range: the
-//! first [`RequestSource`](crate::RequestSource) that it has records for. So a request with a span and an access line
-//! counts once. Spans may be sampled, so logs take their place if they have clearly more requests.
-//! The source never depends on the filter of a query.
+//! first [`RequestSource`](crate::RequestSource) that it has records for. So a request with a span
+//! and an access line counts once. That source may be only a sample, so a later one with more
+//! requests can take its place. The source never depends on the filter of a query.
 
 pub(crate) mod access_rollup;
 mod by_service;
@@ -19,7 +19,9 @@ mod windows;
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::{RecordId, RecordsView, Severity, Signal, SpanKind, UnixNanos, column};
+use needle_storage::model::{
+    RecordId, RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
+};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
@@ -52,19 +54,38 @@ fn served_spans(failed: bool) -> Predicate {
 /// How many records of each kind a service has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sent {
-    pub(crate) served_spans: u64,
-    possible_entries: bool,
-    logs: u64,
-    error_logs: u64,
+    /// Server and consumer spans, of which those with the status `error` have failed.
+    pub(crate) served: Count,
+    /// The spans that may be entry spans.
+    internal: Count,
+    /// Logs, of which those with an error level count as failed.
+    logs: Count,
     records: u64,
 }
 
+/// A number of records or requests, and how many of them have failed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Count {
+    pub(crate) all: u64,
+    failed: u64,
+}
+
+impl Count {
+    fn add(&mut self, count: u64, have_failed: bool) {
+        self.all += count;
+        self.failed += if have_failed { count } else { 0 };
+    }
+}
+
 impl Sent {
-    /// Adds a row of a view that has the columns of span kinds and levels.
+    /// Adds a row of a view that has the columns of span kinds, statuses and levels.
     pub(crate) fn add(&mut self, view: &RecordsView<'_>, row: usize) {
         match view.signal {
             Signal::Logs => self.add_logs(view.severity(row), 1),
-            Signal::Spans => self.add_spans(view.kind(row).unwrap_or_default(), 1),
+            Signal::Spans => {
+                let status = view.status(row).unwrap_or_default();
+                self.add_spans(view.kind(row).unwrap_or_default(), status, 1);
+            }
         }
     }
 
@@ -72,20 +93,24 @@ impl Sent {
     pub(crate) fn add_cell(&mut self, cell: &Cell<'_>, count: u64) {
         match cell.signal {
             Signal::Logs => self.add_logs(Severity(cell.scope.severity), count),
-            Signal::Spans => self.add_spans(SpanKind(cell.scope.kind), count),
+            Signal::Spans => {
+                self.add_spans(SpanKind(cell.scope.kind), StatusCode(cell.scope.status), count);
+            }
         }
     }
 
     fn add_logs(&mut self, severity: Severity, count: u64) {
         self.records += count;
-        self.logs += count;
-        self.error_logs += if severity.is_error() { count } else { 0 };
+        self.logs.add(count, severity.is_error());
     }
 
-    fn add_spans(&mut self, kind: SpanKind, count: u64) {
+    fn add_spans(&mut self, kind: SpanKind, status: StatusCode, count: u64) {
         self.records += count;
-        self.served_spans += if serves_request(kind) { count } else { 0 };
-        self.possible_entries |= may_be_entry(kind);
+        if serves_request(kind) {
+            self.served.add(count, status == StatusCode::ERROR);
+        } else if may_be_entry(kind) {
+            self.internal.add(count, status == StatusCode::ERROR);
+        }
     }
 }
 
@@ -101,7 +126,8 @@ fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadErro
         let Total { rows, .. } = decode(cell.payload);
         sent.get_mut(&cell.scope.service).add_cell(&cell, rows);
     })?;
-    let columns = &[column::SERVICE_NAME, column::KIND, column::SEVERITY_NUMBER];
+    let columns =
+        &[column::SERVICE_NAME, column::KIND, column::STATUS_CODE, column::SEVERITY_NUMBER];
     let scan =
         ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
     rest.scan_columns(reader, &scan, &mut |view, rows| {

@@ -9,12 +9,14 @@ use needle_storage::predicate::{IdKind, Predicate};
 use super::access_rollup::{LineQuery, Lines};
 use super::by_service::of_services;
 use super::windows::windows;
-use super::{Batch, Census, entry_spans, log_ids, served_spans};
+use super::{Batch, Census, Count, Sent, entry_spans, log_ids, served_spans};
 use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
 
-/// With fewer requests, sampled spans may lack all failures of a service.
+/// With fewer requests, spans say little about the failures of a service.
 const SAMPLE_MIN: u64 = 100;
+/// So many requests without a failure show that a service has next to none, also in a sample.
+const CONCLUSIVE_MIN: u64 = 10_000;
 
 /// Where the requests of some services are.
 #[derive(Debug, Default)]
@@ -22,7 +24,7 @@ pub(super) struct Sources {
     pub(super) by_service: BTreeMap<String, RequestSource>,
     /// The access lines that are requests, with the services that they are requests of.
     pub(super) lines: Vec<(Lines, BTreeSet<String>)>,
-    /// The services whose logs have taken the place of their spans.
+    /// The services whose server spans are not their requests.
     pub(super) sampled: BTreeSet<String>,
 }
 
@@ -50,10 +52,17 @@ impl Sources {
     }
 }
 
-/// Whether logs have so many more requests than spans that these are only a sample. The ends of a
-/// time range and untraced health checks make small differences.
-fn is_clearly_more(of_logs: u64, of_spans: u64) -> bool {
-    of_logs > of_spans + of_spans / 10
+/// Whether the requests of a later source take the place of those of an earlier one. The ends of a
+/// time range and untraced health checks make small differences, so those count only if they hide
+/// all failures.
+fn replaces(later: Count, earlier: Count) -> bool {
+    let margin = if earlier.failed == 0 && later.failed > 0 { 0 } else { earlier.all / 10 };
+    later.all > earlier.all + margin && later.failed >= earlier.failed
+}
+
+/// Whether requests may be a sample that lacks all failures among some records.
+fn may_lack_failures(requests: Count, records: Count) -> bool {
+    requests.failed == 0 && records.failed > 0 && requests.all < CONCLUSIVE_MIN
 }
 
 /// Receives the requests that no test of a single record can recognize.
@@ -66,13 +75,13 @@ pub(super) fn find<E: From<ReadError>>(
     take: Take<'_, E>,
 ) -> Result<Sources, E> {
     let finder = Finder { reader, census };
-    let inbound = finder.count_lines(
-        Lines::Inbound,
-        finder.services(|_, sent| is_clearly_more(sent.logs, sent.served_spans)),
-    )?;
-    let mut sources = Sources { sampled: finder.sampled(&inbound)?, ..Sources::default() };
-    let traced =
-        finder.services(|name, sent| sent.served_spans > 0 && !sources.sampled.contains(name));
+    let with_lines = finder.services(|_, sent| sent.logs.all > sent.served.all);
+    let inbound = finder.count_lines(Lines::Inbound, with_lines)?;
+    let later = finder.later_sources(&inbound)?;
+    let may_use = |name: &str, source| later.get(name).is_none_or(|it| *it == source);
+    let sampled = finder.services(|name, sent| sent.served.all > 0 && later.contains_key(name));
+    let mut sources = Sources { sampled, ..Sources::default() };
+    let traced = finder.services(|name, sent| sent.served.all > 0 && !later.contains_key(name));
     sources.by_service.extend(traced.into_iter().map(|name| (name, RequestSource::ServerSpans)));
 
     let mut take_from = |source, names: BTreeSet<String>, sources: &mut Sources| {
@@ -83,23 +92,27 @@ pub(super) fn find<E: From<ReadError>>(
         })
     };
     let with_entries = finder.services(|name, sent| {
-        sent.possible_entries && sent.served_spans == 0 && !sources.sampled.contains(name)
+        let is_open = !sources.by_service.contains_key(name);
+        is_open && sent.internal.all > 0 && may_use(name, RequestSource::EntrySpans)
     });
     take_from(RequestSource::EntrySpans, with_entries, &mut sources)?;
 
-    let open = |sources: &Sources| {
-        finder.services(|name, sent| sent.logs > 0 && !sources.by_service.contains_key(name))
+    let open = |sources: &Sources, source| {
+        finder.services(|name, sent| {
+            sent.logs.all > 0 && !sources.by_service.contains_key(name) && may_use(name, source)
+        })
     };
-    let writers = open(&sources).into_iter().filter(|name| inbound.contains_key(name));
-    sources.add_lines(Lines::Inbound, writers.collect());
-    let gateways = finder.count_lines(Lines::All, &open(&sources) - &sources.sampled)?;
+    let mut writers = open(&sources, RequestSource::AccessLines);
+    writers.retain(|name| inbound.contains_key(name));
+    sources.add_lines(Lines::Inbound, writers);
+    let gateways = finder.count_lines(Lines::All, open(&sources, RequestSource::AccessLines))?;
     sources.add_lines(Lines::All, gateways.into_keys().collect());
-    take_from(RequestSource::LogIds, open(&sources), &mut sources)?;
+    take_from(RequestSource::LogIds, open(&sources, RequestSource::LogIds), &mut sources)?;
     Ok(sources)
 }
 
-/// The number of requests of the services that have any.
-type Counts = BTreeMap<String, u64>;
+/// The requests of the services that have any.
+type Counts = BTreeMap<String, Count>;
 
 struct Finder<'f, 'r> {
     reader: &'f Reader<'r>,
@@ -107,36 +120,49 @@ struct Finder<'f, 'r> {
 }
 
 impl Finder<'_, '_> {
-    fn services(&self, is_wanted: impl Fn(&str, &super::Sent) -> bool) -> BTreeSet<String> {
+    fn services(&self, is_wanted: impl Fn(&str, &Sent) -> bool) -> BTreeSet<String> {
         let wanted = self.census.iter().filter(|(name, sent)| is_wanted(name, sent));
         wanted.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The services whose logs have clearly more requests than their spans.
-    fn sampled(&self, lines: &Counts) -> Result<BTreeSet<String>, ReadError> {
-        let with_entries = self.services(|name, sent| {
-            let has_logs = lines.contains_key(name) || sent.error_logs > 0;
-            sent.possible_entries && sent.served_spans == 0 && has_logs
-        });
-        let mut spans = self.count(RequestSource::EntrySpans, &with_entries)?;
-        let served = self.census.iter().filter(|(_, sent)| sent.served_spans > 0);
-        spans.extend(served.map(|(name, sent)| (name.clone(), sent.served_spans)));
-        // To count ids reads all logs of a service, so it needs a sign of hidden failures.
-        let with_ids = self.services(|name, sent| {
-            let hides_errors = |of_spans: &u64| {
-                is_clearly_more(sent.logs, *of_spans)
-                    && (*of_spans < SAMPLE_MIN || *of_spans < sent.error_logs)
-            };
-            sent.error_logs > 0
-                && !lines.contains_key(name)
-                && spans.get(name).is_some_and(hides_errors)
-        });
-        let ids = self.count(RequestSource::LogIds, &with_ids)?;
-        let is_sample = |name: &String, of_spans: &mut u64| {
-            lines.get(name).or(ids.get(name)).is_some_and(|it| is_clearly_more(*it, *of_spans))
+    /// The services whose first source is only a sample, with the source that takes its place. To
+    /// count entry spans or ids reads the records of a service, so it needs a sign of a sample.
+    fn later_sources(&self, lines: &Counts) -> Result<BTreeMap<String, RequestSource>, ReadError> {
+        let served = self.census.iter().filter(|(_, sent)| sent.served.all > 0);
+        let mut chosen = Counts::from_iter(served.map(|(name, sent)| (name.clone(), sent.served)));
+        let mut later = BTreeMap::new();
+        let mut offer = |source, counts: Counts, chosen: &mut Counts| {
+            for (name, count) in counts {
+                let earlier = chosen.entry(name.clone()).or_insert(count);
+                if replaces(count, *earlier) {
+                    *earlier = count;
+                    later.insert(name, source);
+                }
+            }
         };
-        spans.retain(is_sample);
-        Ok(spans.into_keys().collect())
+        let with_entries = self.services(|name, &Sent { served, internal, logs, .. }| {
+            let is_wanted = match served.all {
+                0 => lines.contains_key(name) || logs.failed > 0,
+                _ => may_lack_failures(served, internal),
+            };
+            is_wanted && internal.all > served.all
+        });
+        let mut entries = self.count(RequestSource::EntrySpans, &with_entries)?;
+        // Beside server spans, entry spans are mostly jobs.
+        entries.retain(|name, count| count.failed > 0 || !chosen.contains_key(name));
+        offer(RequestSource::EntrySpans, entries, &mut chosen);
+        let with_spans = BTreeSet::from_iter(chosen.keys().cloned());
+        offer(RequestSource::AccessLines, lines.clone(), &mut chosen);
+        let with_ids = self.services(|name, &Sent { logs, .. }| {
+            let Some(&requests) = chosen.get(name).filter(|it| logs.all > it.all) else {
+                return false;
+            };
+            let are_few = logs.failed > 0 && requests.all < SAMPLE_MIN.max(logs.failed);
+            with_spans.contains(name)
+                && (may_lack_failures(requests, logs) || are_few && !lines.contains_key(name))
+        });
+        offer(RequestSource::LogIds, self.count(RequestSource::LogIds, &with_ids)?, &mut chosen);
+        Ok(later)
     }
 
     fn count_lines(&self, lines: Lines, services: BTreeSet<String>) -> Result<Counts, ReadError> {
@@ -147,7 +173,8 @@ impl Finder<'_, '_> {
         let mut counts = Counts::new();
         self.list::<ReadError>(source, names, &mut |batch| {
             for (name, requests) in batch.into_iter().filter(|(_, it)| !it.is_empty()) {
-                *counts.entry(name).or_default() += requests.len() as u64;
+                let count = counts.entry(name).or_default();
+                requests.iter().for_each(|request| count.add(1, request.failed));
             }
             Ok(())
         })?;

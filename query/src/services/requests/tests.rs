@@ -226,7 +226,7 @@ fn a_span_whose_parent_began_before_the_time_range_is_no_request() {
 #[test]
 fn sampled_spans_do_not_hide_the_failed_requests_of_logs() {
     let mut records = Records::new();
-    for (service, spans) in [("sampled", 1), ("traced", 95)] {
+    for (service, spans) in [("sampled", 1), ("nearly", 95), ("traced", 100)] {
         for number in 1..=100 {
             let status = if number % 2 == 0 { 502 } else { 200 };
             let line = format!("method=GET,path=/a,status={status},duration_ms=7");
@@ -241,8 +241,40 @@ fn sampled_spans_do_not_hide_the_failed_requests_of_logs() {
     let expected = [
         "entry LogIds 10 4 -1",
         "ids LogIds 10 4 -1",
+        "nearly AccessLines 100 50 7",
         "sampled AccessLines 100 50 7",
-        "traced ServerSpans 95 0 9",
+        "traced ServerSpans 100 0 9",
+    ];
+    assert_eq!(lines(&records.stored(), "", (None, None)), expected);
+}
+
+#[test]
+fn no_source_hides_the_failures_of_another() {
+    let mut records = Records::new();
+    let good_line = "method=GET,path=/a,status=200";
+    let spans = |records: &mut Records, service, kind, count: u8, failed: u8| {
+        for trace in 0..count {
+            let span = [trace + 1, 1 + u8::from(kind == SpanKind::INTERNAL), 0];
+            records.of(service, 1).span(kind, span, 9, trace < failed);
+        }
+    };
+    let logs = |records: &mut Records, count, errors| {
+        (0..count).for_each(|number| records.log(&format!("r-{number}"), 0, number < errors, ""));
+    };
+    spans(&mut records, "consumer", SpanKind::CONSUMER, 20, 20);
+    (0..100).for_each(|_| records.log("", 0, false, good_line));
+    spans(&mut records, "ids", SpanKind::SERVER, 120, 0);
+    logs(&mut records, 1_500, 50);
+    spans(&mut records, "jobs", SpanKind::SERVER, 1, 0);
+    spans(&mut records, "jobs", SpanKind::INTERNAL, 50, 25);
+    spans(&mut records, "lines", SpanKind::SERVER, 1, 0);
+    (0..2).for_each(|_| records.log("", 0, false, good_line));
+    logs(&mut records, 100, 50);
+    let expected = [
+        "consumer ServerSpans 20 20 9",
+        "ids LogIds 1500 50 -1",
+        "jobs EntrySpans 50 25 9",
+        "lines LogIds 100 50 -1",
     ];
     assert_eq!(lines(&records.stored(), "", (None, None)), expected);
 }
