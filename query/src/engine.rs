@@ -250,8 +250,10 @@ impl QueryEngine {
     ) -> Result<HistogramAnswer, QueryError> {
         self.answer("histogram", tenant, move |context| {
             let bounds = context.snapshot.time_bounds();
-            let (snapshot, predicate) =
-                context.select(&request.query, request.start, request.end)?.derived();
+            let (snapshot, predicate) = context
+                .select(&request.query, request.start, request.end)?
+                .noting_skipped()
+                .derived();
             let plan = histogram::HistogramPlan::of(&request, predicate, bounds)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
@@ -270,8 +272,10 @@ impl QueryEngine {
         request: Scope,
     ) -> Result<FieldsAnswer, QueryError> {
         self.answer("fields", tenant, move |context| {
-            let (snapshot, predicate) =
-                context.select(&request.query, request.start, request.end)?.derived();
+            let (snapshot, predicate) = context
+                .select(&request.query, request.start, request.end)?
+                .noting_skipped()
+                .derived();
             let cancelled = context.cancelled();
             let reader = Reader::new(&snapshot, &cancelled, (request.start, request.end));
             let (counts, coverage) = field_rollups::fields(&reader, &predicate)?;
@@ -288,7 +292,8 @@ impl QueryEngine {
     ) -> Result<FieldValuesAnswer, QueryError> {
         self.answer("field_values", tenant, move |context| {
             let Scope { query, start, end } = &request.of;
-            let (snapshot, predicate) = context.select(query, *start, *end)?.derived();
+            let (snapshot, predicate) =
+                context.select(query, *start, *end)?.noting_skipped().derived();
             let plan = fields::ValuesPlan::of(&request, predicate)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
@@ -322,7 +327,7 @@ impl QueryEngine {
         let ServicesRequest { query, start, end, approximate } = request;
         let range = AskedRange::of(&query, start, end);
         self.answer_in_time("services", tenant, range, move |context, start| {
-            let predicate = context.select(&query, start, end)?.stored()?;
+            let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
             Ok(services::answer(reader, &predicate, exact_max(approximate))?)
@@ -339,7 +344,7 @@ impl QueryEngine {
         let ServicesRequest { query, start, end, approximate } = request;
         let range = AskedRange::of(&query, start, end);
         self.answer_in_time("graph", tenant, range, move |context, start| {
-            let predicate = context.select(&query, start, end)?.stored()?;
+            let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
             let scope = GraphScope { predicate, start, end, is_late: context.is_late() };
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));

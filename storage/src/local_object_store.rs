@@ -23,8 +23,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 
-use crate::catalog::with_suffix;
-use crate::disk::{Disk, DiskFile, is_bad_medium, is_own_folder};
+use crate::disk::{Disk, DiskFile, is_bad_medium, is_own_folder, with_suffix};
 
 /// The suffix of unfinished files; recovery deletes them.
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";

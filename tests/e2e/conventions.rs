@@ -22,7 +22,7 @@ const ROWS: [(&str, &str, Convention); 21] = [
     ("", "its address, by which callers name it", table::ADDRESS),
     ("`version`", "the version of its service", table::VERSION),
     ("`env`", "its environment", table::ENVIRONMENT),
-    ("`needle.peer`", "the other side of a call", table::PEER),
+    ("`needle.peer`", "the other side of a call; the graph takes the host of a URL", table::PEER),
     ("`needle.statement`", "the statement of a database", table::STATEMENT),
     ("", "the name of a database", table::DATABASE),
     ("", "the product behind a database", table::DATABASE_SYSTEM),
@@ -53,7 +53,8 @@ several keys of a row, the first one counts. `make docs` generates this page.
     page += "
 An attribute of a record may be about another process, such as the `pod` that an operator restarts.
 So the resource comes first for the last column of `instance`, `pod`, `namespace`, `host`, `version`
-and `env`.
+and `env`. Loggers also use the last column of exceptions for other errors, so `has:exception` tests
+only the keys of OpenTelemetry. Error groups read all of them.
 
 ## Durations
 

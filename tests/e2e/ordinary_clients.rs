@@ -133,7 +133,11 @@ fn misdirected_requests_are_counted_by_reason_and_logged_once() {
         Some(server.process().stderr()).filter(|log| log.contains("sends gRPC to an HTTP port"))
     });
     for path in ["/api/prom/push", "/_bulk", "sends HTTP to the gRPC port"] {
-        assert_eq!(logged.matches(path).count(), 1, "{path}: {logged}");
+        assert_eq!(
+            logged.lines().filter(|line| line.contains(path)).count(),
+            1,
+            "{path}: {logged}"
+        );
     }
     assert!(logged.contains(r#"user_agent="shipper/1 \"x\"""#), "{logged}");
     // These requests are not misdirected: an id without records, and a browser that requests an

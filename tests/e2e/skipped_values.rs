@@ -6,7 +6,17 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 15] = [
+const CASES: [(&str, &str, &str, &str); 20] = [
+    (
+        r#"[{"t":5},{"t":"12s"}]"#,
+        "| set y = t * 2 | sum(y)",
+        "[[10]]",
+        "1 value of `t` was skipped",
+    ),
+    (r#"[{"t":"5"},{"t":"12s"}]"#, "| max(abs(t))", "[[5]]", "1 value of `t` was skipped"),
+    (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(t * 2)", "[[6000000000]]", ""),
+    (r#"[{"x":5},{"x":"n/a"}]"#, "| count() weight x", "[[5]]", "1 value of `x` was skipped"),
+    (r#"[{"b":"x","a":"y"}]"#, "| where a < b | count()", "[[0]]", "write `$b`"),
     (r#"[{"rt":2000,"elapsed_ms":200}]"#, "| where rt > elapsed_ms | count()", "[[0]]", "$b"),
     (r#"[{"duration":120}]"#, "| avg(duration)", "[[null]]", "attr.duration"),
     (r#"[{"qt":"12s"},{"qt":"900ms"}]"#, "| max(qt)", "[[12000000000]]", ""),
@@ -78,6 +88,17 @@ fn a_step_uses_a_value_or_says_why_not() {
     }
     let refused = server.get("/api/v1/search", &[("q", "| where isnull(amount)")]).expect(400);
     assert!(refused.to_string().contains("isnull"), "{refused}");
+}
+
+#[test]
+fn each_route_says_what_its_condition_skips() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"n":4,"request_id":"req-1"},{"n":"x"}]"#);
+    let routes = "search count histogram patterns journeys services fields latency compare";
+    for route in routes.split(' ') {
+        let answer = server.get(&format!("/api/v1/{route}"), &[("q", "n>1")]).expect(200);
+        assert!(answer["notes"].to_string().contains("1 value of `n` was"), "{route}: {answer}");
+    }
 }
 
 #[test]

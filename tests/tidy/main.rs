@@ -18,10 +18,10 @@ use source::{RustFile, Text, is_test_file};
 /// them. Those that make, send or read answers also use `api`.
 const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
     ("src", &["api", "ingest", "query", "storage", "web"]),
-    ("ingest", &["storage"]),
+    ("ingest", &["api", "storage"]),
     // Before `query`, whose folder contains them.
     ("api", &["storage"]),
-    ("sql", &["storage"]),
+    ("sql", &["api", "storage"]),
     ("query", &["api", "sql", "storage"]),
     ("storage", &[]),
     ("web", &["api", "query"]),

@@ -43,8 +43,8 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<AnyValue>,
-    /// Logs only: the body without the time, level, logger and ids at its start. Absent if it has no
-    /// such head.
+    /// Logs only: the body without the time, level, logger and ids at its start. Absent if it has
+    /// no such head.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub short_body: Option<String>,

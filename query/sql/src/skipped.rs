@@ -58,6 +58,10 @@ pub(crate) struct Seen {
     pub(crate) rows: u64,
     /// By the place of the operand, and by the reason.
     pub(crate) skipped: BTreeMap<(usize, Reason), u64>,
+    /// For each operand of arithmetic, whether it has had a plain number.
+    pub(crate) has_number: [bool; 2],
+    /// Whether it has had a duration in a text.
+    pub(crate) has_duration_text: [bool; 2],
 }
 
 /// Receives the counts of one operation.
@@ -74,6 +78,10 @@ pub(crate) struct Skips {
     only_texts: BTreeSet<(String, Reason)>,
     /// Those of them whose texts the plans read.
     read_texts: BTreeSet<(String, Reason)>,
+    /// The names of which arithmetic has had both plain numbers and durations in texts.
+    mixed: BTreeSet<String>,
+    /// Those of them whose numbers alone the plans compute with.
+    read_numbers: BTreeSet<String>,
 }
 
 impl Skips {
@@ -89,6 +97,8 @@ impl Skips {
         for (names, counter) in &self.counters {
             let seen = std::mem::take(&mut *counter.lock());
             let has_no_number = seen.rows == seen.skipped.values().sum::<u64>();
+            let is_mixed = |at: &usize| seen.has_number[*at] && seen.has_duration_text[*at];
+            self.mixed.extend((0..2).filter(is_mixed).map(|place| names[place].clone()));
             for ((place, reason), count) in seen.skipped {
                 let key = (names[place].clone(), reason);
                 if has_no_number && [DURATION_TEXT, TIME_TEXT].contains(&reason) {
@@ -101,16 +111,22 @@ impl Skips {
         &self.skipped
     }
 
-    /// Whether the query has to begin again, to read the texts of names that have no numbers. Then
-    /// it forgets the counts.
+    /// Whether the query has to begin again, to read the texts of names that have no numbers, or to
+    /// skip those of names that have some. Then it forgets the counts.
     pub(crate) fn begins_again(&mut self) -> bool {
         self.end_run();
-        if self.only_texts.is_subset(&self.read_texts) {
+        if self.only_texts.is_subset(&self.read_texts) && self.mixed.is_subset(&self.read_numbers) {
             return false;
         }
         let read_texts = &self.only_texts | &self.read_texts;
-        *self = Skips { read_texts, ..Skips::default() };
+        let read_numbers = &self.mixed | &self.read_numbers;
+        *self = Skips { read_texts, read_numbers, ..Skips::default() };
         true
+    }
+
+    /// Whether arithmetic skips the durations in the texts of a name.
+    pub(crate) fn reads_only_numbers(&self, name: &str) -> bool {
+        self.read_numbers.contains(name)
     }
 
     /// Whether the plans read the texts of a name that were skipped for a reason.

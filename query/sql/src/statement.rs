@@ -70,9 +70,9 @@ pub(crate) const DISTINCT_FROM: [&str; 2] = ["IS DISTINCT FROM", "IS NOT DISTINC
 
 /// The tokens of a statement, with one operator for the words of `IS [NOT] DISTINCT FROM`.
 ///
-/// After these words, sqlparser reads a whole expression (`parse_infix` in its parser/mod.rs), so it
-/// takes `a IS DISTINCT FROM x AND b` for `a IS DISTINCT FROM (x AND b)`. A custom operator binds
-/// less than comparisons and more than NOT, as these words do in PostgreSQL.
+/// After these words, sqlparser reads a whole expression (`parse_infix` in its parser/mod.rs), so
+/// it takes `a IS DISTINCT FROM x AND b` for `a IS DISTINCT FROM (x AND b)`. A custom operator
+/// binds less than comparisons and more than NOT, as these words do in PostgreSQL.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, ParserError> {
     let mut tokens = Tokenizer::new(&GenericDialect, text).tokenize_with_location()?;
     let is_blank = |token: &TokenWithSpan| matches!(token.token, Token::Whitespace(_));

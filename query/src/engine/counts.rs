@@ -22,8 +22,9 @@ pub(super) fn patterns(
     context: &QueryContext,
     request: &PatternsRequest,
 ) -> Result<PatternsAnswer, QueryError> {
-    let selection =
-        context.select(&request.query.without_patterns(), request.start, request.end)?;
+    let selection = context
+        .select(&request.query.without_patterns(), request.start, request.end)?
+        .noting_skipped();
     let (bounds, cancelled) = (context.snapshot.time_bounds(), context.cancelled());
     if !selection.query.sets_fields() {
         let plan = PatternsPlan::of(request, selection.stored()?, bounds)?;
@@ -96,7 +97,7 @@ pub(super) fn compare(
 ) -> Result<CompareAnswer, QueryError> {
     let plan = ComparePlan::of(request)?;
     let (start, end, cancelled) = (request.start, request.end, context.cancelled());
-    let selected = context.select(&request.query, start, end)?;
+    let selected = context.select(&request.query, start, end)?.noting_skipped();
     let baseline = request.baseline.as_ref().map(|query| context.select(query, start, end));
     let alone = |selection: Selection| {
         let (snapshot, selected) = selection.derived();

@@ -22,8 +22,10 @@ impl QueryEngine {
         request: HistogramRequest,
     ) -> Result<LatencyAnswer, QueryError> {
         self.answer("latency", tenant, move |reading| {
-            let (snapshot, predicate) =
-                reading.select(&request.query, request.start, request.end)?.derived();
+            let (snapshot, predicate) = reading
+                .select(&request.query, request.start, request.end)?
+                .noting_skipped()
+                .derived();
             let plan = latency::Plan::of(&request, predicate, reading.snapshot.time_bounds())?;
             let mut tally = plan.tally();
             let coverage =
@@ -71,7 +73,7 @@ impl QueryEngine {
     ) -> Result<TimeSpentAnswer, QueryError> {
         let range = AskedRange::of(&query, start, end);
         self.answer_in_time("time_spent", tenant, range, move |reading, start| {
-            let predicate = reading.select(&query, start, end)?.stored()?;
+            let predicate = reading.select(&query, start, end)?.noting_skipped().stored()?;
             let wanted = GraphScope { predicate, start, end, is_late: reading.is_late() };
             let options = StitchOptions { inferred: true, corrected: false, now: UnixNanos::now() };
             Ok(graph::time_spent(reading, &wanted, limit, options)?)

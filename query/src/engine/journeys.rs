@@ -89,7 +89,10 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, request| {
-            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
+            let predicate = context
+                .select(&request.query, request.start, request.end)?
+                .noting_skipped()
+                .stored()?;
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
             Ok(list::find(context, &wanted, UnixNanos::now())?)
@@ -105,7 +108,10 @@ impl QueryEngine {
     ) -> Result<JourneysAnswer, QueryError> {
         self.list(tenant, request, |context, mut request| {
             let after = request.cursor.take();
-            let predicate = context.select(&request.query, request.start, request.end)?.stored()?;
+            let predicate = context
+                .select(&request.query, request.start, request.end)?
+                .noting_skipped()
+                .stored()?;
             let wanted = search::plan(&request, predicate)?;
             slowest::find(context, &wanted, after.as_deref(), UnixNanos::now())
         })

@@ -72,6 +72,12 @@ impl QueryContext {
 }
 
 impl Selection {
+    /// The same, after the values that the query skips in its time range are counted.
+    pub(super) fn noting_skipped(self) -> Selection {
+        self.count_skipped((self.start, self.end));
+        self
+    }
+
     /// The predicate that selects the stored records.
     pub(super) fn stored(self) -> Result<Predicate, QueryError> {
         if self.query.steps.is_empty() {

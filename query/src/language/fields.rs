@@ -55,8 +55,8 @@ pub(super) const OF_RECORD: [(&str, Convention); 7] = [
     ("needle.statement", conventions::STATEMENT),
 ];
 
-/// The names of the conventions of a process. An attribute with one of their other keys may be about
-/// another process, so it counts only if the resource has none of the keys.
+/// The names of the conventions of a process. An attribute with one of their other keys may be
+/// about another process, so it counts only if the resource has none of the keys.
 pub(super) const OF_PROCESS: [(&str, Convention); 8] = [
     ("instance", conventions::INSTANCE),
     ("pod", conventions::POD),

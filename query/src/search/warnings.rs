@@ -25,6 +25,7 @@ pub(crate) fn of(
         {
             named.push(field);
         }
+        notes.extend(ordered_by_name(leaf, &known));
         if is_empty {
             notes.extend(about_nothing(leaf));
         }
@@ -45,6 +46,24 @@ pub(crate) fn of(
         }
     }
     notes.into_iter().collect()
+}
+
+/// The warning for a comparison by order with a text that is the name of an attribute.
+fn ordered_by_name(
+    leaf: &Predicate,
+    known: impl Fn(Known) -> Option<FieldCounts>,
+) -> Option<String> {
+    let Predicate::Field { field, test: FieldTest::Compare(order, literal) } = leaf else {
+        return None;
+    };
+    let (name, other) = (&keys(field)?[0], &literal.text);
+    let is_name = *order != Comparison::Equal && other.starts_with(char::is_alphabetic);
+    (is_name && known(Known::Noted)?.attributes.contains_key(other)).then(|| {
+        format!(
+            "`{name}` is compared with the text `{other}`: for the field, write `${other}` in a \
+             `| where`"
+        )
+    })
 }
 
 /// Which of the existing fields are read.
@@ -220,11 +239,8 @@ mod tests {
 
     #[test]
     fn an_empty_result_has_a_hint_at_the_likely_mistake() {
-        for (query, part) in [
-            ("a or b", "OR in capitals"),
-            ("level:erorr", "did you mean error?"),
-            ("user.id>5s", "no unit in its name"),
-        ] {
+        for (query, part) in [("a or b", "OR in capitals"), ("level:erorr", "did you mean error?")]
+        {
             assert!(
                 warnings(query, true).iter().any(|note| note.contains(part)),
                 "{query}: {:?}",

@@ -86,7 +86,8 @@ proptest! {
         let store = TestStore::of(&rows);
         let values = rows.iter().filter_map(|row| row.attribute("v"));
         let numbers = Vec::from_iter(values.clone().filter_map(number));
-        let present = values.filter(|value| **value != Value::Empty).count();
+        let is_value = |value: &&Value| **value != Value::Empty && value.as_str() != Some("");
+        let present = values.filter(is_value).count();
         for operator in OPERATORS {
             let bound: f64 = literal.parse().expect("a number");
             let count = numbers.iter().filter(|value| holds(**value, operator, bound)).count();

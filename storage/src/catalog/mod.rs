@@ -15,8 +15,7 @@ use crate::shard::{ColumnType, ShardMeta};
 use crate::wal::{AcceptedRequest, SeqNo};
 
 pub(crate) use read_only::{
-    CatalogCopy, CopyError, JOURNAL_SUFFIX, RecoveredCatalog, TombstoneRow, with_suffix,
-    write_catalog,
+    CatalogCopy, CopyError, JOURNAL_SUFFIX, RecoveredCatalog, TombstoneRow, write_catalog,
 };
 pub(crate) use sqlite::{FORMAT, SqliteCatalog, shard as shard_of_row};
 

@@ -9,7 +9,7 @@ use super::row_checksums::{self, intact_rows};
 use super::{
     Catalog as _, CatalogError, Checkpoint, FlushCommit, SqliteCatalog, is_damage, sqlite,
 };
-use crate::disk::{Disk, read_all};
+use crate::disk::{Disk, read_all, with_suffix};
 use crate::shard::ShardMeta;
 use crate::wal::AcceptedRequest;
 
@@ -102,13 +102,6 @@ fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, CopyError> {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(CopyError { action: "read", path: path.to_owned(), error }),
     }
-}
-
-/// Appends a suffix to the file name of the path.
-pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut path = path.to_owned().into_os_string();
-    path.push(suffix);
-    path.into()
 }
 
 /// The rows that could be read from an old catalog.

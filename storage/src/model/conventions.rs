@@ -195,9 +195,9 @@ pub const ENVOY_KEYS: &[&str] = &[
 
 /// The durations of logs, by priority.
 ///
-/// nginx writes `$request_time` in seconds (ngx_http_log_module), as do Caddy and the metrics of the
-/// semantic conventions. pino-http's `responseTime` and Envoy's `%DURATION%` ("Access logging") are
-/// milliseconds, and Traefik's `Duration` is nanoseconds ("Access logs").
+/// nginx writes `$request_time` in seconds (ngx_http_log_module), as do Caddy and the metrics of
+/// the semantic conventions. pino-http's `responseTime` and Envoy's `%DURATION%` ("Access logging")
+/// are milliseconds, and Traefik's `Duration` is nanoseconds ("Access logs").
 pub const DURATIONS: [DurationKeys; 9] = [
     DurationKeys {
         keys: &[

@@ -18,11 +18,11 @@ use object_store::{ObjectMeta, ObjectStore};
 
 use crate::catalog::{
     CatalogCopy, Checkpoint, FlushCommit, JOURNAL_SUFFIX, RecoveredCatalog, TombstoneRow,
-    with_suffix, write_catalog,
+    write_catalog,
 };
 use crate::check::list;
 use crate::compaction::ShardName;
-use crate::disk::{Disk, FolderLock, LocalDisk, exists};
+use crate::disk::{Disk, FolderLock, LocalDisk, exists, with_suffix};
 use crate::id_index::{VerifiedRuns, run_file};
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::{DurableLocalStore, spell_as_known};

@@ -34,8 +34,8 @@ struct Line {
 /// Consecutive records of one source.
 type Window = Vec<Line>;
 
-/// Prints every match with its context. Overlapping windows of one source are merged; `--` separates
-/// windows.
+/// Prints every match with its context. Overlapping windows of one source are merged; `--`
+/// separates windows.
 pub(crate) fn print(
     client: &Client,
     printer: &mut Printer,

@@ -173,8 +173,14 @@ impl Planner<'_> {
             };
             measured.groups.push(shown);
         }
-        let weight =
-            aggregation.weight.as_ref().map(|weight| self.number(plan, weight)).transpose()?;
+        let weight = aggregation
+            .weight
+            .as_ref()
+            .map(|weight| -> Planned<Value> {
+                let value = self.number(plan, weight)?;
+                Ok(self.quantities(plan, weight, value, Reading::Numbers))
+            })
+            .transpose()?;
         let context = CallContext {
             weight: weight.map(|weight| measured.input(weight.expr)),
             time: aggregation.time.as_ref(),

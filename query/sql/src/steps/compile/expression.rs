@@ -62,7 +62,7 @@ impl Planner<'_> {
         arguments: &[Expression],
     ) -> Planned<Value> {
         let compile = |argument| match function.is_of_numbers() {
-            true => self.number(plan, argument),
+            true => self.number(plan, argument).map(|value| self.operand(plan, argument, value)),
             false => self.value(plan, argument),
         };
         let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;

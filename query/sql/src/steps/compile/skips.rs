@@ -61,6 +61,18 @@ impl Planner<'_> {
         Value { expr, kind, is_ordered: matches!(reading, Reading::Doubles) }
     }
 
+    /// The values of an operand of arithmetic. Durations in texts count, unless an earlier run has
+    /// found plain numbers beside them.
+    pub(super) fn operand(&self, plan: &Plan, operand: &Expression, value: Value) -> Value {
+        let name = name_of(operand, &|column| plan.name_of(column));
+        let skips = &self.inputs.source.skips;
+        if !name.is_some_and(|name| skips.lock().reads_only_numbers(&name)) {
+            return value;
+        }
+        let plain = Operation::Quantity(Reading::Plain);
+        Value::of(self.checked(plan, plain, [operand], vec![value.expr]), value.kind)
+    }
+
     /// Compiles a value that counts only for the rows in which a condition holds.
     pub(super) fn guarded<T>(
         plan: &mut Plan,

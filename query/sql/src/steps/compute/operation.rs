@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::arithmetic::{
-    Unit, calculate, holds, identity, of_number, order, quantity_with_unit, sort_key,
+    Unit, calculate, holds, identity, of_number, order, quantity, quantity_with_unit, sort_key,
 };
 use super::calendar::{Calendar, Windows};
 use super::column::Values;
@@ -82,6 +82,8 @@ pub(crate) enum Reading {
     Numbers,
     /// As doubles of Arrow.
     Doubles,
+    /// Without the durations and times in texts.
+    Plain,
     /// Only the durations, also those in texts.
     Durations,
     /// Only the times, also those in texts.
@@ -260,6 +262,7 @@ impl Compiled {
             Operation::Call(function) => return self.call(function, arguments, row, made),
             Operation::If => Some(arguments.get(if holds(&first()) { 1 } else { 2 }, row)),
             Operation::AsDuration => first().number().map(|nanos| Unit::Duration.of(nanos)),
+            Operation::Quantity(Reading::Plain) => quantity(&first()).map(|(unit, it)| unit.of(it)),
             Operation::Quantity(reading) => {
                 let wanted =
                     if matches!(reading, Reading::Times) { Unit::Time } else { Unit::Duration };
@@ -417,7 +420,7 @@ fn counted(
     let guard = guard.as_boolean();
     let count = |seen: &mut Seen| {
         operation.count_skips(&operands, &result, |row| guard.value(row * factor), seen);
-        seen.skipped.is_empty()
+        seen.skipped.is_empty() && !seen.has_duration_text.contains(&true)
     };
     match counter {
         Some(counter) => _ = count(&mut counter.lock()),

@@ -49,11 +49,22 @@ impl Operation {
             self,
             Operation::Quantity(Reading::Numbers) | Operation::Call(Function::Length)
         );
+        let is_arithmetic = matches!(self, Operation::Call(function) if function.is_of_numbers());
+        let computed_operands = if is_arithmetic { 2 } else { 0 };
         let truths = result.as_boolean_opt();
         let has_result = |row| truths.map_or_else(|| result.is_valid(row), |it| it.value(row));
         let comparable = if let Operation::Test(test) = self { comparable(test) } else { None };
         for row in (0..result.len()).filter(|row| operands.are_valid(*row) && wanted(*row)) {
             seen.rows += 1;
+            for (place, operand) in operands.all(row).take(computed_operands).enumerate() {
+                match (&operand, quantity_with_unit(&operand)) {
+                    (_, Some((Unit::None, _))) => seen.has_number[place] = true,
+                    (Scalar::Text(_), Some((Unit::Duration, _))) => {
+                        seen.has_duration_text[place] = true;
+                    }
+                    _ => {}
+                }
+            }
             if shows_skips && has_result(row) {
                 continue;
             }

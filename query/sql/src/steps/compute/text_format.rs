@@ -11,7 +11,8 @@ use super::column::{parts, write_part};
 /// No scalar begins with this letter.
 const FIELDS: u8 = b'm';
 
-/// Before the name of a field, it names the text of a number that the number would not show: `1.10`.
+/// Before the name of a field, it names the text of a number that the number would not show:
+/// `1.10`.
 pub(crate) const SPELLING: &str = "\0";
 
 /// Collects the fields of one text.
