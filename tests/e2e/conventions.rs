@@ -13,7 +13,11 @@ const ROWS: [(&str, &str, Convention); 21] = [
     ("`path`", "its path", table::PATH),
     ("`route`", "the template of its path", table::ROUTE),
     ("`url`", "its whole URL", table::URL),
-    ("`status_code`", "the status of its response", table::STATUS),
+    (
+        "`status`",
+        "the status of its response; `status_code` reads all but the key `status`",
+        table::STATUS,
+    ),
     ("`instance`", "the process; the context of a record stays in it", table::INSTANCE),
     ("`pod`", "its pod", table::POD),
     ("`namespace`", "its namespace", table::NAMESPACE),
@@ -152,11 +156,11 @@ fn each_key_of_an_instance_keeps_the_context_in_it() {
     let server = Server::start();
     for key in table::INSTANCE.keys() {
         let lines = (0..5).map(|second| {
-            let instance = json!(if second % 2 == 0 { "a" } else { "b" });
+            let instance = json!(format!("{key}-{}", second % 2));
             line(key, second, &[(key, instance), ("msg", json!(format!("step {second}")))])
         });
         server.send_lines(&Vec::from_iter(lines));
-        assert_eq!(server.search(&format!("service:{key} instance:a")).len(), 3, "{key}");
+        assert_eq!(server.search(&format!("service:{key} instance:{key}-0")).len(), 3, "{key}");
         let query = format!("service:{key} \"step 2\"");
         let found = server.cli(&["grep", "-C1", "--since", "2026-01-01", "--json", &query]);
         let printed = crate::harness::json_lines(&stdout_of(&found));

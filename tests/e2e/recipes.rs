@@ -18,8 +18,8 @@ fn the_recipes_of_the_manual_have_their_results() {
 fn the_recipes_in_sql_have_their_results() {
     const RESULTS: [&str; 4] = [
         "11,2",
-        "h1,order paid,15000000000\nh2,scan of users took 12 ms,10000000000\n\
-         h2,scan of users took 18 ms,10000000000",
+        "h1,order paid,PT15S\nh2,scan of users took 12 ms,PT10S\n\
+         h2,scan of users took 18 ms,PT10S",
         "fraud,\"[\"\"check\"\"]\"\nledger,\"[\"\"SELECT\"\",\"\"book\"\"]\"\n\
          web,\"[\"\"GET /cart\"\",\"\"POST /checkout\"\",\"\"call ledger\"\",\"\"call mailer\"\"]\"",
         "SELECT,6\nPOST /checkout,2\nother,7",

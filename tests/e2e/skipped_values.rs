@@ -34,7 +34,7 @@ const CASES: [(&str, &str, &str, &str); 20] = [
         "[[2000000000]]",
         "",
     ),
-    (r#"[{"items":[{"p":1},{"p":5}]}]"#, "| sum(items.p)", "[[1]]", "expand"),
+    (r#"[{"items":[{"p":1},{"p":5}]}]"#, "| sum(items.p)", "[[1.0]]", "expand"),
     (r#"[{"data":[]}]"#, "| where length(data)>0 | count()", "[[1]]", "1 value of `data`"),
     (
         r#"[{"msg":"client 1.10 ok"},{"msg":"client 1.1 ok"}]"#,

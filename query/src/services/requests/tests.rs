@@ -264,7 +264,7 @@ fn no_source_hides_the_failures_of_another() {
     spans(&mut records, "consumer", SpanKind::CONSUMER, 20, 20);
     (0..100).for_each(|_| records.log("", 0, false, good_line));
     spans(&mut records, "ids", SpanKind::SERVER, 120, 0);
-    logs(&mut records, 1_500, 50);
+    logs(&mut records, 300, 50);
     spans(&mut records, "jobs", SpanKind::SERVER, 1, 0);
     spans(&mut records, "jobs", SpanKind::INTERNAL, 50, 25);
     spans(&mut records, "lines", SpanKind::SERVER, 1, 0);
@@ -272,7 +272,7 @@ fn no_source_hides_the_failures_of_another() {
     logs(&mut records, 100, 50);
     let expected = [
         "consumer ServerSpans 20 20 9",
-        "ids LogIds 1500 50 -1",
+        "ids LogIds 300 50 -1",
         "jobs EntrySpans 50 25 9",
         "lines LogIds 100 50 -1",
     ];

@@ -61,10 +61,10 @@ pub(crate) struct GrepCommand {
     /// Print only the number of matches.
     #[arg(short, long, conflicts_with_all = ["ids", "request"])]
     count: bool,
-    /// Print N records of the same service and instance after each match.
+    /// Print N records after each match, from its file, pod, instance, host or service.
     #[arg(short = 'A', long, value_name = "N")]
     after_context: Option<usize>,
-    /// Print N records of the same service and instance before each match.
+    /// Print N records of that source before each match.
     #[arg(short = 'B', long, value_name = "N")]
     before_context: Option<usize>,
     /// Print N records on both sides.
