@@ -6,7 +6,8 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 20] = [
+const CASES: [(&str, &str, &str, &str); 21] = [
+    (r#"[{"t":0},{"t":"12s"}]"#, "| max(t / 1s)", "[[12.0]]", "1 value of `t` was skipped"),
     (
         r#"[{"t":5},{"t":"12s"}]"#,
         "| set y = t * 2 | sum(y)",

@@ -99,8 +99,8 @@ pub struct ServiceSummary {
     pub is_slower: Option<bool>,
 }
 
-/// The records that stand for the requests of a service: the first of these that it has. A later
-/// one takes the place of sampled spans.
+/// The records that stand for the requests of a service: the first of these that it has. Logs take
+/// the place of sampled spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RequestSource {

@@ -2,8 +2,8 @@
 //!
 //! One record stands for each request. A service has one *source* of requests in a time range: the
 //! first [`RequestSource`](crate::RequestSource) that it has records for. So a request with a span
-//! and an access line counts once. That source may be only a sample, so a later one with more
-//! requests can take its place. The source never depends on the filter of a query.
+//! and an access line counts once. Spans may be only a sample, so logs with more requests can
+//! take their place. The source never depends on the filter of a query.
 
 pub(crate) mod access_rollup;
 mod by_service;
@@ -56,8 +56,8 @@ fn served_spans(failed: bool) -> Predicate {
 pub(crate) struct Sent {
     /// Server and consumer spans, of which those with the status `error` have failed.
     pub(crate) served: Count,
-    /// The spans that may be entry spans.
-    internal: Count,
+    has_failed_consumer: bool,
+    possible_entries: bool,
     /// Logs, of which those with an error level count as failed.
     logs: Count,
     records: u64,
@@ -106,11 +106,10 @@ impl Sent {
 
     fn add_spans(&mut self, kind: SpanKind, status: StatusCode, count: u64) {
         self.records += count;
-        if serves_request(kind) {
-            self.served.add(count, status == StatusCode::ERROR);
-        } else if may_be_entry(kind) {
-            self.internal.add(count, status == StatusCode::ERROR);
-        }
+        let has_failed = status == StatusCode::ERROR;
+        self.served.add(if serves_request(kind) { count } else { 0 }, has_failed);
+        self.has_failed_consumer |= has_failed && kind == SpanKind::CONSUMER;
+        self.possible_entries |= may_be_entry(kind);
     }
 }
 

@@ -52,17 +52,17 @@ impl Sources {
     }
 }
 
-/// Whether the requests of a later source take the place of those of an earlier one. The ends of a
-/// time range and untraced health checks make small differences, so those count only if they hide
-/// all failures.
-fn replaces(later: Count, earlier: Count) -> bool {
-    let margin = if earlier.failed == 0 && later.failed > 0 { 0 } else { earlier.all / 10 };
-    later.all > earlier.all + margin && later.failed >= earlier.failed
+/// Whether the requests of spans are only a sample of those in logs. The ends of a time range and
+/// untraced health checks make smaller differences.
+fn is_sample(of_spans: Count, of_logs: Count) -> bool {
+    of_logs.all > 2 * of_spans.all + 2 && of_logs.failed >= of_spans.failed
 }
 
-/// Whether requests may be a sample that lacks all failures among some records.
-fn may_lack_failures(requests: Count, records: Count) -> bool {
-    requests.failed == 0 && records.failed > 0 && requests.all < CONCLUSIVE_MIN
+/// Whether access lines show failed requests that have no span. This does not hold for ids, because
+/// a request that succeeds may log an error.
+fn lacks_failures(of_spans: Count, lines: Count) -> bool {
+    let margin = if of_spans.failed == 0 { 0 } else { of_spans.all / 10 };
+    lines.all > of_spans.all + margin && lines.failed > of_spans.failed
 }
 
 /// Receives the requests that no test of a single record can recognize.
@@ -92,8 +92,7 @@ pub(super) fn find<E: From<ReadError>>(
         })
     };
     let with_entries = finder.services(|name, sent| {
-        let is_open = !sources.by_service.contains_key(name);
-        is_open && sent.internal.all > 0 && may_use(name, RequestSource::EntrySpans)
+        sent.possible_entries && sent.served.all == 0 && !later.contains_key(name)
     });
     take_from(RequestSource::EntrySpans, with_entries, &mut sources)?;
 
@@ -125,43 +124,38 @@ impl Finder<'_, '_> {
         wanted.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The services whose first source is only a sample, with the source that takes its place. To
-    /// count entry spans or ids reads the records of a service, so it needs a sign of a sample.
+    /// The services whose spans are only a sample, with the source that takes their place.
     fn later_sources(&self, lines: &Counts) -> Result<BTreeMap<String, RequestSource>, ReadError> {
+        let with_entries = self.services(|name, sent| {
+            let has_logs = lines.contains_key(name) || sent.logs.failed > 0;
+            sent.possible_entries && sent.served.all == 0 && has_logs
+        });
+        let mut chosen = self.count(RequestSource::EntrySpans, &with_entries)?;
         let served = self.census.iter().filter(|(_, sent)| sent.served.all > 0);
-        let mut chosen = Counts::from_iter(served.map(|(name, sent)| (name.clone(), sent.served)));
+        chosen.extend(served.map(|(name, sent)| (name.clone(), sent.served)));
         let mut later = BTreeMap::new();
-        let mut offer = |source, counts: Counts, chosen: &mut Counts| {
-            for (name, count) in counts {
-                let earlier = chosen.entry(name.clone()).or_insert(count);
-                if replaces(count, *earlier) {
-                    *earlier = count;
-                    later.insert(name, source);
-                }
+        for (name, spans) in &mut chosen {
+            // No access line stands for a message.
+            let lines = lines.get(name).filter(|_| !self.census[name].has_failed_consumer);
+            if let Some(&lines) = lines
+                && (is_sample(*spans, lines) || lacks_failures(*spans, lines))
+            {
+                *spans = lines;
+                later.insert(name.clone(), RequestSource::AccessLines);
             }
-        };
-        let with_entries = self.services(|name, &Sent { served, internal, logs, .. }| {
-            let is_wanted = match served.all {
-                0 => lines.contains_key(name) || logs.failed > 0,
-                _ => may_lack_failures(served, internal),
-            };
-            is_wanted && internal.all > served.all
-        });
-        let mut entries = self.count(RequestSource::EntrySpans, &with_entries)?;
-        // Beside server spans, entry spans are mostly jobs.
-        entries.retain(|name, count| count.failed > 0 || !chosen.contains_key(name));
-        offer(RequestSource::EntrySpans, entries, &mut chosen);
-        let with_spans = BTreeSet::from_iter(chosen.keys().cloned());
-        offer(RequestSource::AccessLines, lines.clone(), &mut chosen);
+        }
+        // To count ids reads all logs of a service, so it needs a sign of hidden failures.
         let with_ids = self.services(|name, &Sent { logs, .. }| {
-            let Some(&requests) = chosen.get(name).filter(|it| logs.all > it.all) else {
-                return false;
-            };
-            let are_few = logs.failed > 0 && requests.all < SAMPLE_MIN.max(logs.failed);
-            with_spans.contains(name)
-                && (may_lack_failures(requests, logs) || are_few && !lines.contains_key(name))
+            chosen.get(name).is_some_and(|&requests| {
+                let has_no_failure = requests.failed == 0 && requests.all < CONCLUSIVE_MIN;
+                let are_few =
+                    requests.all < SAMPLE_MIN.max(logs.failed) && !lines.contains_key(name);
+                logs.failed > 0 && is_sample(requests, logs) && (has_no_failure || are_few)
+            })
         });
-        offer(RequestSource::LogIds, self.count(RequestSource::LogIds, &with_ids)?, &mut chosen);
+        let ids = self.count(RequestSource::LogIds, &with_ids)?.into_iter();
+        let ids = ids.filter(|(name, ids)| is_sample(chosen[name], *ids));
+        later.extend(ids.map(|(name, _)| (name, RequestSource::LogIds)));
         Ok(later)
     }
 

@@ -249,7 +249,7 @@ fn sampled_spans_do_not_hide_the_failed_requests_of_logs() {
 }
 
 #[test]
-fn no_source_hides_the_failures_of_another() {
+fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
     let mut records = Records::new();
     let good_line = "method=GET,path=/a,status=200";
     let spans = |records: &mut Records, service, kind, count: u8, failed: u8| {
@@ -262,18 +262,25 @@ fn no_source_hides_the_failures_of_another() {
         (0..count).for_each(|number| records.log(&format!("r-{number}"), 0, number < errors, ""));
     };
     spans(&mut records, "consumer", SpanKind::CONSUMER, 20, 20);
-    (0..100).for_each(|_| records.log("", 0, false, good_line));
+    (0..100).for_each(|_| records.log("", 0, false, "method=GET,path=/a,status=500"));
+    // The time range has the logs of two requests whose spans began earlier.
+    spans(&mut records, "cut", SpanKind::SERVER, 10, 0);
+    logs(&mut records, 12, 3);
+    spans(&mut records, "health", SpanKind::SERVER, 100, 0);
+    (0..150).for_each(|_| records.log("", 0, false, good_line));
     spans(&mut records, "ids", SpanKind::SERVER, 120, 0);
     logs(&mut records, 300, 50);
-    spans(&mut records, "jobs", SpanKind::SERVER, 1, 0);
-    spans(&mut records, "jobs", SpanKind::INTERNAL, 50, 25);
+    spans(&mut records, "jobs", SpanKind::SERVER, 20, 0);
+    spans(&mut records, "jobs", SpanKind::INTERNAL, 200, 1);
     spans(&mut records, "lines", SpanKind::SERVER, 1, 0);
     (0..2).for_each(|_| records.log("", 0, false, good_line));
     logs(&mut records, 100, 50);
     let expected = [
         "consumer ServerSpans 20 20 9",
+        "cut ServerSpans 10 0 9",
+        "health ServerSpans 100 0 9",
         "ids LogIds 300 50 -1",
-        "jobs EntrySpans 50 25 9",
+        "jobs ServerSpans 20 0 9",
         "lines LogIds 100 50 -1",
     ];
     assert_eq!(lines(&records.stored(), "", (None, None)), expected);

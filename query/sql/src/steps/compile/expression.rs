@@ -62,10 +62,15 @@ impl Planner<'_> {
         arguments: &[Expression],
     ) -> Planned<Value> {
         let compile = |argument| match function.is_of_numbers() {
-            true => self.number(plan, argument).map(|value| self.operand(plan, argument, value)),
+            true => self.number(plan, argument),
             false => self.value(plan, argument),
         };
-        let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
+        let mut values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
+        let has_unit = values.iter().any(|it| matches!(it.kind, Kind::Duration | Kind::Time));
+        if function.is_of_numbers() && !has_unit {
+            let operands = arguments.iter().zip(values);
+            values = operands.map(|(operand, value)| self.operand(plan, operand, value)).collect();
+        }
         let kind = kind_of_call(function, values.last().map(|value| value.kind));
         let values = values.into_iter().map(|value| value.expr).collect();
         Ok(Value::of(

@@ -50,20 +50,13 @@ impl Operation {
             Operation::Quantity(Reading::Numbers) | Operation::Call(Function::Length)
         );
         let is_arithmetic = matches!(self, Operation::Call(function) if function.is_of_numbers());
-        let computed_operands = if is_arithmetic { 2 } else { 0 };
         let truths = result.as_boolean_opt();
         let has_result = |row| truths.map_or_else(|| result.is_valid(row), |it| it.value(row));
         let comparable = if let Operation::Test(test) = self { comparable(test) } else { None };
         for row in (0..result.len()).filter(|row| operands.are_valid(*row) && wanted(*row)) {
             seen.rows += 1;
-            for (place, operand) in operands.all(row).take(computed_operands).enumerate() {
-                match (&operand, quantity_with_unit(&operand)) {
-                    (_, Some((Unit::None, _))) => seen.has_number[place] = true,
-                    (Scalar::Text(_), Some((Unit::Duration, _))) => {
-                        seen.has_duration_text[place] = true;
-                    }
-                    _ => {}
-                }
+            if is_arithmetic {
+                note_units(operands.all(row), seen);
             }
             if shows_skips && has_result(row) {
                 continue;
@@ -106,6 +99,21 @@ impl Operation {
             _ => return None,
         };
         Some((0, reason))
+    }
+}
+
+/// Notes the operands that are plain numbers, and the durations in texts that stand where a plain
+/// number could. In `t / 1s`, only a duration has a result.
+fn note_units<'a>(operands: impl Iterator<Item = Scalar<'a>>, seen: &mut Seen) {
+    let mut units = [Some(Unit::None); 2];
+    let mut are_texts = [false; 2];
+    for (place, operand) in operands.take(2).enumerate() {
+        units[place] = quantity_with_unit(&operand).map(|(unit, _)| unit);
+        are_texts[place] = matches!(operand, Scalar::Text(_));
+        seen.has_number[place] |= units[place] == Some(Unit::None);
+    }
+    for place in (0..2).filter(|place| are_texts[*place] && units[1 - place] == Some(Unit::None)) {
+        seen.has_duration_text[place] |= units[place] == Some(Unit::Duration);
     }
 }
 
