@@ -6,7 +6,8 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 21] = [
+const CASES: [(&str, &str, &str, &str); 22] = [
+    (r#"[{"t":5},{"t":"12s"}]"#, "| sum(t + t)", "[[10]]", "1 value of `t` was skipped"),
     (r#"[{"t":0},{"t":"12s"}]"#, "| max(t / 1s)", "[[12.0]]", "1 value of `t` was skipped"),
     (
         r#"[{"t":5},{"t":"12s"}]"#,

@@ -60,7 +60,7 @@ pub(crate) struct Seen {
     pub(crate) skipped: BTreeMap<(usize, Reason), u64>,
     /// For each operand of arithmetic, whether it has had a plain number.
     pub(crate) has_number: [bool; 2],
-    /// Whether it has had a duration in a text, beside no operand with a unit.
+    /// Whether it has had a duration in a text, beside a number or another text.
     pub(crate) has_duration_text: [bool; 2],
 }
 

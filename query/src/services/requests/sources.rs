@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::ReadError;
-use needle_storage::model::Signal;
-use needle_storage::predicate::{IdKind, Predicate};
+use needle_storage::model::{Severity, Signal};
+use needle_storage::predicate::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate};
+use needle_storage::{ReadError, Search};
 
 use super::access_rollup::{LineQuery, Lines};
 use super::by_service::of_services;
@@ -12,11 +12,14 @@ use super::windows::windows;
 use super::{Batch, Census, Count, Sent, entry_spans, log_ids, served_spans};
 use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
+use crate::stitch::access_lines;
 
 /// With fewer requests, spans say little about the failures of a service.
 const SAMPLE_MIN: u64 = 100;
 /// So many requests without a failure show that a service has next to none, also in a sample.
 const CONCLUSIVE_MIN: u64 = 10_000;
+/// The number of logs whose spans are looked up.
+const PROBES: usize = 9;
 
 /// Where the requests of some services are.
 #[derive(Debug, Default)]
@@ -63,6 +66,22 @@ fn is_sample(of_spans: Count, of_logs: Count) -> bool {
 fn lacks_failures(of_spans: Count, lines: Count) -> bool {
     let margin = if of_spans.failed == 0 { 0 } else { of_spans.all / 10 };
     lines.all > of_spans.all + margin && lines.failed > of_spans.failed
+}
+
+/// The conditions for the failed access lines, or for all if none has failed.
+fn telling_lines(lines: Count) -> Vec<Predicate> {
+    let failed = (lines.failed > 0).then(access_lines::failed);
+    failed.into_iter().chain([Lines::Inbound.predicate()]).collect()
+}
+
+fn has_id() -> Predicate {
+    Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into())
+}
+
+fn is_error() -> Predicate {
+    let level = Literal::of(&Severity::ERROR.0.to_string());
+    let test = FieldTest::Compare(Comparison::GreaterOrEqual, level);
+    Predicate::Field { field: Field::Severity, test }
 }
 
 /// Receives the requests that no test of a single record can recognize.
@@ -139,6 +158,7 @@ impl Finder<'_, '_> {
             let lines = lines.get(name).filter(|_| !self.census[name].has_failed_consumer);
             if let Some(&lines) = lines
                 && (is_sample(*spans, lines) || lacks_failures(*spans, lines))
+                && !self.are_traced(name, telling_lines(lines))?
             {
                 *spans = lines;
                 later.insert(name.clone(), RequestSource::AccessLines);
@@ -153,10 +173,36 @@ impl Finder<'_, '_> {
                 logs.failed > 0 && is_sample(requests, logs) && (has_no_failure || are_few)
             })
         });
-        let ids = self.count(RequestSource::LogIds, &with_ids)?.into_iter();
+        let mut untraced = BTreeSet::new();
+        for name in with_ids {
+            if !self.are_traced(&name, vec![is_error(), has_id()])? {
+                untraced.insert(name);
+            }
+        }
+        let ids = self.count(RequestSource::LogIds, &untraced)?.into_iter();
         let ids = ids.filter(|(name, ids)| is_sample(chosen[name], *ids));
         later.extend(ids.map(|(name, _)| (name, RequestSource::LogIds)));
         Ok(later)
+    }
+
+    /// Whether most of the first matching logs of a service have a span of it in their trace. Then
+    /// they are of jobs, or of requests that began before the time range. The spans of the last
+    /// logs may still be on their way.
+    fn are_traced(&self, service: &str, mut tests: Vec<Predicate>) -> Result<bool, ReadError> {
+        let Reader { snapshot, cancelled, start, end, .. } = *self.reader;
+        let own = of_services(&BTreeSet::from([service.to_owned()]));
+        tests.extend([Predicate::Signal(Signal::Logs), own.clone()]);
+        let predicate = Predicate::And(tests);
+        let first = Search { predicate, start, end, ascending: true, after: None, limit: PROBES };
+        let logs = snapshot.search(&first, cancelled)?.records;
+        let traces = logs.iter().filter_map(|log| log.common().trace_id);
+        let mut traced = 0;
+        for trace in traces.filter_map(|id| IdTest::exact(IdKind::Trace, &id.to_string())) {
+            let spans = vec![Predicate::Id(trace), Predicate::Signal(Signal::Spans), own.clone()];
+            let (count, _) = snapshot.count(&Predicate::And(spans), None, None, cancelled)?;
+            traced += usize::from(count > 0);
+        }
+        Ok(2 * traced > logs.len())
     }
 
     fn count_lines(&self, lines: Lines, services: BTreeSet<String>) -> Result<Counts, ReadError> {
@@ -186,8 +232,7 @@ impl Finder<'_, '_> {
         let records = if is_of_spans {
             vec![Predicate::Signal(Signal::Spans), of_services(names)]
         } else {
-            let has_id = [IdKind::Request, IdKind::Trace].map(Predicate::HasId);
-            vec![Predicate::Signal(Signal::Logs), of_services(names), Predicate::Or(has_id.into())]
+            vec![Predicate::Signal(Signal::Logs), of_services(names), has_id()]
         };
         let records = Predicate::And(records);
         let within = if is_of_spans { entry_spans::within } else { log_ids::within };

@@ -287,6 +287,23 @@ fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
 }
 
 #[test]
+fn logs_whose_spans_exist_do_not_take_their_place() {
+    let mut records = Records::new();
+    for trace in 1..=20 {
+        let began = if trace == 20 { 10 } else { 0 };
+        for (service, line) in [("ids", ""), ("lines", "method=GET,path=/a,status=502")] {
+            records.of(service, began).span(SpanKind::SERVER, [trace, 1, 0], 11_000, false);
+            records.of(service, 11).log("", trace, true, line);
+        }
+        let kind = if trace == 20 { SpanKind::SERVER } else { SpanKind::INTERNAL };
+        records.of("jobs", 10).span(kind, [trace, 2, 0], 11_000, trace == 1);
+        records.log("", trace, trace == 1, "");
+    }
+    let expected = ["ids", "jobs", "lines"].map(|name| format!("{name} ServerSpans 1 0 11000"));
+    assert_eq!(lines(&records.stored(), "", (Some(at(5)), None)), expected);
+}
+
+#[test]
 fn the_children_of_a_long_job_are_no_requests() {
     let mut records = Records::new();
     records.of("job", 0).span(SpanKind::INTERNAL, [1, 1, 0], 600_000, false);

@@ -112,7 +112,8 @@ fn note_units<'a>(operands: impl Iterator<Item = Scalar<'a>>, seen: &mut Seen) {
         are_texts[place] = matches!(operand, Scalar::Text(_));
         seen.has_number[place] |= units[place] == Some(Unit::None);
     }
-    for place in (0..2).filter(|place| are_texts[*place] && units[1 - place] == Some(Unit::None)) {
+    let may_be_number = |place: usize| are_texts[place] || units[place] == Some(Unit::None);
+    for place in (0..2).filter(|place| are_texts[*place] && may_be_number(1 - place)) {
         seen.has_duration_text[place] |= units[place] == Some(Unit::Duration);
     }
 }
