@@ -411,7 +411,7 @@ impl QueryEngine {
         tenant: &Tenant,
         query: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
-        self.run(kind, tenant, move |context| context.report.complete(query(&context))).await
+        self.run(kind, tenant, move |context| context.complete(query(&context))).await
     }
 
     /// Runs a query of several scans, which may get a later start at the deadline.

@@ -145,7 +145,7 @@ impl QueryContext {
                 }
                 Ok(())
             });
-            let answer = context.report.complete(compute(&context, start));
+            let answer = context.complete(compute(&context, start));
             drop(running);
             // A read that is stopped may return what it has so far.
             timer.join().expect("the timer does not panic").map(|()| answer)

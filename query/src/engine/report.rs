@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use needle_sql::{MemoryCharge, Reason, Skipped, notes_on_skipped};
 use needle_storage::model::UnixNanos;
+use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError};
 use parking_lot::Mutex;
 
 use crate::error::QueryError;
+use crate::language::Query;
 use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer, FieldValuesAnswer,
@@ -19,6 +21,9 @@ use crate::response::{
 /// The start and the end of a read.
 pub(super) type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
 
+/// A query and its filter, whose skipped values are still to be counted.
+type DeferredCount = (Query, Predicate, TimeRange);
+
 /// The report of one query. Its clones share it.
 #[derive(Clone, Default)]
 pub(super) struct Report(Arc<Mutex<Entries>>);
@@ -28,6 +33,7 @@ struct Entries {
     notes: Vec<String>,
     /// A page reads its time in slices, and other answers read one time range several times.
     skipped: BTreeMap<TimeRange, Skipped>,
+    deferred: Option<DeferredCount>,
     coverage: Coverage,
     /// Why the steps have stopped a scan.
     error: Option<QueryError>,
@@ -50,6 +56,14 @@ impl Report {
             let known = entries.skipped.entry(range).or_default().entry(key).or_default();
             *known = count.max(*known);
         }
+    }
+
+    pub(super) fn defer_count(&self, count: DeferredCount) {
+        self.0.lock().deferred = Some(count);
+    }
+
+    pub(super) fn take_deferred(&self) -> Option<DeferredCount> {
+        self.0.lock().deferred.take()
     }
 
     /// Takes the notes, with those on skipped values.

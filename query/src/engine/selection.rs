@@ -15,7 +15,7 @@ use needle_storage::{
 };
 
 use super::context::QueryContext;
-use super::report::TimeRange;
+use super::report::{Answer, TimeRange};
 use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
@@ -49,6 +49,19 @@ impl QueryContext {
         Ok(Selection { context: self.clone(), query, filter, start, end })
     }
 
+    /// The answer with the report. The count of skipped values comes last, so that it takes no time
+    /// from the answer.
+    pub(super) fn complete<T: Answer>(
+        &self,
+        mut answer: Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
+        let is_whole = answer.as_mut().is_ok_and(|answer| answer.remarks().1.covered.is_none());
+        if let Some((query, filter, range)) = self.report.take_deferred().filter(|_| is_whole) {
+            self.count_skipped_by(&query, &filter, range);
+        }
+        self.report.complete(answer)
+    }
+
     /// Counts the stored values that the filter and the steps of a query skip.
     pub(super) fn count_skipped_by(&self, query: &Query, filter: &Predicate, range: TimeRange) {
         let mut in_steps = Vec::new();
@@ -72,9 +85,10 @@ impl QueryContext {
 }
 
 impl Selection {
-    /// The same, after the values that the query skips in its time range are counted.
+    /// The same. The values that it skips are counted once the answer is there.
     pub(super) fn noting_skipped(self) -> Selection {
-        self.count_skipped((self.start, self.end));
+        let range = (self.start, self.end);
+        self.context.report.defer_count((self.query.clone(), self.filter.clone(), range));
         self
     }
 
