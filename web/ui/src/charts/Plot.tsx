@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import "./charts.css";
-import { onThemeChange } from "../theme/theme";
+import { onThemeChange, tokenColor } from "../theme/theme";
 import { ReleaseMarks, type PlotArea } from "./ReleaseMarks";
 import { selectByTouch } from "./touch";
 
@@ -84,9 +84,7 @@ function usePlot(props: PlotProps) {
   useEffect(() => {
     const element = root.current;
     if (!element) return;
-    const style = getComputedStyle(element);
-    const color = (name: string) => style.getPropertyValue(`--${name}`).trim();
-    const own = options(color);
+    const own = options(tokenColor);
     const created = new uPlot(
       {
         ...own,

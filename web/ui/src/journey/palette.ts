@@ -1,6 +1,7 @@
 // The colours of the canvas, read from the CSS tokens once per theme.
 
 import { SLOT_COUNT, slotColor } from "../services/color";
+import { resolvedColor, tokenColor } from "../theme/theme";
 
 export interface Palette {
   services: string[];
@@ -18,32 +19,20 @@ export interface Palette {
   font: string;
 }
 
-/** What a mixed colour comes to: a canvas knows no variables. */
-function resolved(color: string): string {
-  const probe = document.createElement("span");
-  probe.style.color = color;
-  document.body.append(probe);
-  const value = getComputedStyle(probe).color;
-  probe.remove();
-  return value;
-}
-
 export function readPalette(): Palette {
-  const style = getComputedStyle(document.documentElement);
-  const token = (name: string) => style.getPropertyValue(name).trim();
   return {
-    services: Array.from({ length: SLOT_COUNT }, (_, slot) => resolved(slotColor(slot))),
-    text: token("--text"),
-    muted: token("--muted"),
-    faint: token("--faint"),
-    line: token("--line"),
-    lineStrong: token("--line-strong"),
-    surface: token("--surface"),
-    sunken: token("--sunken"),
-    accent: token("--accent"),
-    thread: token("--thread"),
-    error: token("--error-bar"),
-    warn: token("--warn"),
+    services: Array.from({ length: SLOT_COUNT }, (_, slot) => resolvedColor(slotColor(slot))),
+    text: tokenColor("text"),
+    muted: tokenColor("muted"),
+    faint: tokenColor("faint"),
+    line: tokenColor("line"),
+    lineStrong: tokenColor("line-strong"),
+    surface: tokenColor("surface"),
+    sunken: tokenColor("sunken"),
+    accent: tokenColor("accent"),
+    thread: tokenColor("thread"),
+    error: tokenColor("error-bar"),
+    warn: tokenColor("warn"),
     font: getComputedStyle(document.body).fontFamily,
   };
 }

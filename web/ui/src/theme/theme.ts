@@ -35,3 +35,15 @@ export function onThemeChange(listener: () => void): () => void {
 export function useTheme(): Theme {
   return useSyncExternalStore(onThemeChange, currentTheme);
 }
+
+/** What a CSS colour comes to in the present theme: a canvas knows no variables. */
+export function resolvedColor(color: string): string {
+  const probe = document.createElement("span");
+  probe.style.color = color;
+  document.body.append(probe);
+  const value = getComputedStyle(probe).color;
+  probe.remove();
+  return value;
+}
+
+export const tokenColor = (name: string): string => resolvedColor(`var(--${name})`);
