@@ -1,17 +1,13 @@
 //! Accepts metrics and discards them, unless the setting `metrics` rejects them. Counts the data
 //! points.
 
-use opentelemetry_proto::tonic::collector::trace::v1::{
-    ExportTracePartialSuccess, ExportTraceServiceResponse,
-};
-use prost::Message;
-use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::DecodeError;
 use super::json_any::{JsonError, JsonResult, each_field, each_item};
 use super::json_text::read_text;
-use super::protobuf_reader::ProtobufReader;
+use super::protobuf_reader::each_message;
+use super::response::{partial_json, partial_protobuf};
 use crate::parse_warnings::ParseWarnings;
 
 const EXPLANATION: &str = "needle stores logs and traces only: metrics are discarded \
@@ -26,33 +22,18 @@ const KIND_NAMES: [&str; 5] = ["gauge", "sum", "histogram", "exponentialHistogra
 /// metrics (2), metrics (2), points (1).
 pub(super) fn data_points(request: &[u8]) -> Result<usize, DecodeError> {
     let mut points = 0;
-    each(request, &[1], &mut |resource| {
-        each(resource, &[2], &mut |scope| {
-            each(scope, &[2], &mut |metric| {
-                each(metric, &KINDS, &mut |data| {
-                    each(data, &[1], &mut |_| {
-                        points += 1;
-                        Ok(())
-                    })
-                })
-            })
-        })
+    let mut count = |_| {
+        points += 1;
+        Ok(())
+    };
+    let mut of_metric = |metric| {
+        let mut of_data = |data| each_message(data, 1, &mut count);
+        KINDS.into_iter().try_for_each(|kind| each_message(metric, kind, &mut of_data))
+    };
+    each_message(request, 1, |resource| {
+        each_message(resource, 2, |scope| each_message(scope, 2, &mut of_metric))
     })?;
     Ok(points)
-}
-
-fn each<'a>(
-    message: &'a [u8],
-    numbers: &[u32],
-    visit: &mut dyn FnMut(&'a [u8]) -> Result<(), DecodeError>,
-) -> Result<(), DecodeError> {
-    let mut fields = ProtobufReader::of(message);
-    while let Some((field, wire)) = fields.next()? {
-        if numbers.contains(&field) {
-            visit(wire.bytes()?)?;
-        }
-    }
-    Ok(())
 }
 
 /// Counts the data points of a request in OTLP/JSON.
@@ -79,11 +60,7 @@ fn json_points(text: &str) -> Result<usize, DecodeError> {
             })
         })
     });
-    match counted {
-        Ok(()) => Ok(points),
-        Err(JsonError::Record(reason)) => Err(DecodeError::Json(reason)),
-        Err(JsonError::Request(error)) => Err(error),
-    }
+    counted.map(|()| points).map_err(JsonError::of_request)
 }
 
 fn json_lists<'a>(
@@ -96,27 +73,14 @@ fn json_lists<'a>(
     })
 }
 
-/// Encodes an `ExportMetricsServiceResponse`. Its two fields have the same numbers and types as
-/// those of the response for traces.
+/// Encodes an `ExportMetricsServiceResponse`.
 pub(super) fn protobuf(points: usize) -> Vec<u8> {
-    let rejected = || ExportTracePartialSuccess {
-        rejected_spans: points as i64,
-        error_message: EXPLANATION.to_owned(),
-    };
-    ExportTraceServiceResponse { partial_success: (points > 0).then(rejected) }.encode_to_vec()
+    partial_protobuf(points as i64, (points > 0).then(|| EXPLANATION.to_owned()))
 }
 
 /// Encodes the response in JSON.
 pub(super) fn json(points: usize) -> Vec<u8> {
-    match points {
-        0 => b"{}".to_vec(),
-        _ => json!({"partialSuccess": {
-            "rejectedDataPoints": points.to_string(),
-            "errorMessage": EXPLANATION,
-        }})
-        .to_string()
-        .into_bytes(),
-    }
+    partial_json("rejectedDataPoints", points as i64, (points > 0).then(|| EXPLANATION.to_owned()))
 }
 
 #[cfg(test)]

@@ -32,129 +32,101 @@ pub(crate) fn decode_logs(
     decoder: &Decoder,
     request: &RawRequest,
 ) -> Result<DecodeResult, DecodeError> {
-    read_text(&request.body, |text, is_replaced| logs(decoder, request, text, is_replaced))
-}
-
-fn logs(
-    decoder: &Decoder,
-    request: &RawRequest,
-    text: &str,
-    is_replaced: bool,
-) -> Result<DecodeResult, DecodeError> {
-    let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
-    let mut reader = LineReader::of_otlp(decoder, request, 0, &budget)?;
-    let warnings = budget.warnings.clone();
-    let mut place = 0;
-    walk(text, &warnings, "resourceLogs", |json| {
-        let group = Group::read(json, &warnings, "resource", "scopeLogs")?;
-        reader.rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
-        find_replaced(is_replaced, &warnings, [json_of(group.head), &group.schema_url]);
-        warnings.replacements.end_resource();
-        group.each(|json| {
-            let scope = Group::read(json, &warnings, "scope", "logRecords")?;
-            reader.rows.set_scope(&scope.scope(&mut budget)?);
-            find_replaced(is_replaced, &warnings, [json_of(scope.head), &scope.schema_url]);
-            warnings.replacements.end_scope();
-            scope.each(|json| {
-                budget.rows(1)?;
-                find_replaced(is_replaced, &warnings, [json.get(), ""]);
-                let record = log_record(json, &mut reader, place, &mut budget);
-                place += 1;
-                reject_record(record, &warnings, |reason| reader.rows.reject(place - 1, reason))
-            })
-        })
-    })?;
-    reader.finish()
+    read_text(&request.body, |text, is_replaced| {
+        let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
+        let mut reader = LineReader::of_otlp(decoder, request, 0, &budget)?;
+        let lists = ["resourceLogs", "scopeLogs", "logRecords"];
+        walk(text, is_replaced, lists, &decoder.ids, &mut budget, |part, budget| {
+            match part {
+                Part::Resource(resource) => reader.rows.set_resource(resource),
+                Part::Scope(scope) => reader.rows.set_scope(scope),
+                Part::Record(place, json) => log_record(json, &mut reader, place, budget)?,
+                Part::Rejected(place, reason) => reader.rows.reject(place, reason),
+            }
+            Ok(())
+        })?;
+        reader.finish()
+    })
 }
 
 pub(crate) fn decode_spans(
     decoder: &Decoder,
     request: &RawRequest,
 ) -> Result<DecodeResult, DecodeError> {
-    read_text(&request.body, |text, is_replaced| spans(decoder, request, text, is_replaced))
-}
-
-fn spans(
-    decoder: &Decoder,
-    request: &RawRequest,
-    text: &str,
-    is_replaced: bool,
-) -> Result<DecodeResult, DecodeError> {
-    let mut rows = SpanAppender::new(decoder, request, 0);
-    let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
-    let warnings = budget.warnings.clone();
-    let mut place = 0;
-    walk(text, &warnings, "resourceSpans", |json| {
-        let group = Group::read(json, &warnings, "resource", "scopeSpans")?;
-        rows.set_resource(group.resource(&decoder.ids, &mut budget)?);
-        find_replaced(is_replaced, &warnings, [json_of(group.head), &group.schema_url]);
-        warnings.replacements.end_resource();
-        group.each(|json| {
-            let scope = Group::read(json, &warnings, "scope", "spans")?;
-            rows.set_scope(&scope.scope(&mut budget)?);
-            find_replaced(is_replaced, &warnings, [json_of(scope.head), &scope.schema_url]);
-            warnings.replacements.end_scope();
-            scope.each(|json| {
-                budget.rows(1)?;
-                find_replaced(is_replaced, &warnings, [json.get(), ""]);
-                let record = span(json, &mut rows, place, &mut budget);
-                place += 1;
-                reject_record(record, &warnings, |reason| rows.reject(place - 1, reason))
-            })
-        })
-    })?;
-    Ok(rows.finish(&budget))
-}
-
-/// Counts text that was replaced in these parts of a body. `is_replaced` is whether the body has
-/// any.
-fn find_replaced(is_replaced: bool, warnings: &ParseWarnings, parts: [&str; 2]) {
-    if is_replaced && parts.iter().any(|part| part.contains(char::REPLACEMENT_CHARACTER)) {
-        warnings.replacements.count_text();
-    }
-}
-
-fn json_of(part: Option<&RawValue>) -> &str {
-    part.map_or("", RawValue::get)
-}
-
-/// Calls `group` with each element of the list `list_name` of the request.
-fn walk<'a>(
-    text: &'a str,
-    warnings: &ParseWarnings,
-    list_name: &str,
-    group: impl FnMut(&'a RawValue) -> JsonResult<()>,
-) -> Result<(), DecodeError> {
-    let request: &RawValue =
-        serde_json::from_str(text).map_err(|error| DecodeError::Json(error.to_string()))?;
-    let mut list = None;
-    let walked = each_field(warnings, request, |name, value| {
-        if name == list_name {
-            list = Some(value);
-        }
-        Ok(())
-    });
-    let walked = walked.and_then(|()| list.map_or(Ok(()), |list| each_item(list, group)));
-    walked.map_err(|error| match error {
-        JsonError::Record(reason) => DecodeError::Json(reason),
-        JsonError::Request(error) => error,
+    read_text(&request.body, |text, is_replaced| {
+        let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
+        let mut rows = SpanAppender::new(decoder, request, 0);
+        let lists = ["resourceSpans", "scopeSpans", "spans"];
+        walk(text, is_replaced, lists, &decoder.ids, &mut budget, |part, budget| {
+            match part {
+                Part::Resource(resource) => rows.set_resource(resource),
+                Part::Scope(scope) => rows.set_scope(scope),
+                Part::Record(place, json) => span(json, &mut rows, place, budget)?,
+                Part::Rejected(place, reason) => rows.reject(place, reason),
+            }
+            Ok(())
+        })?;
+        Ok(rows.finish(&budget))
     })
 }
 
-/// Rejects the record if the error concerns only that record. Returns all other errors.
-fn reject_record(
-    record: JsonResult<()>,
-    warnings: &ParseWarnings,
-    reject: impl FnOnce(String),
-) -> JsonResult<()> {
-    match record {
-        Err(JsonError::Record(reason)) => {
-            warnings.replacements.forget_record();
-            reject(reason);
-            Ok(())
+/// A part of a request. Records have their places in it.
+enum Part<'a> {
+    Resource(Resource),
+    Scope(&'a str),
+    Record(usize, &'a RawValue),
+    /// The last record, which has failed with an error that concerns only itself.
+    Rejected(usize, String),
+}
+
+/// Passes the parts of a request to `take`. `lists` has the names of its three levels, and
+/// `is_replaced` is whether invalid text in it was replaced.
+fn walk(
+    text: &str,
+    is_replaced: bool,
+    [resources, scopes, records]: [&str; 3],
+    finder: &IdFinder,
+    budget: &mut DecodeBudget,
+    mut take: impl FnMut(Part<'_>, &mut DecodeBudget) -> JsonResult<()>,
+) -> Result<(), DecodeError> {
+    let request: &RawValue =
+        serde_json::from_str(text).map_err(|error| DecodeError::Json(error.to_string()))?;
+    let warnings = budget.warnings.clone();
+    let find_replaced = |json: Option<&RawValue>, url: &str| {
+        let has_replaced = |part: &str| part.contains(char::REPLACEMENT_CHARACTER);
+        if is_replaced && (has_replaced(url) || json.is_some_and(|it| has_replaced(it.get()))) {
+            warnings.replacements.count_text();
         }
-        other => other,
-    }
+    };
+    let mut place = 0;
+    let mut of_resource = |json| {
+        let group = Group::read(json, &warnings, "resource", scopes)?;
+        take(Part::Resource(group.resource(finder, budget)?), budget)?;
+        find_replaced(group.head, &group.schema_url);
+        warnings.replacements.end_resource();
+        group.each(|json| {
+            let scope = Group::read(json, &warnings, "scope", records)?;
+            take(Part::Scope(&scope.scope(budget)?), budget)?;
+            find_replaced(scope.head, &scope.schema_url);
+            warnings.replacements.end_scope();
+            scope.each(|json| {
+                budget.rows(1)?;
+                find_replaced(Some(json), "");
+                place += 1;
+                let taken = take(Part::Record(place - 1, json), budget);
+                let Err(JsonError::Record(reason)) = taken else { return taken };
+                warnings.replacements.forget_record();
+                take(Part::Rejected(place - 1, reason), budget)
+            })
+        })
+    };
+    let mut list = None;
+    each_field(&warnings, request, |name, value| {
+        list = (name == resources).then_some(value).or(list);
+        Ok(())
+    })
+    .and_then(|()| list.map_or(Ok(()), |list| each_item(list, &mut of_resource)))
+    .map_err(JsonError::of_request)
 }
 
 /// A `ResourceLogs`, a `ScopeLogs`, or the same of spans. Its head may come after its list.

@@ -26,6 +26,16 @@ pub(super) enum JsonError {
     Request(DecodeError),
 }
 
+impl JsonError {
+    /// The error for a fault outside of all records.
+    pub(super) fn of_request(self) -> DecodeError {
+        match self {
+            JsonError::Record(reason) => DecodeError::Json(reason),
+            JsonError::Request(error) => error,
+        }
+    }
+}
+
 impl From<String> for JsonError {
     fn from(reason: String) -> Self {
         JsonError::Record(reason)

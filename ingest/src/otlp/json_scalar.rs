@@ -20,56 +20,33 @@ pub(super) enum Scalar<'a> {
     Text(Cow<'a, str>),
 }
 
-/// 2^64 and 2^63: the first doubles that are out of range.
-const U64_END: f64 = 18_446_744_073_709_551_616.0;
-const I64_END: f64 = 9_223_372_036_854_775_808.0;
-
 impl<'a> Scalar<'a> {
-    /// Returns an unsigned integer. It may be a number or a string, also with an exponent if the
-    /// value is integral.
-    pub(super) fn unsigned(&self) -> Result<u64, String> {
+    /// Returns an integer. It may be a number or a string, also with an exponent if the value is
+    /// integral.
+    fn integer(&self) -> Option<i128> {
         match self {
-            Scalar::Null => Ok(0),
-            Scalar::Unsigned(number) => Ok(*number),
-            Scalar::Float(number) if number.fract() == 0.0 && (0.0..U64_END).contains(number) => {
-                Ok(*number as u64)
+            Scalar::Null => Some(0),
+            Scalar::Unsigned(number) => Some((*number).into()),
+            Scalar::Signed(number) => Some((*number).into()),
+            Scalar::Float(number) => (number.fract() == 0.0).then_some(*number as i128),
+            Scalar::Text(text) => {
+                let exact = text.trim().parse().ok();
+                exact.or_else(|| Scalar::Float(text.trim().parse().ok()?).integer())
             }
-            Scalar::Text(text) => match text.trim().parse::<u64>() {
-                Ok(number) => Ok(number),
-                Err(_) => text
-                    .trim()
-                    .parse()
-                    .ok()
-                    .and_then(|n| Scalar::Float(n).unsigned().ok())
-                    .ok_or_else(|| self.misfit("an unsigned integer")),
-            },
-            _ => Err(self.misfit("an unsigned integer")),
+            Scalar::Bool(_) => None,
         }
+    }
+
+    /// Returns an unsigned integer.
+    pub(super) fn unsigned(&self) -> Result<u64, String> {
+        let number = self.integer().and_then(|number| number.try_into().ok());
+        number.ok_or_else(|| self.misfit("an unsigned integer"))
     }
 
     /// Returns a signed integer.
     pub(super) fn signed(&self) -> Result<i64, String> {
-        let misfit = || self.misfit("an integer of 64 bits");
-        match self {
-            Scalar::Null => Ok(0),
-            Scalar::Unsigned(number) => i64::try_from(*number).map_err(|_| misfit()),
-            Scalar::Signed(number) => Ok(*number),
-            Scalar::Float(number)
-                if number.fract() == 0.0 && (-I64_END..I64_END).contains(number) =>
-            {
-                Ok(*number as i64)
-            }
-            Scalar::Text(text) => match text.trim().parse::<i64>() {
-                Ok(number) => Ok(number),
-                Err(_) => text
-                    .trim()
-                    .parse()
-                    .ok()
-                    .and_then(|n| Scalar::Float(n).signed().ok())
-                    .ok_or_else(misfit),
-            },
-            _ => Err(misfit()),
-        }
+        let number = self.integer().and_then(|number| number.try_into().ok());
+        number.ok_or_else(|| self.misfit("an integer of 64 bits"))
     }
 
     pub(super) fn unsigned_32(&self) -> Result<u32, String> {

@@ -18,15 +18,49 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
     let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
     let records = count_records(&request.body)?;
     budget.rows(records)?;
-    let mut walk = LogsDecoder {
-        reader: LineReader::of_otlp(decoder, request, records, &budget)?,
-        decoder,
-        budget,
-        place: 0,
-        scratch: Scratch::default(),
-    };
-    each_message(&request.body, 1, |inner| walk.resource_logs(inner))?;
-    walk.reader.finish()
+    let mut reader = LineReader::of_otlp(decoder, request, records, &budget)?;
+    let mut scratch = Scratch::default();
+    walk(&request.body, &decoder.ids, &mut budget, |part, budget| {
+        match part {
+            Part::Resource(resource) => reader.rows.set_resource(resource),
+            Part::Scope(scope) => reader.rows.set_scope(scope),
+            Part::Record(place, log) => log_record(log, place, &mut reader, &mut scratch, budget)?,
+        }
+        Ok(())
+    })?;
+    reader.finish()
+}
+
+/// A part of a request for logs or traces.
+pub(super) enum Part<'a> {
+    Resource(Resource),
+    Scope(&'a str),
+    /// With its place in the request.
+    Record(usize, &'a [u8]),
+}
+
+/// Passes the parts of a request for logs or traces to `take`.
+pub(super) fn walk(
+    request: &[u8],
+    finder: &IdFinder,
+    budget: &mut DecodeBudget,
+    mut take: impl FnMut(Part<'_>, &mut DecodeBudget) -> Result<(), DecodeError>,
+) -> Result<(), DecodeError> {
+    let mut place = 0;
+    let mut json = String::new();
+    each_message(request, 1, |group| {
+        take(Part::Resource(resource(group, finder, budget)?), budget)?;
+        budget.warnings.replacements.end_resource();
+        each_message(group, 2, |records| {
+            scope(records, &mut json, budget)?;
+            take(Part::Scope(&json), budget)?;
+            budget.warnings.replacements.end_scope();
+            each_message(records, 2, |record| {
+                place += 1;
+                take(Part::Record(place - 1, record), budget)
+            })
+        })
+    })
 }
 
 /// Counts the records of logs or traces before any row is built.
@@ -40,77 +74,55 @@ pub(super) fn count_records(request: &[u8]) -> Result<usize, DecodeError> {
     Ok(records)
 }
 
-struct LogsDecoder<'d> {
-    reader: LineReader<'d>,
-    decoder: &'d Decoder,
-    budget: DecodeBudget,
-    place: usize,
-    scratch: Scratch,
-}
-
 #[derive(Default)]
 struct Scratch {
     value: String,
     body: String,
-    scope: String,
 }
 
-impl LogsDecoder<'_> {
-    fn resource_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        self.reader.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
-        self.budget.warnings.replacements.end_resource();
-        each_message(message, 2, |inner| self.scope_logs(inner))
-    }
-
-    fn scope_logs(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        scope(message, &mut self.scratch.scope, &mut self.budget)?;
-        self.reader.rows.set_scope(&self.scratch.scope);
-        self.budget.warnings.replacements.end_scope();
-        each_message(message, 2, |inner| {
-            self.log_record(inner)?;
-            self.place += 1;
-            Ok(())
-        })
-    }
-
-    fn log_record(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        let mut raw = RawLog { bytes: message.len(), ..RawLog::default() };
-        let warnings = self.budget.warnings.clone();
-        let replacements = &warnings.replacements;
-        let (mut body, mut trace_id, mut span_id) = (None, &[][..], &[][..]);
-        let (mut severity_text, mut event_name) = (Cow::Borrowed(""), Cow::Borrowed(""));
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            match field {
-                1 => raw.time = wire.fixed64()?,
-                2 => raw.severity_number = wire.low_u32()? as i32,
-                3 => severity_text = wire.text(replacements)?,
-                5 => body.get_or_insert(Any::Empty).read(wire.bytes()?, &self.budget)?,
-                6 => push_attribute(
-                    wire.bytes()?,
-                    self.reader.rows.builder.attributes(),
-                    &mut self.scratch.value,
-                    &mut self.budget,
-                )?,
-                7 => raw.dropped_attributes_count = wire.low_u32()?,
-                8 => raw.flags = wire.fixed32()?,
-                9 => trace_id = wire.bytes()?,
-                10 => span_id = wire.bytes()?,
-                11 => raw.observed_time = wire.fixed64()?,
-                12 => event_name = wire.text(replacements)?,
-                _ => {}
-            }
+fn log_record(
+    message: &[u8],
+    place: usize,
+    reader: &mut LineReader<'_>,
+    scratch: &mut Scratch,
+    budget: &mut DecodeBudget,
+) -> Result<(), DecodeError> {
+    let mut raw = RawLog { bytes: message.len(), ..RawLog::default() };
+    let warnings = budget.warnings.clone();
+    let replacements = &warnings.replacements;
+    let (mut body, mut trace_id, mut span_id) = (None, &[][..], &[][..]);
+    let (mut severity_text, mut event_name) = (Cow::Borrowed(""), Cow::Borrowed(""));
+    let mut fields = ProtobufReader::of(message);
+    while let Some((field, wire)) = fields.next()? {
+        match field {
+            1 => raw.time = wire.fixed64()?,
+            2 => raw.severity_number = wire.low_u32()? as i32,
+            3 => severity_text = wire.text(replacements)?,
+            5 => body.get_or_insert(Any::Empty).read(wire.bytes()?, budget)?,
+            6 => push_attribute(
+                wire.bytes()?,
+                reader.rows.builder.attributes(),
+                &mut scratch.value,
+                budget,
+            )?,
+            7 => raw.dropped_attributes_count = wire.low_u32()?,
+            8 => raw.flags = wire.fixed32()?,
+            9 => trace_id = wire.bytes()?,
+            10 => span_id = wire.bytes()?,
+            11 => raw.observed_time = wire.fixed64()?,
+            12 => event_name = wire.text(replacements)?,
+            _ => {}
         }
-        (raw.trace_id, raw.span_id) = log_ids(trace_id, span_id, &self.budget.warnings);
-        raw.body = match &body {
-            Some(any) => Some(any.column(&mut self.scratch.body, &mut self.budget)?),
-            None => None,
-        };
-        (raw.severity_text, raw.event_name) = (&severity_text, &event_name);
-        replacements.mark_record(self.reader.rows.builder.attributes());
-        self.reader.push_otlp(self.place, &raw);
-        Ok(())
     }
+    (raw.trace_id, raw.span_id) = log_ids(trace_id, span_id, &budget.warnings);
+    raw.body = match &body {
+        Some(any) => Some(any.column(&mut scratch.body, budget)?),
+        None => None,
+    };
+    (raw.severity_text, raw.event_name) = (&severity_text, &event_name);
+    replacements.mark_record(reader.rows.builder.attributes());
+    reader.push_otlp(place, &raw);
+    Ok(())
 }
 
 /// Returns the valid ids of a log record. All zeros means that there is none. A wrong length is an
@@ -127,7 +139,7 @@ pub(super) fn log_ids(
 }
 
 /// Decodes the resource of a `ResourceLogs` or `ResourceSpans`. It may come after the scopes.
-pub(super) fn resource(
+fn resource(
     message: &[u8],
     finder: &IdFinder,
     budget: &mut DecodeBudget,
@@ -183,11 +195,7 @@ fn head<'a>(
 }
 
 /// Writes the scope of a `ScopeLogs` or `ScopeSpans` to `json`.
-pub(super) fn scope(
-    message: &[u8],
-    json: &mut String,
-    budget: &mut DecodeBudget,
-) -> Result<(), DecodeError> {
+fn scope(message: &[u8], json: &mut String, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
     let (merged, schema_url) = head(message, budget)?;
     let (mut name, mut version, mut dropped) = (Cow::Borrowed(""), Cow::Borrowed(""), 0);
     let mut fields = ProtobufReader::of(&merged);

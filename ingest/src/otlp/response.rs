@@ -1,9 +1,6 @@
 //! Encodes the response to an export that was accepted, completely or partly.
 
 use needle_storage::model::Signal;
-use opentelemetry_proto::tonic::collector::logs::v1::{
-    ExportLogsPartialSuccess, ExportLogsServiceResponse,
-};
 use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTracePartialSuccess, ExportTraceServiceResponse,
 };
@@ -13,35 +10,29 @@ use serde_json::json;
 use crate::service::ExportResult;
 use crate::validate::{describe_reasons, records_name};
 
-/// Encodes an export response in protobuf. Full success is an empty message.
+/// Encodes an export response in protobuf.
 pub(crate) fn protobuf(signal: Signal, acknowledgement: &ExportResult) -> Vec<u8> {
-    let partial = explain(signal, acknowledgement)
-        .map(|message| (acknowledgement.rejections.count as i64, message));
-    match signal {
-        Signal::Logs => {
-            let partial_success = partial.map(|(rejected_log_records, error_message)| {
-                ExportLogsPartialSuccess { rejected_log_records, error_message }
-            });
-            ExportLogsServiceResponse { partial_success }.encode_to_vec()
-        }
-        Signal::Spans => {
-            let partial_success = partial.map(|(rejected_spans, error_message)| {
-                ExportTracePartialSuccess { rejected_spans, error_message }
-            });
-            ExportTraceServiceResponse { partial_success }.encode_to_vec()
-        }
-    }
+    partial_protobuf(acknowledgement.rejections.count as i64, explain(signal, acknowledgement))
 }
 
-/// Encodes an export response in JSON. Full success is `{}`.
+/// Encodes an export response in JSON.
 pub(crate) fn json(signal: Signal, acknowledgement: &ExportResult) -> Vec<u8> {
-    let Some(message) = explain(signal, acknowledgement) else { return b"{}".to_vec() };
+    let key = if signal == Signal::Logs { "rejectedLogRecords" } else { "rejectedSpans" };
+    partial_json(key, acknowledgement.rejections.count as i64, explain(signal, acknowledgement))
+}
+
+/// Encodes a partial success; without a text, an empty message. The responses for logs, traces and
+/// metrics have the same field numbers and types (`*_service.proto` of opentelemetry-proto).
+pub(super) fn partial_protobuf(rejected_spans: i64, text: Option<String>) -> Vec<u8> {
+    let partial = |error_message| ExportTracePartialSuccess { rejected_spans, error_message };
+    ExportTraceServiceResponse { partial_success: text.map(partial) }.encode_to_vec()
+}
+
+/// Encodes a partial success with its count under a key; without a text, `{}`.
+pub(super) fn partial_json(key: &str, rejected: i64, text: Option<String>) -> Vec<u8> {
+    let Some(text) = text else { return b"{}".to_vec() };
     // ProtoJSON writes 64-bit integers as strings.
-    let count = acknowledgement.rejections.count.to_string();
-    let partial = match signal {
-        Signal::Logs => json!({"rejectedLogRecords": count, "errorMessage": message}),
-        Signal::Spans => json!({"rejectedSpans": count, "errorMessage": message}),
-    };
+    let partial = json!({key: rejected.to_string(), "errorMessage": text});
     json!({"partialSuccess": partial}).to_string().into_bytes()
 }
 
@@ -69,6 +60,8 @@ fn explain(signal: Signal, acknowledgement: &ExportResult) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceResponse;
+
     use super::*;
     use crate::validate::Rejections;
 

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use needle_storage::RawRequest;
 use needle_storage::model::{SpanId, SpanRow, TraceId, UnixNanos};
 
-use super::logs::{count_records, resource, scope};
-use super::protobuf_reader::{ProtobufReader, each_message};
+use super::logs::{Part, count_records, walk};
+use super::protobuf_reader::ProtobufReader;
 use super::typed_json::Object;
 use super::value::{push_attribute, write_map};
 use super::{DecodeBudget, DecodeError};
@@ -18,105 +18,80 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
     let mut budget = DecodeBudget::new(&decoder.settings, request.body.len());
     let spans = count_records(&request.body)?;
     budget.rows(spans)?;
-    let mut walk = SpansDecoder {
-        rows: SpanAppender::new(decoder, request, spans),
-        decoder,
-        budget,
-        place: 0,
-        scratch: Scratch::default(),
-    };
-    each_message(&request.body, 1, |inner| walk.resource_spans(inner))?;
-    Ok(walk.rows.finish(&walk.budget))
-}
-
-struct SpansDecoder<'d> {
-    rows: SpanAppender<'d>,
-    decoder: &'d Decoder,
-    budget: DecodeBudget,
-    place: usize,
-    scratch: Scratch,
+    let mut rows = SpanAppender::new(decoder, request, spans);
+    let mut scratch = Scratch::default();
+    walk(&request.body, &decoder.ids, &mut budget, |part, budget| {
+        match part {
+            Part::Resource(resource) => rows.set_resource(resource),
+            Part::Scope(scope) => rows.set_scope(scope),
+            Part::Record(place, message) => span(message, place, &mut rows, &mut scratch, budget)?,
+        }
+        Ok(())
+    })?;
+    Ok(rows.finish(&budget))
 }
 
 #[derive(Default)]
 struct Scratch {
     value: String,
-    scope: String,
     events: String,
     links: String,
 }
 
-impl SpansDecoder<'_> {
-    fn resource_spans(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        self.rows.set_resource(resource(message, &self.decoder.ids, &mut self.budget)?);
-        self.budget.warnings.replacements.end_resource();
-        each_message(message, 2, |inner| self.scope_spans(inner))
-    }
-
-    fn scope_spans(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        scope(message, &mut self.scratch.scope, &mut self.budget)?;
-        self.rows.set_scope(&self.scratch.scope);
-        self.budget.warnings.replacements.end_scope();
-        each_message(message, 2, |inner| {
-            self.span(inner)?;
-            self.place += 1;
-            Ok(())
-        })
-    }
-
-    fn span(&mut self, message: &[u8]) -> Result<(), DecodeError> {
-        let Scratch { value, events, links, .. } = &mut self.scratch;
-        events.clear();
-        links.clear();
-        let warnings = self.budget.warnings.clone();
-        let replacements = &warnings.replacements;
-        let mut row = SpanRow::default();
-        let (mut trace_id, mut span_id) = (&[][..], &[][..]);
-        let (mut name, mut trace_state, mut message_text) =
-            (Cow::Borrowed(""), Cow::Borrowed(""), Cow::Borrowed(""));
-        let mut fields = ProtobufReader::of(message);
-        while let Some((field, wire)) = fields.next()? {
-            match field {
-                1 => trace_id = wire.bytes()?,
-                2 => span_id = wire.bytes()?,
-                3 => trace_state = wire.text(replacements)?,
-                4 => row.parent_span_id = SpanId::from_bytes(wire.bytes()?),
-                5 => name = wire.text(replacements)?,
-                6 => row.kind = wire.low_u32()? as i32,
-                7 => row.start = UnixNanos(wire.fixed64()?),
-                8 => row.end = UnixNanos(wire.fixed64()?),
-                9 => push_attribute(
-                    wire.bytes()?,
-                    self.rows.builder.attributes(),
-                    value,
-                    &mut self.budget,
-                )?,
-                10 => row.dropped_attributes_count = wire.low_u32()?,
-                11 => write_event(wire.bytes()?, next_item(events), &mut self.budget)?,
-                12 => row.dropped_events_count = wire.low_u32()?,
-                13 => write_link(wire.bytes()?, next_item(links), &mut self.budget)?,
-                14 => row.dropped_links_count = wire.low_u32()?,
-                15 => {
-                    (row.status_code, message_text) =
-                        status(wire.bytes()?, (row.status_code, message_text), replacements)?;
-                }
-                16 => row.flags = wire.fixed32()?,
-                _ => {}
+fn span(
+    message: &[u8],
+    place: usize,
+    rows: &mut SpanAppender<'_>,
+    scratch: &mut Scratch,
+    budget: &mut DecodeBudget,
+) -> Result<(), DecodeError> {
+    let Scratch { value, events, links } = scratch;
+    events.clear();
+    links.clear();
+    let warnings = budget.warnings.clone();
+    let replacements = &warnings.replacements;
+    let mut row = SpanRow::default();
+    let (mut trace_id, mut span_id) = (&[][..], &[][..]);
+    let (mut name, mut trace_state, mut message_text) =
+        (Cow::Borrowed(""), Cow::Borrowed(""), Cow::Borrowed(""));
+    let mut fields = ProtobufReader::of(message);
+    while let Some((field, wire)) = fields.next()? {
+        match field {
+            1 => trace_id = wire.bytes()?,
+            2 => span_id = wire.bytes()?,
+            3 => trace_state = wire.text(replacements)?,
+            4 => row.parent_span_id = SpanId::from_bytes(wire.bytes()?),
+            5 => name = wire.text(replacements)?,
+            6 => row.kind = wire.low_u32()? as i32,
+            7 => row.start = UnixNanos(wire.fixed64()?),
+            8 => row.end = UnixNanos(wire.fixed64()?),
+            9 => push_attribute(wire.bytes()?, rows.builder.attributes(), value, budget)?,
+            10 => row.dropped_attributes_count = wire.low_u32()?,
+            11 => write_event(wire.bytes()?, next_item(events), budget)?,
+            12 => row.dropped_events_count = wire.low_u32()?,
+            13 => write_link(wire.bytes()?, next_item(links), budget)?,
+            14 => row.dropped_links_count = wire.low_u32()?,
+            15 => {
+                (row.status_code, message_text) =
+                    status(wire.bytes()?, (row.status_code, message_text), replacements)?;
             }
+            16 => row.flags = wire.fixed32()?,
+            _ => {}
         }
-        close_list(events);
-        close_list(links);
-        let row = SpanRow {
-            name: &name,
-            trace_state: &trace_state,
-            status_message: &message_text,
-            events,
-            links,
-            ..row
-        };
-        replacements.mark_record(self.rows.builder.attributes());
-        self.rows.append(self.place, trace_id, span_id, message.len(), row);
-        Ok(())
     }
+    close_list(events);
+    close_list(links);
+    let row = SpanRow {
+        name: &name,
+        trace_state: &trace_state,
+        status_message: &message_text,
+        events,
+        links,
+        ..row
+    };
+    replacements.mark_record(rows.builder.attributes());
+    rows.append(place, trace_id, span_id, message.len(), row);
+    Ok(())
 }
 
 /// Begins the next item of a JSON list. [`close_list`] ends the list.
