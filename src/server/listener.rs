@@ -43,48 +43,22 @@ impl ListenerConfig {
         listener: TcpListener,
         routes: ProtectedRouter,
     ) {
-        let acceptor =
-            Acceptor { name, limiter: ConnectionLimiter::new(&self.limits), serving: self };
         let router = routes.into_router();
-        let mut connections = JoinSet::new();
-        loop {
-            let accepted = tokio::select! {
-                () = acceptor.serving.shutdown.cancelled() => break,
-                accepted = acceptor.accept(&listener) => accepted,
-            };
-            if let Some((stream, peer, slot, activity)) = accepted {
-                let ListenerConfig { limits, shutdown, cut, tls, external_url, .. } =
-                    acceptor.serving.clone();
-                let connection = Connection {
-                    router: router.clone(),
-                    limits,
-                    external_url,
-                    peer,
-                    activity,
-                    shutdown,
-                    cut,
-                };
-                let open = acceptor
-                    .serving
-                    .metrics
-                    .connections
-                    .get_or_create(&Listener { listener: name })
-                    .clone();
-                open.inc();
-                connections.spawn(async move {
-                    match tls {
-                        None => connection.run(stream).await,
-                        Some(tls) => connection.run_encrypted(stream, &tls).await,
-                    }
-                    open.dec();
-                    drop(slot);
-                });
+        let serve = |stream, peer, activity| {
+            let ListenerConfig { limits, shutdown, cut, tls, external_url, .. } = self.clone();
+            let router = router.clone();
+            let connection =
+                Connection { router, limits, external_url, peer, activity, shutdown, cut };
+            async move {
+                match tls {
+                    None => connection.run(stream).await,
+                    Some(tls) => connection.run_encrypted(stream, &tls).await,
+                }
             }
-            while connections.try_join_next().is_some() {}
-        }
-        drop(listener);
+        };
+        let mut connections = self.accept_all(name, listener, serve).await;
         let drained = async { while connections.join_next().await.is_some() {} };
-        acceptor.serving.cut.run_until_cancelled(drained).await;
+        self.cut.run_until_cancelled(drained).await;
         if !connections.is_empty() {
             tracing::warn!(
                 "aborted {} connections of {name} at shutdown: their requests did not finish in \
@@ -94,18 +68,50 @@ impl ListenerConfig {
         }
         connections.shutdown().await;
     }
+
+    /// Accepts connections until the shutdown, and serves each in a task. Returns the open ones.
+    pub(super) async fn accept_all<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        name: &'static str,
+        listener: TcpListener,
+        serve: impl Fn(TcpStream, Peer, Arc<ConnectionActivity>) -> F,
+    ) -> JoinSet<()> {
+        let acceptor =
+            Acceptor { name, serving: self, limiter: ConnectionLimiter::new(&self.limits) };
+        let open = self.metrics.connections.get_or_create(&Listener { listener: name }).clone();
+        let mut connections = JoinSet::new();
+        loop {
+            // Connections that wait may have messages already, so they come before the shutdown.
+            let accepted = tokio::select! {
+                biased;
+                accepted = acceptor.accept(&listener) => accepted,
+                () = self.shutdown.cancelled() => return connections,
+            };
+            if let Some((stream, peer, slot, activity)) = accepted {
+                let served = serve(stream, peer, activity);
+                let open = open.clone();
+                open.inc();
+                connections.spawn(async move {
+                    served.await;
+                    open.dec();
+                    drop(slot);
+                });
+            }
+            while connections.try_join_next().is_some() {}
+        }
+    }
 }
 
 /// Accepts connections.
-pub(super) struct Acceptor {
-    pub(super) name: &'static str,
-    pub(super) serving: ListenerConfig,
-    pub(super) limiter: Arc<ConnectionLimiter>,
+struct Acceptor<'a> {
+    name: &'static str,
+    serving: &'a ListenerConfig,
+    limiter: Arc<ConnectionLimiter>,
 }
 
-impl Acceptor {
+impl Acceptor<'_> {
     /// Returns the next connection that got a slot. Cancelling this loses no connection.
-    pub(super) async fn accept(
+    async fn accept(
         &self,
         listener: &TcpListener,
     ) -> Option<(TcpStream, Peer, ConnectionPermit, Arc<ConnectionActivity>)> {

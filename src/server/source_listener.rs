@@ -9,13 +9,10 @@ use std::time::{Duration, Instant};
 use needle_ingest::{Client, Ingest, Source};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
-use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
-use super::connection_limit::ConnectionLimiter;
 use super::idle::ConnectionActivity;
-use super::listener::{Acceptor, ListenerConfig};
-use super::metrics::Listener;
+use super::listener::ListenerConfig;
 use super::refused::RefusedSenders;
 
 /// A sender may be quiet for days, and loses its next message if we close its connection. So there
@@ -85,30 +82,11 @@ struct Port {
 
 impl Port {
     async fn accept(&self, listener: TcpListener) {
-        let (name, serving) = (self.source.name, self.serving.clone());
-        let acceptor = Acceptor { name, limiter: ConnectionLimiter::new(&serving.limits), serving };
-        let open =
-            self.serving.metrics.connections.get_or_create(&Listener { listener: name }).clone();
-        let mut connections = JoinSet::new();
-        loop {
-            // Connections that wait may have messages already, so they come before the shutdown.
-            let accepted = tokio::select! {
-                biased;
-                accepted = acceptor.accept(&listener) => accepted,
-                () = self.serving.shutdown.cancelled() => break,
-            };
-            if let Some((stream, _, slot, activity)) = accepted {
-                let (port, open) = (self.clone(), open.clone());
-                open.inc();
-                connections.spawn(async move {
-                    port.connection(stream, activity).await;
-                    open.dec();
-                    drop(slot);
-                });
-            }
-            while connections.try_join_next().is_some() {}
-        }
-        drop(listener);
+        let serve = |stream, _, activity| {
+            let port = self.clone();
+            async move { port.connection(stream, activity).await }
+        };
+        let mut connections = self.serving.accept_all(self.source.name, listener, serve).await;
         while connections.join_next().await.is_some() {}
     }
 
