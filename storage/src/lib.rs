@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod backup;
+mod bits;
 mod catalog;
 mod check;
 mod clock;

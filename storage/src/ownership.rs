@@ -32,7 +32,7 @@ pub(crate) fn shard_name(path: &str) -> Option<ShardName> {
     let parts: Vec<&str> = path.split('/').collect();
     let [tenant, signal, day, file] = parts[..] else { return None };
     let is_in_place = Tenant::of_folder(tenant).is_some()
-        && Signal::ALL.iter().any(|known| known.as_str() == signal)
+        && Signal::named(signal).is_some()
         && day.parse::<NaiveDate>().is_ok_and(|date| date.to_string() == day);
     shard_file_name(file).filter(|_| is_in_place)
 }

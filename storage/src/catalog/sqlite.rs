@@ -417,10 +417,7 @@ pub(crate) fn shard(row: &Row<'_>) -> rusqlite::Result<ShardMeta> {
     Ok(ShardMeta {
         id: row.get(0)?,
         tenant: tenant(row, 1)?,
-        signal: Signal::ALL
-            .into_iter()
-            .find(|known| known.as_str() == signal)
-            .ok_or_else(|| unusable(2, SignalError(signal)))?,
+        signal: Signal::named(&signal).ok_or_else(|| unusable(2, SignalError(signal)))?,
         path: row.get(3)?,
         offset: 0,
         time_min: UnixNanos::from_column(row.get(4)?),

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use super::bits::{BitReader, BitWriter, UNARY_MAX};
+use crate::bits::{BitReader, BitWriter, UNARY_MAX};
 
 /// A block's length; only the last block of a run is shorter. Disks read about this much at once.
 pub(super) const BLOCK_BYTES: usize = 4 << 10;

@@ -25,7 +25,6 @@
 //! Memory: 8 bytes for each block of 4 KiB, and 12 for each range of flush ids; during a merge also
 //! one piece, and 100 KiB for each run.
 
-mod bits;
 mod block;
 mod check;
 mod flush_groups;

@@ -29,6 +29,11 @@ impl Signal {
         }
     }
 
+    /// The signal with a name that [`Signal::as_str`] gives.
+    pub(crate) fn named(name: &str) -> Option<Signal> {
+        Signal::ALL.into_iter().find(|signal| signal.as_str() == name)
+    }
+
     /// `log` or `span`: the kind of one record.
     pub(crate) fn of_record(self) -> &'static str {
         match self {

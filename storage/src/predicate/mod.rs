@@ -112,6 +112,11 @@ impl Predicate {
     /// No record matches.
     pub(crate) const NOTHING: Predicate = Predicate::Or(Vec::new());
 
+    /// Compares a field with a literal of every type that a text can have.
+    pub fn compare(field: Field, comparison: Comparison, text: &str) -> Predicate {
+        Predicate::Field { field, test: FieldTest::Compare(comparison, Literal::of(text)) }
+    }
+
     /// The value of a field is below, at or above a literal. A value of another type is not.
     pub fn comparable(field: &Field, literal: &Literal) -> Predicate {
         let compare = |order| Predicate::Field {

@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use super::row_ranges::RowRanges;
+use crate::bits::BitWriter;
 use crate::model::IdHash;
 
 /// The number of rows of a page.
@@ -167,10 +168,10 @@ impl FingerprintIndexBuilder {
         }
         let mut packed = BitWriter::default();
         for entry in entries {
-            packed.push(description.fingerprint(Fingerprint(entry)), description.fingerprint_bits);
-            packed.push(entry & PAGE_MASK, description.page_bits);
+            packed.put(description.fingerprint(Fingerprint(entry)), description.fingerprint_bits);
+            packed.put(entry & PAGE_MASK, description.page_bits);
         }
-        bytes.extend(packed.finish());
+        bytes.extend(packed.take_bytes());
         bytes.extend(PADDING);
         self.ids.sort_unstable();
         self.ids.dedup();
@@ -282,32 +283,6 @@ fn bits(packed: &[u8], bit: u64, count: u32) -> u64 {
     let word =
         u64::from_le_bytes(packed[from..from + 8].try_into().expect("the padding is long enough"));
     (word >> (bit % 8)) & ((1 << count) - 1)
-}
-
-#[derive(Default)]
-struct BitWriter {
-    bytes: Vec<u8>,
-    pending: u64,
-    pending_bits: u32,
-}
-
-impl BitWriter {
-    fn push(&mut self, value: u64, count: u32) {
-        self.pending |= value << self.pending_bits;
-        self.pending_bits += count;
-        while self.pending_bits >= 8 {
-            self.bytes.push(self.pending as u8);
-            self.pending >>= 8;
-            self.pending_bits -= 8;
-        }
-    }
-
-    fn finish(mut self) -> Vec<u8> {
-        if self.pending_bits > 0 {
-            self.bytes.push(self.pending as u8);
-        }
-        self.bytes
-    }
 }
 
 #[cfg(test)]

@@ -117,10 +117,7 @@ pub(super) fn read_meta(
         id: description.id.clone(),
         tenant: Tenant::new(&description.tenant)
             .map_err(|error| ShardError::Form(error.to_string()))?,
-        signal: Signal::ALL
-            .into_iter()
-            .find(|signal| signal.as_str() == description.signal)
-            .ok_or_else(unknown)?,
+        signal: Signal::named(&description.signal).ok_or_else(unknown)?,
         path: path.to_owned(),
         offset: 0,
         time_min: UnixNanos(description.time_min),

@@ -2,11 +2,10 @@
 
 use crate::model::{RecordsView, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::scan::time_range::TimeRange;
 
-use super::overlaps;
-use super::scan::recording::Recording;
+use super::scan::recording::{Recording, ReplayedSink};
 use super::scan::{RowNumbers, RowSink};
-use super::sweep::Total;
 
 /// The rows and columns to scan.
 #[derive(Clone, Copy, Debug)]
@@ -48,46 +47,24 @@ impl ColumnScan<'_> {
 
 /// Passes on every row between two times.
 pub(super) struct TimeBounded<'a> {
-    pub(super) start: Option<UnixNanos>,
-    pub(super) end: Option<UnixNanos>,
+    pub(super) range: TimeRange,
     pub(super) needs_time: bool,
     pub(super) visit: &'a mut RowVisitor<'a>,
 }
 
-impl TimeBounded<'_> {
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.start.is_none_or(|start| time_min >= start)
-            && self.end.is_none_or(|end| time_max < end)
-    }
-}
-
-impl Total for TimeBounded<'_> {
-    type Part = Recording;
-
-    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.wants(time_min, time_max)
-    }
-
-    fn empty_part(&self) -> Self::Part {
-        Recording::new((self.start, self.end), self.needs_time)
-    }
-
-    fn bytes_of(part: &Self::Part) -> Option<usize> {
-        Some(part.bytes)
-    }
-
-    fn merge(&mut self, part: Self::Part) {
-        part.replay(self);
+impl ReplayedSink for TimeBounded<'_> {
+    fn recording(&self) -> Recording {
+        Recording::new(self.range, self.needs_time)
     }
 }
 
 impl RowSink for TimeBounded<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.start.unwrap_or(UnixNanos::MIN), self.end)
+        self.range.overlaps(time_min, time_max)
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        !self.needs_time && self.contains(time_min, time_max)
+        !self.needs_time && self.range.contains(time_min, time_max)
     }
 
     fn take_between(&mut self, view: &RecordsView<'_>, rows: &[u32], _: UnixNanos, _: UnixNanos) {
@@ -97,11 +74,7 @@ impl RowSink for TimeBounded<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let inside = |row: &&u32| {
-            let time = view.time(**row as usize);
-            self.contains(time, time)
-        };
-        let rows: Vec<u32> = rows.iter().filter(inside).copied().collect();
+        let rows = self.range.select(view, rows);
         if !rows.is_empty() {
             (self.visit)(view, &rows);
         }

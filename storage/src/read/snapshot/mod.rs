@@ -27,6 +27,7 @@ use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::shard::{RowRanges, ShardReader};
 
 pub use column_scan::ColumnScan;
@@ -351,8 +352,11 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         visit: &'a mut RowVisitor<'a>,
     ) -> Result<Coverage, ReadError> {
-        let mut sink =
-            TimeBounded { start: look.start, end: look.end, needs_time: look.needs_time(), visit };
+        let mut sink = TimeBounded {
+            range: TimeRange(look.start, look.end),
+            needs_time: look.needs_time(),
+            visit,
+        };
         self.sweep(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
 
@@ -412,7 +416,8 @@ impl Snapshot {
             .with(&field_columns())
             .with(&TIME_COLUMNS)
             .with_every_attribute();
-        let mut sink = Fields { start, end, counts: FieldCounts::default(), of_parts: true };
+        let mut sink =
+            Fields { range: TimeRange(start, end), counts: FieldCounts::default(), of_parts: true };
         let scan = FieldScan { predicate: predicate.clone(), start, end };
         let sharing = Sharing::new(&scan, |sink: &mut Fields, it, _| sink.counts.add_all(it));
         let coverage = self.sweep(predicate, columns, cancelled, (&mut sink, Some(&sharing)))?;
@@ -482,13 +487,4 @@ impl Snapshot {
         })?;
         Ok(records.into_iter().flatten().collect())
     }
-}
-
-/// Whether a time between two may be in a range.
-fn overlaps(
-    (time_min, time_max): (UnixNanos, UnixNanos),
-    start: UnixNanos,
-    end: Option<UnixNanos>,
-) -> bool {
-    time_max >= start && end.is_none_or(|end| time_min < end)
 }

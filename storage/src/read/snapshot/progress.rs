@@ -4,8 +4,9 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{Snapshot, overlaps};
+use super::Snapshot;
 use crate::model::{Signal, UnixNanos};
+use crate::read::snapshot::scan::time_range::TimeRange;
 
 /// The rows in the segments of all scans of a snapshot.
 #[derive(Debug, Default)]
@@ -66,7 +67,8 @@ impl Snapshot {
     pub fn start_of_newest(&self, (first, last): (UnixNanos, UnixNanos), share: f64) -> UnixNanos {
         let mut periods = Vec::new();
         for signal in Signal::ALL {
-            let shards = self.shards.select(|it| overlaps(it.times(), first, Some(last)));
+            let range = TimeRange(Some(first), Some(last));
+            let shards = self.shards.select(|it| range.overlaps(it.times().0, it.times().1));
             let shards = shards.map(|(_, shard)| shard).filter(|shard| shard.signal == signal);
             // One late record can make a shard begin long before the rest of its records.
             let mut previous = UnixNanos::MIN;

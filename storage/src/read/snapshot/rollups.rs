@@ -9,11 +9,12 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::{Coverage, ReadError, Snapshot, overlaps};
+use super::{Coverage, ReadError, Snapshot};
 use crate::id_index::keys_of;
 use crate::memtable::ShardList;
 use crate::model::{IdTerm, Signal, UnixNanos};
 use crate::predicate::Predicate;
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::scan_threads;
 use crate::shard::{Directory, ShardMeta, unpack};
 
@@ -74,7 +75,7 @@ impl Snapshot {
         end: Option<UnixNanos>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<Rollup>, ReadError> {
-        let is_wanted = |bounds| overlaps(bounds, start.unwrap_or(UnixNanos::MIN), end);
+        let is_wanted = |(first, last)| TimeRange(start, end).overlaps(first, last);
         let mut shards = self.shards_among(&self.candidates(None), |it| is_wanted(it.times()));
         let is_as_stored = self.derivation.is_none() && self.filter().is_none();
         shards.retain(|at| is_as_stored && self.shards[*at].is_compound());
@@ -169,7 +170,7 @@ impl Snapshot {
         (start, end): (Option<UnixNanos>, Option<UnixNanos>),
         step: usize,
     ) -> Result<Snapshot, ReadError> {
-        let is_wanted = |times| overlaps(times, start.unwrap_or(UnixNanos::MIN), end);
+        let is_wanted = |(first, last)| TimeRange(start, end).overlaps(first, last);
         let (all, unread) = (self.candidates(None), &mut Coverage::default());
         let segments = self.segments(&all, |it| is_wanted(it.times()), unread)?;
         let sample = Signal::ALL.into_iter().flat_map(|signal| {

@@ -33,11 +33,9 @@ const WORDS_MAX: usize = 8;
 
 /// The message of a record without the head that repeats its fields.
 pub fn short_message(record: &CommonFields, message: &str) -> String {
-    let has_id = |part: &str| {
-        let of_trace = record.trace_id.iter().map(ToString::to_string);
-        let mut ids = of_trace.chain(record.span_id.map(|id| id.to_string()));
-        record.request_ids.iter().any(|id| part.contains(id)) || ids.any(|id| part.contains(&id))
-    };
+    let ids = [record.trace_id.map(|id| id.to_string()), record.span_id.map(|id| id.to_string())];
+    let has_id =
+        |part: &str| ids.iter().flatten().chain(&record.request_ids).any(|id| part.contains(id));
     let line = unwrapped(message);
     let text = without_head(line.trim_end(), has_id);
     PLAIN_HEAD.find(text).map_or(text, |head| &text[head.end()..]).to_owned()
@@ -90,8 +88,11 @@ mod tests {
 
     #[test]
     fn a_short_message_lacks_what_the_fields_of_its_record_say() {
-        let record =
-            CommonFields { request_ids: vec!["req-1f3a".to_owned()], ..Default::default() };
+        let record = CommonFields {
+            request_ids: vec!["req-1f3a".to_owned()],
+            span_id: crate::model::SpanId::from_hex("00f067aa0ba902b7"),
+            ..Default::default()
+        };
         for (message, expected) in [
             ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi [req-1f3a 113d - -] GET /v2", "GET /v2"),
             ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi started", "started"),
@@ -99,6 +100,9 @@ mod tests {
             ("[warn] disk full", "disk full"),
             ("May  6 12:00:00 12 items reserved", "12 items reserved"),
             ("[req-1f3a - -] 12 items reserved", "12 items reserved"),
+            ("SpanID: 00f067aa0ba902b7 [get] found", "[get] found"),
+            ("16:51:24 INFO u.Users#48 SpanID: 00f067aa0ba902b7 found", "found"),
+            ("user_id=7 signed in", "user_id=7 signed in"),
             ("Error reading the file", "Error reading the file"),
             ("charge [a] booked", "charge [a] booked"),
             ("[req-other] booked", "[req-other] booked"),

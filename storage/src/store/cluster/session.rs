@@ -103,8 +103,8 @@ pub struct NodeReport {
     pub cache_misses: u64,
 }
 
-/// What `needle cluster` shows.
-#[derive(Clone, Debug, serde::Serialize)]
+/// What `needle cluster` shows. The API sends it as it is.
+#[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct ClusterReport {
     /// The nodes that are not closed.
     pub nodes: Vec<NodeReport>,

@@ -17,6 +17,7 @@ use crate::model::{
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, matching_among, without,
 };
+use crate::read::snapshot::scan::time_range::TimeRange;
 
 use super::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
@@ -24,7 +25,7 @@ use super::field_values::{
 use crate::read::snapshot::scan::{RowNumbers, RowSink};
 use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
 use crate::read::snapshot::sweep::Total;
-use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
 
 /// Two sets of records to compare.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -152,9 +153,8 @@ impl<'c> ComparisonCollector<'c> {
         }
     }
 
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.comparison.start.is_none_or(|start| time_min >= start)
-            && self.comparison.end.is_none_or(|end| time_max < end)
+    fn range(&self) -> TimeRange {
+        TimeRange(self.comparison.start, self.comparison.end)
     }
 
     /// Counts the rows within the time range, for each set that they are in.
@@ -410,15 +410,11 @@ impl<'c> Total for ComparisonCollector<'c> {
 
 impl RowSink for ComparisonCollector<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps(
-            (time_min, time_max),
-            self.comparison.start.unwrap_or(UnixNanos::MIN),
-            self.comparison.end,
-        )
+        self.range().overlaps(time_min, time_max)
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        !self.needs_time && self.contains(time_min, time_max)
+        !self.needs_time && self.range().contains(time_min, time_max)
     }
 
     fn take_between(
@@ -432,11 +428,6 @@ impl RowSink for ComparisonCollector<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let inside: Vec<u32> = rows
-            .iter()
-            .copied()
-            .filter(|row| self.contains(view.time(*row as usize), view.time(*row as usize)))
-            .collect();
-        self.count(view, inside);
+        self.count(view, self.range().select(view, rows));
     }
 }

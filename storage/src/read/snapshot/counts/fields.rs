@@ -5,18 +5,18 @@ use serde::{Deserialize, Serialize};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::Predicate;
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::shard::{ShardMeta, ShardReader};
 
 use crate::read::snapshot::scan::{RowNumbers, RowSink};
 use crate::read::snapshot::shared::SharedScan;
 use crate::read::snapshot::sweep::Total;
-use crate::read::snapshot::{Coverage, ReadError, Snapshot, overlaps};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// Counts the fields of records between two times.
 #[derive(Clone)]
 pub(crate) struct Fields {
-    pub(crate) start: Option<UnixNanos>,
-    pub(crate) end: Option<UnixNanos>,
+    pub(crate) range: TimeRange,
     pub(crate) counts: FieldCounts,
     /// Whether fields of scopes, events and links are counted even if their columns must be read
     /// for that.
@@ -53,7 +53,7 @@ impl Total for Fields {
 
 impl RowSink for Fields {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.start.unwrap_or(UnixNanos::MIN), self.end)
+        self.range.overlaps(time_min, time_max)
     }
 
     fn take_shard(&mut self, shard: &ShardReader) -> bool {
@@ -67,8 +67,7 @@ impl RowSink for Fields {
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.start.is_none_or(|start| time_min >= start)
-            && self.end.is_none_or(|end| time_max < end)
+        self.range.contains(time_min, time_max)
     }
 
     fn take_between(
@@ -82,12 +81,7 @@ impl RowSink for Fields {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let inside = |row: &&u32| {
-            let time = view.time(**row as usize);
-            self.bounds_suffice(time, time)
-        };
-        let rows: Vec<u32> = rows.iter().filter(inside).copied().collect();
-        self.counts.add(view, &rows);
+        self.counts.add(view, &self.range.select(view, rows));
     }
 }
 

@@ -9,13 +9,14 @@ use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, deciding,
     matching_rows,
 };
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
 use crate::read::snapshot::scan::{RowNumbers, RowSink, SummarySource};
 use crate::read::snapshot::shared::{PartSources, SharedScan};
 use crate::read::snapshot::sweep::Total;
-use crate::read::snapshot::{Coverage, ReadError, Snapshot, overlaps};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// The parameters of a histogram.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -130,10 +131,8 @@ impl Histogram {
         self.by.iter().chain(&integers).fold(columns, RequiredColumns::with_facet)
     }
 
-    /// Whether the range contains all times between two.
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.start.is_none_or(|start| time_min >= start)
-            && self.end.is_none_or(|end| time_max < end)
+    fn range(&self) -> TimeRange {
+        TimeRange(self.start, self.end)
     }
 }
 
@@ -306,7 +305,7 @@ impl<'h> HistogramCollector<'h> {
     /// The bucket that contains all times between two, if there is one.
     fn bucket_of_all(&self, time_min: UnixNanos, time_max: UnixNanos) -> Option<usize> {
         let bucket = self.histogram.buckets.of(time_min);
-        (self.histogram.contains(time_min, time_max)
+        (self.histogram.range().contains(time_min, time_max)
             && bucket == self.histogram.buckets.of(time_max))
         .then_some(bucket)
     }
@@ -335,11 +334,7 @@ impl<'h> Total for HistogramCollector<'h> {
 
 impl RowSink for HistogramCollector<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps(
-            (time_min, time_max),
-            self.histogram.start.unwrap_or(UnixNanos::MIN),
-            self.histogram.end,
-        )
+        self.histogram.range().overlaps(time_min, time_max)
     }
 
     fn take_summary(&mut self, shard: &SummarySource<'_>) -> bool {
@@ -397,10 +392,9 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let (histogram, time) = (self.histogram, |row: u32| view.time(row as usize));
-        let mut rows = rows.to_vec();
-        rows.retain(|row| histogram.contains(time(*row), time(*row)));
-        self.add_rows(view, &rows, |row| histogram.buckets.of(time(row)));
+        let buckets = self.histogram.buckets;
+        let rows = self.histogram.range().select(view, rows);
+        self.add_rows(view, &rows, |row| buckets.of(view.time(row as usize)));
     }
 }
 

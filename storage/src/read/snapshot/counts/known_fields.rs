@@ -13,6 +13,7 @@ use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::hidden::HiddenRows;
 use crate::read::snapshot::scan::source::Source;
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{self, Scan, ScanError, ScanOrder};
 use crate::read::snapshot::shared::{SharedScan, Sharing};
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
@@ -26,11 +27,11 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
         if let Some(variant) = self.hidden.cache_variant() {
-            return self.visible_fields(&variant, cancelled);
+            return self.read_known_fields(Some(&variant), cancelled);
         }
         let (mut all, mut coverage) = (FieldCounts::default(), self.coverage_of_parts());
         let mut add = |part: &Snapshot| {
-            part.read_known_fields(cancelled).map(|(counts, own)| {
+            part.read_known_fields(None, cancelled).map(|(counts, own)| {
                 let is_whole = own.failures.is_empty() && own.covered.is_none();
                 coverage.include(own);
                 (counts, is_whole)
@@ -68,24 +69,37 @@ impl Snapshot {
         Snapshot { shards: Arc::new(ShardList::new(newest)), ..self.clone() }
     }
 
-    fn visible_fields(
+    /// Reads the fields of all sources. A reader with a filter has a `variant` of the cache.
+    fn read_known_fields(
         &self,
-        variant: &str,
+        variant: Option<&str>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
-        let empty = Fields { start: None, end: None, counts: Default::default(), of_parts: true };
-        let (mut sink, mut coverage) = (empty.clone(), self.coverage_of_parts());
+        let of_parts = variant.is_some();
+        let empty = Fields { range: TimeRange(None, None), counts: Default::default(), of_parts };
+        let mut sink = empty.clone();
+        let mut coverage = self.coverage_of_parts();
         let columns = RequiredColumns::default().with(&field_columns());
+        let columns = if of_parts { columns } else { columns.without(&PART_COLUMNS) };
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let all = Predicate::All;
         let scan = Scan::new(&all, columns, &self.hidden, ScanOrder::Whole);
-        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
-            Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
+        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match (
+            source, variant,
+        ) {
+            (Source::Memory(_, batch), None) => self.load(batch).map(|batch| {
+                batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
+            }),
+            (Source::Memory(_, batch), Some(_)) => self.load(batch)?.map_or(Ok(()), |batch| {
                 scan::live(&batch, &self.hidden, &all, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
-            Source::Segment(segment) => {
-                let (key, mut own) = (segment.meta.cache_key().with(variant), empty.clone());
+            (Source::Segment(segment), None) => {
+                scan.shard(&self.cache, &segment.meta, sink, cancelled)
+            }
+            (Source::Segment(segment), Some(variant)) => {
+                let key = segment.meta.cache_key().with(variant);
+                let mut own = empty.clone();
                 if let Some(known) = self.cache.visible_fields.get(key).flatten() {
                     own.counts = FieldCounts::clone(&known);
                 } else {
@@ -95,30 +109,6 @@ impl Snapshot {
                 sink.counts.add_all(own.counts);
                 Ok(())
             }
-        };
-        let sharing =
-            Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));
-        let (sources, target) = (self.sources_of(&scan), (&mut sink, Some(&sharing)));
-        self.read_sources(&sources, (&read, &read), cancelled, target, &mut coverage)?;
-        Ok((sink.counts, coverage))
-    }
-
-    fn read_known_fields(
-        &self,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<(FieldCounts, Coverage), ReadError> {
-        let mut sink =
-            Fields { start: None, end: None, counts: FieldCounts::default(), of_parts: false };
-        let mut coverage = self.coverage_of_parts();
-        let columns = RequiredColumns::default().with(&field_columns()).without(&PART_COLUMNS);
-        let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
-        let predicate = Predicate::All;
-        let scan = Scan::new(&predicate, columns, &self.hidden, ScanOrder::Whole);
-        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
-            Source::Memory(_, batch) => self.load(batch).map(|batch| {
-                batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
-            }),
-            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
         };
         let sharing =
             Sharing::new(&KnownFields, |sink: &mut Fields, it, _| sink.counts.add_all(it));

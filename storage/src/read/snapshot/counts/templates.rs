@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::memtable::MemBatch;
 use crate::model::{RecordsView, Signal, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns};
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::templates::{
     LogTemplate, RowTemplates, TemplateCounts, TemplateStats, TemplateTable, mask,
 };
@@ -21,7 +22,7 @@ use crate::read::snapshot::scan::{self, RowNumbers, RowSink, Scan, ScanError, Sc
 use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
 use crate::read::snapshot::sweep::Total;
 use crate::read::snapshot::{
-    Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets, overlaps,
+    Coverage, Derivation, PLACE_COLUMNS, ReadError, Snapshot, TimeBuckets,
 };
 
 /// The parameters of a count of log templates.
@@ -123,7 +124,7 @@ impl Snapshot {
         let (time_min, time_max) = source.bounds();
         match source {
             _ if cancelled() => Err(ScanError::Cancelled),
-            _ if !counting.overlaps(time_min, time_max) => Ok(()),
+            _ if !counting.wanted.range().overlaps(time_min, time_max) => Ok(()),
             Source::Memory(_, batch) if batch.signal() == Signal::Spans => Ok(()),
             Source::Memory(at, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
                 let added = counting.add_batch(&batch, *at, &self.hidden, cancelled);
@@ -142,7 +143,7 @@ impl Snapshot {
     ) -> Result<(), ScanError> {
         let predicate = &counting.wanted.predicate;
         let whole = scan::matches_all(predicate, Signal::Logs)
-            && counting.wanted.contains(shard.time_min, shard.time_max);
+            && counting.wanted.range().contains(shard.time_min, shard.time_max);
         let known = match self.cache.templates.get(shard.cache_key()) {
             Some(known) => known,
             None if whole => self.read_templates(shard, cancelled)?,
@@ -186,10 +187,8 @@ impl Snapshot {
 }
 
 impl TemplateScan {
-    /// Whether the range contains all times between two.
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.start.is_none_or(|start| time_min >= start)
-            && self.end.is_none_or(|end| time_max < end)
+    fn range(&self) -> TimeRange {
+        TimeRange(self.start, self.end)
     }
 }
 
@@ -233,7 +232,7 @@ impl<'w> Total for TemplateCollector<'w, TemplateCounts> {
     type Part = TemplateCollector<'w, Listed>;
 
     fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.overlaps(time_min, time_max)
+        self.wanted.range().overlaps(time_min, time_max)
     }
 
     fn empty_part(&self) -> Self::Part {
@@ -298,17 +297,15 @@ impl<'w, G: Gathered> TemplateCollector<'w, G> {
         if cancelled() {
             return Err(ReadError::Cancelled);
         }
-        if batch.signal == Signal::Logs && self.overlaps(batch.time_min, batch.time_max) {
+        if batch.signal == Signal::Logs
+            && self.wanted.range().overlaps(batch.time_min, batch.time_max)
+        {
             let predicate = &self.wanted.predicate;
             let mut sink = SourceTemplateCollector::new(self, RecordSource::Memory(number), None);
             scan::live(batch, hidden, predicate, cancelled, &mut sink)?;
             sink.finish();
         }
         Ok(())
-    }
-
-    fn overlaps(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.wanted.start.unwrap_or(UnixNanos::MIN), self.wanted.end)
     }
 }
 
@@ -405,7 +402,7 @@ impl<'c, 'w, G: Gathered> SourceTemplateCollector<'c, 'w, G> {
 
 impl<G: Gathered> RowSink for SourceTemplateCollector<'_, '_, G> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.counting.overlaps(time_min, time_max)
+        self.counting.wanted.range().overlaps(time_min, time_max)
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {
@@ -415,7 +412,7 @@ impl<G: Gathered> RowSink for SourceTemplateCollector<'_, '_, G> {
         for row in rows {
             let (number, row) = (numbers.of(*row), *row as usize);
             let time = view.time(row);
-            if !self.counting.wanted.contains(time, time) {
+            if !self.counting.wanted.range().contains(time, time) {
                 continue;
             }
             let Some(code) = self.code(view, row, number) else { continue };

@@ -4,6 +4,7 @@ use crate::model::Signal;
 use crate::model::field_stats::field_columns;
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::column_scan::{RowVisitor, TimeBounded};
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// The size of some shards, with their indexes.
@@ -40,7 +41,7 @@ impl Snapshot {
     ) -> Result<Coverage, ReadError> {
         let columns = RequiredColumns::default().with(&field_columns());
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
-        let mut sink = TimeBounded { start: None, end: None, needs_time: true, visit };
+        let mut sink = TimeBounded { range: TimeRange(None, None), needs_time: true, visit };
         self.sweep(&Predicate::Signal(signal), columns, cancelled, (&mut sink, None))
     }
 }

@@ -12,12 +12,12 @@ use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::column_scan::ColumnScan;
 use crate::read::snapshot::scan::batch::Selection;
-use crate::read::snapshot::scan::recording::Recording;
+use crate::read::snapshot::scan::recording::{Recording, ReplayedSink};
 use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{self, RowNumbers, RowSink};
 use crate::read::snapshot::shared::batch_read::BatchRead;
-use crate::read::snapshot::sweep::Total;
-use crate::read::snapshot::{Coverage, HeaderProjection, ReadError, Snapshot, overlaps};
+use crate::read::snapshot::{Coverage, HeaderProjection, ReadError, Snapshot};
 use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
@@ -58,23 +58,9 @@ struct Placed<'a, 'v> {
     visit: &'a mut PlacedRowVisitor<'v>,
 }
 
-impl Total for Placed<'_, '_> {
-    type Part = Recording;
-
-    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.wants(time_min, time_max)
-    }
-
-    fn empty_part(&self) -> Self::Part {
-        Recording::new((self.look.start, self.look.end), true)
-    }
-
-    fn bytes_of(part: &Self::Part) -> Option<usize> {
-        Some(part.bytes)
-    }
-
-    fn merge(&mut self, part: Self::Part) {
-        part.replay(self);
+impl ReplayedSink for Placed<'_, '_> {
+    fn recording(&self) -> Recording {
+        Recording::new(TimeRange(self.look.start, self.look.end), true)
     }
 }
 
@@ -84,7 +70,7 @@ impl RowSink for Placed<'_, '_> {
     }
 
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.look.start.unwrap_or(UnixNanos::MIN), self.look.end)
+        TimeRange(self.look.start, self.look.end).overlaps(time_min, time_max)
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], numbers: RowNumbers<'_>) {

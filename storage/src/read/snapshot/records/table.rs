@@ -8,10 +8,11 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::RequiredColumns;
-use crate::read::snapshot::scan::recording::Recording;
+use crate::read::snapshot::scan::recording::{Recording, ReplayedSink};
+use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
-use crate::read::snapshot::sweep::{Sources, Total};
-use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS, overlaps};
+use crate::read::snapshot::sweep::Sources;
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
 use crate::settings::SEGMENT_ROWS_MAX;
 
@@ -91,41 +92,24 @@ impl Batches<'_> {
         }
     }
 
-    /// Whether the range contains all times between two.
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.wanted.start.is_none_or(|start| time_min >= start)
-            && self.wanted.end.is_none_or(|end| time_max < end)
+    fn range(&self) -> TimeRange {
+        TimeRange(self.wanted.start, self.wanted.end)
     }
 }
 
-impl Total for Batches<'_> {
-    type Part = Recording;
-
-    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.wants(time_min, time_max)
-    }
-
-    fn empty_part(&self) -> Self::Part {
-        let range = (self.wanted.start, self.wanted.end);
-        Recording::new(range, self.shows_time).counting(self.wanted.columns.is_empty())
-    }
-
-    fn bytes_of(part: &Self::Part) -> Option<usize> {
-        Some(part.bytes)
-    }
-
-    fn merge(&mut self, part: Self::Part) {
-        part.replay(self);
+impl ReplayedSink for Batches<'_> {
+    fn recording(&self) -> Recording {
+        Recording::new(self.range(), self.shows_time).counting(self.wanted.columns.is_empty())
     }
 }
 
 impl RowSink for Batches<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.wanted.start.unwrap_or(UnixNanos::MIN), self.wanted.end)
+        self.range().overlaps(time_min, time_max)
     }
 
     fn take_unseen(&mut self, time_min: UnixNanos, time_max: UnixNanos, rows: u64) -> bool {
-        let unseen = self.wanted.columns.is_empty() && self.contains(time_min, time_max);
+        let unseen = self.wanted.columns.is_empty() && self.range().contains(time_min, time_max);
         if unseen && !self.enough.get() {
             let batch = table::batch_of_nothing(&self.schema, rows);
             self.enough.set(!(self.take)(batch));
@@ -134,7 +118,7 @@ impl RowSink for Batches<'_> {
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        !self.shows_time && self.contains(time_min, time_max)
+        !self.shows_time && self.range().contains(time_min, time_max)
     }
 
     fn take_between(
@@ -148,11 +132,6 @@ impl RowSink for Batches<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let inside = |row: &&u32| {
-            let time = view.time(**row as usize);
-            self.contains(time, time)
-        };
-        let rows: Vec<u32> = rows.iter().filter(inside).copied().collect();
-        self.give(view, &rows);
+        self.give(view, &self.range().select(view, rows));
     }
 }

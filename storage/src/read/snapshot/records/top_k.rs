@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 
 use crate::model::{RecordId, RecordsView, UnixNanos};
 use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::read::snapshot::scan::time_range::TimeRange;
 
 use crate::read::snapshot::scan::{RowNumbers, RowSink};
 use crate::read::snapshot::shared::{PartSources, SharedScan};
@@ -65,8 +66,7 @@ impl<'a> TopK<'a> {
             self.narrow(shared);
         }
         let search = self.search;
-        let in_range = search.start.is_none_or(|start| time_max >= start)
-            && search.end.is_none_or(|end| time_min < end);
+        let in_range = TimeRange(search.start, search.end).overlaps(time_min, time_max);
         let (first, last) = ((time_min, RecordId(0)), (time_max, RecordId(u64::MAX)));
         let nearest_place = if search.ascending { first } else { last };
         let farthest_place = if search.ascending { last } else { first };
@@ -79,8 +79,7 @@ impl<'a> TopK<'a> {
     fn offer(&mut self, view: &RecordsView<'_>, local: usize, row: u32) {
         let place = (view.time(local), view.record_id(local));
         let search = self.search;
-        let wanted = search.start.is_none_or(|start| place.0 >= start)
-            && search.end.is_none_or(|end| place.0 < end)
+        let wanted = TimeRange(search.start, search.end).contains(place.0, place.0)
             && search.after.is_none_or(|after| self.before(after, place))
             && self.bound.is_none_or(|bound| self.before(place, bound));
         if wanted {

@@ -7,6 +7,7 @@ pub(crate) mod recording;
 pub(crate) mod segments;
 pub(crate) mod source;
 mod staged_filter;
+pub(crate) mod time_range;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

@@ -6,13 +6,13 @@ use arrow::array::RecordBatch;
 use super::{RowNumbers, RowSink};
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::read::record_place::RecordSource;
-use crate::read::snapshot::overlaps;
+use crate::read::snapshot::scan::time_range::TimeRange;
+use crate::read::snapshot::sweep::Total;
 
 /// The calls that a sink of the rows between two times would have got.
 #[derive(Clone)]
 pub(crate) struct Recording {
-    start: Option<UnixNanos>,
-    end: Option<UnixNanos>,
+    range: TimeRange,
     /// Whether the sink reads the time of each row.
     needs_time: bool,
     /// Whether it only counts the rows within its time range.
@@ -36,12 +36,35 @@ struct Rows {
     matching: Vec<u32>,
 }
 
+/// A sink that cannot be split. Other threads record their calls, and it receives them in order.
+pub(crate) trait ReplayedSink: RowSink {
+    /// An empty recording that wants the same rows.
+    fn recording(&self) -> Recording;
+}
+
+impl<S: ReplayedSink> Total for S {
+    type Part = Recording;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Recording {
+        self.recording()
+    }
+
+    fn bytes_of(part: &Recording) -> Option<usize> {
+        Some(part.bytes)
+    }
+
+    fn merge(&mut self, part: Recording) {
+        part.replay(self);
+    }
+}
+
 impl Recording {
-    pub(crate) fn new(
-        (start, end): (Option<UnixNanos>, Option<UnixNanos>),
-        needs_time: bool,
-    ) -> Recording {
-        Recording { start, end, needs_time, only_counts: false, calls: Vec::new(), bytes: 0 }
+    pub(crate) fn new(range: TimeRange, needs_time: bool) -> Recording {
+        Recording { range, needs_time, only_counts: false, calls: Vec::new(), bytes: 0 }
     }
 
     /// The same for a sink that may need no column at all.
@@ -65,11 +88,6 @@ impl Recording {
         }
     }
 
-    fn contains(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.start.is_none_or(|start| time_min >= start)
-            && self.end.is_none_or(|end| time_max < end)
-    }
-
     fn keep(&mut self, view: &RecordsView<'_>, rows: &[u32]) -> Rows {
         let batch = view.batch();
         self.bytes += batch.get_array_memory_size() + 2 * size_of_val(rows);
@@ -83,17 +101,17 @@ impl RowSink for Recording {
     }
 
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        overlaps((time_min, time_max), self.start.unwrap_or(UnixNanos::MIN), self.end)
+        self.range.overlaps(time_min, time_max)
     }
 
     fn take_unseen(&mut self, time_min: UnixNanos, time_max: UnixNanos, rows: u64) -> bool {
-        let is_taken = self.only_counts && self.contains(time_min, time_max);
+        let is_taken = self.only_counts && self.range.contains(time_min, time_max);
         self.calls.extend(is_taken.then_some(Call::Unseen(time_min, time_max, rows)));
         is_taken
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        !self.needs_time && self.contains(time_min, time_max)
+        !self.needs_time && self.range.contains(time_min, time_max)
     }
 
     fn take_between(

@@ -14,7 +14,8 @@ use crate::memtable::{LogBatch, ShardList};
 use crate::model::UnixNanos;
 use crate::read::snapshot::scan::batch::Batch;
 use crate::read::snapshot::scan::hidden::HiddenRows;
-use crate::read::snapshot::{Coverage, Snapshot, overlaps};
+use crate::read::snapshot::scan::time_range::TimeRange;
+use crate::read::snapshot::{Coverage, Snapshot};
 use crate::read::table::TableScan;
 use crate::shard::ShardMeta;
 
@@ -99,9 +100,11 @@ impl Snapshot {
     /// so that its scan reports it.
     fn scanned(&self, scan: &TableScan) -> Vec<Arc<ShardMeta>> {
         let (start, end) = (scan.start.unwrap_or(UnixNanos::MIN), scan.end);
-        let is_wanted = |shard: &ShardMeta| overlaps((shard.time_min, shard.time_max), start, end);
+        let range = TimeRange(Some(start), end);
+        let is_wanted = |shard: &ShardMeta| range.overlaps(shard.time_min, shard.time_max);
         let candidates = self.candidates(scan.predicate.required_keys().as_deref());
-        let shards = self.shards_among(&candidates, |it| overlaps(it.times(), start, end));
+        let shards =
+            self.shards_among(&candidates, |it| range.overlaps(it.times().0, it.times().1));
         let mut whole: BTreeSet<usize> = shards.iter().copied().collect();
         let (mut segments, unread) = (Vec::new(), &mut Coverage::default());
         let listed = self.for_each_directory(&shards, &|| false, unread, &mut |at, it| {

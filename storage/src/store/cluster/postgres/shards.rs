@@ -81,9 +81,7 @@ fn shard(row: &Row) -> Result<ShardMeta, CallError> {
         offset: 0,
         id: row.get(1),
         tenant: tenant(row, 2)?,
-        signal: Signal::ALL
-            .into_iter()
-            .find(|known| known.as_str() == signal)
+        signal: Signal::named(signal)
             .ok_or_else(|| damaged(format!("the unknown signal {signal:?}")))?,
         time_min: UnixNanos::from_column(row.get(4)),
         time_max,

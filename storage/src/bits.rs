@@ -1,11 +1,11 @@
 //! Writes and reads numbers of any bit width, one after the other, lowest bit first.
 
 /// The largest unary number, so that one read of 57 bits always contains it.
-pub(super) const UNARY_MAX: u64 = 32;
+pub(crate) const UNARY_MAX: u64 = 32;
 
 /// Collects bits into bytes.
 #[derive(Debug, Default)]
-pub(super) struct BitWriter {
+pub(crate) struct BitWriter {
     bytes: Vec<u8>,
     /// Fewer than eight bits that do not fill a byte yet.
     pending: u64,
@@ -14,12 +14,12 @@ pub(super) struct BitWriter {
 
 impl BitWriter {
     /// How many bits were written.
-    pub(super) fn bits(&self) -> usize {
+    pub(crate) fn bits(&self) -> usize {
         self.bytes.len() * 8 + self.pending_bits as usize
     }
 
     /// Writes the low `width` bits of `value`, at most 56.
-    pub(super) fn put(&mut self, value: u64, width: u32) {
+    pub(crate) fn put(&mut self, value: u64, width: u32) {
         self.pending |= value << self.pending_bits;
         self.pending_bits += width;
         while self.pending_bits >= 8 {
@@ -30,12 +30,12 @@ impl BitWriter {
     }
 
     /// Writes this many ones and a zero; at most [`UNARY_MAX`].
-    pub(super) fn put_unary(&mut self, ones: u64) {
+    pub(crate) fn put_unary(&mut self, ones: u64) {
         self.put((1 << ones) - 1, ones as u32 + 1);
     }
 
     /// The bytes, the last one filled with zeros; the writer is empty then.
-    pub(super) fn take_bytes(&mut self) -> Vec<u8> {
+    pub(crate) fn take_bytes(&mut self) -> Vec<u8> {
         let mut bytes = std::mem::take(&mut self.bytes);
         if self.pending_bits > 0 {
             bytes.push(self.pending as u8);
@@ -47,13 +47,13 @@ impl BitWriter {
 
 /// Reads what a [`BitWriter`] wrote.
 #[derive(Debug)]
-pub(super) struct BitReader<'a> {
+pub(crate) struct BitReader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
 impl<'a> BitReader<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> BitReader<'a> {
+    pub(crate) fn new(bytes: &'a [u8]) -> BitReader<'a> {
         BitReader { bytes, at: 0 }
     }
 
@@ -74,14 +74,14 @@ impl<'a> BitReader<'a> {
     }
 
     /// The next `width` bits, at most 56; `None` beyond the end.
-    pub(super) fn take(&mut self, width: u32) -> Option<u64> {
+    pub(crate) fn take(&mut self, width: u32) -> Option<u64> {
         let value = self.look() & ((1 << width) - 1);
         self.skip(width)?;
         Some(value)
     }
 
     /// The next unary number; `None` beyond the end or when it is none.
-    pub(super) fn take_unary(&mut self) -> Option<u64> {
+    pub(crate) fn take_unary(&mut self) -> Option<u64> {
         let ones = self.look().trailing_ones();
         if u64::from(ones) > UNARY_MAX {
             return None;
