@@ -1,6 +1,6 @@
 //! `-A`, `-B`, `-C`: prints the records of the same source around a match.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use jiff::Timestamp;
 use needle_api::{Completeness, RecordSource, lenient};
@@ -11,6 +11,9 @@ use super::{Hits, PrintSummary};
 use crate::cli::client::Client;
 use crate::cli::output::{LineKind, Printer};
 use crate::cli::response_reader::Record;
+
+/// `GET /api/v1/context` returns at most so many records on each side.
+const PAGE_RECORDS_MAX: usize = 5_000;
 
 /// An answer of `GET /api/v1/context`, with its records as they came.
 #[derive(Deserialize)]
@@ -50,9 +53,10 @@ pub(crate) fn print(
     let mut completeness = hits.completeness;
     for (raw, record) in hits.records {
         let (lines, source) = window(client, raw, &record, (before, after), &mut completeness)?;
-        match latest.get(&source).map(|index| &mut windows[*index]) {
-            Some(window) if overlaps(window, &lines) => join(window, lines),
-            _ => {
+        let last = latest.get(&source).map(|at| (*at, places_in(&windows[*at], &lines)));
+        match last.filter(|(_, places)| lines.iter().any(|line| places.contains_key(&line.key))) {
+            Some((at, places)) => join(&mut windows[at], &places, lines),
+            None => {
                 latest.insert(source, windows.len());
                 windows.push(lines);
             }
@@ -77,32 +81,57 @@ fn window(
     (before, after): (usize, usize),
     completeness: &mut Completeness,
 ) -> anyhow::Result<(Vec<Line>, Option<String>)> {
-    let parameters = vec![
-        ("record_id", hit.key()),
-        ("time", hit.timestamp.to_string()),
-        ("before", before.to_string()),
-        ("after", after.to_string()),
-    ];
-    let around: Around = client.ask("/api/v1/context", &parameters)?;
-    completeness.include(around.completeness);
+    let mut source: Option<RecordSource> = None;
+    let mut ask = |at: &Line, before: usize, after: usize| -> anyhow::Result<[Window; 2]> {
+        let mut parameters = vec![
+            ("record_id", at.key.clone()),
+            ("time", at.time.to_string()),
+            ("before", before.min(PAGE_RECORDS_MAX).to_string()),
+            ("after", after.min(PAGE_RECORDS_MAX).to_string()),
+        ];
+        parameters.extend(source.as_ref().map(|source| ("same", source.same.clone())));
+        let around: Around = client.ask("/api/v1/context", &parameters)?;
+        completeness.include(around.completeness);
+        source = source.take().or(around.sources.into_iter().next());
+        Ok([context_lines(around.before)?, context_lines(around.after)?])
+    };
+    let own = Line { raw, time: hit.timestamp, key: hit.key(), hit: true };
+    let [mut earlier, mut later] = ask(&own, before, after)?;
+    // A side is complete if it has all that was asked for, or if its last page was not full.
+    let mut asked = PAGE_RECORDS_MAX;
+    while earlier.len() == asked && asked < before {
+        let [page, _] = ask(&earlier[0], before - asked, 0)?;
+        earlier.splice(..0, page);
+        asked += PAGE_RECORDS_MAX;
+    }
+    let mut asked = PAGE_RECORDS_MAX;
+    while later.len() == asked && asked < after {
+        let [_, page] = ask(&later[asked - 1], 0, after - asked)?;
+        later.extend(page);
+        asked += PAGE_RECORDS_MAX;
+    }
+    let lines = earlier.into_iter().chain([own]).chain(later).collect();
+    Ok((lines, source.map(|source| source.query)))
+}
+
+fn context_lines(records: Vec<Box<RawValue>>) -> anyhow::Result<Window> {
     let line = |raw: Box<RawValue>| {
         let record: Record = serde_json::from_str(raw.get())?;
         Ok(Line { raw, time: record.timestamp, key: record.key(), hit: false })
     };
-    let own = Ok(Line { raw, time: hit.timestamp, key: hit.key(), hit: true });
-    let lines = around.before.into_iter().map(line).chain([own]);
-    let lines = lines.chain(around.after.into_iter().map(line)).collect::<anyhow::Result<_>>()?;
-    Ok((lines, around.sources.into_iter().next().map(|source| source.query)))
+    records.into_iter().map(line).collect()
 }
 
-fn overlaps(window: &[Line], lines: &[Line]) -> bool {
-    lines.iter().any(|line| window.iter().any(|known| known.key == line.key))
+/// The places of the lines of a window that some later lines may repeat, by their keys.
+fn places_in(window: &[Line], lines: &[Line]) -> HashMap<String, usize> {
+    let first = window.partition_point(|known| known.time < lines[0].time);
+    (first..window.len()).rev().map(|place| (window[place].key.clone(), place)).collect()
 }
 
 /// Merges lines into a window. A match that was context before is marked.
-fn join(window: &mut Window, lines: Vec<Line>) {
+fn join(window: &mut Window, places: &HashMap<String, usize>, lines: Vec<Line>) {
     for line in lines {
-        match window.iter_mut().find(|known| known.key == line.key) {
+        match places.get(&line.key).map(|place| &mut window[*place]) {
             // Steps can give a match other fields, and `expand` makes several of one record.
             Some(known) if line.hit && !known.hit => *known = line,
             Some(_) if !line.hit => {}
