@@ -460,6 +460,16 @@ impl QueryEngine {
     }
 }
 
+/// Runs work that blocks where it holds up no request. A panic in it goes on in the caller.
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match tokio::task::spawn_blocking(work).await.map_err(|error| error.try_into_panic()) {
+        Ok(done) => done,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // The runtime shuts down, and drops this task.
+        Err(Err(_)) => std::future::pending().await,
+    }
+}
+
 fn internal_error(kind: &str, error: &tokio::task::JoinError) -> QueryError {
     tracing::error!(kind, %error, "a query failed");
     QueryError::Storage("internal error: see the server log for the cause".to_owned())

@@ -20,7 +20,7 @@ mod tests;
 pub use alerts::*;
 pub use engine::summarizer::summarize;
 pub use engine::trace_view::TraceView;
-pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, compared_services};
+pub use engine::{QueryEngine, QuerySettings, StepRows, StepRunner, blocking, compared_services};
 pub use error::QueryError;
 pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{
@@ -34,8 +34,8 @@ pub use language::{TimeSeries, describe, describe_with};
 pub use needle_sql::steps::{SERVICE_LABEL, convert, fits, label_name};
 pub use needle_storage::predicate::RecordFilter;
 pub use needle_storage::{
-    ClusterReport, DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError,
-    MetadataStore, NodeReport, Retention, StoredSize, model,
+    DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
+    Retention, StoredSize, model,
 };
 pub use output::human_duration::human_duration;
 pub use output::plain_text::{

@@ -1,4 +1,5 @@
-//! Takes each key of the table of conventions through queries, journeys, services and context.
+//! Takes each key of the table of conventions through queries, journeys, services, context and
+//! causes.
 
 use needle_storage::model::conventions::{self as table, Convention, DURATIONS};
 use needle_test_support::generated::assert_current;
@@ -38,6 +39,14 @@ const ROWS: [(&str, &str, Convention); 21] = [
 
 fn listed(keys: &[&str]) -> String {
     Vec::from_iter(keys.iter().map(|key| format!("`{key}`"))).join(", ")
+}
+
+/// A list that continues on a second line if it is too long for one.
+fn wrapped(list: &str) -> String {
+    match list.get(..97).filter(|_| list.len() > 98).and_then(|head| head.rfind(", ")) {
+        Some(end) => format!("{}\n {}", &list[..=end], &list[end + 1..]),
+        None => list.to_owned(),
+    }
 }
 
 #[test]
@@ -84,9 +93,7 @@ own unit. A number without any unit is no duration; `attr.duration` reads it.
 A query for one key of a line also finds the others. `attr.exact.` before a key leaves them out.
 
 ";
-    page.extend(
-        table::SAME_ATTRIBUTE.map(|keys| format!("- {}\n", listed(keys).replace(", ", ",\n  "))),
-    );
+    page.extend(table::SAME_ATTRIBUTE.map(|keys| format!("- {}\n", wrapped(&listed(keys)))));
     assert_current("docs/attributes.md", &page);
 }
 
@@ -167,6 +174,48 @@ fn each_key_of_an_instance_keeps_the_context_in_it() {
         let bodies = Vec::from_iter(printed.iter().map(|record| &record["body"]));
         assert_eq!(bodies, ["step 0", "step 2", "step 4"], "{key}");
     }
+}
+
+#[test]
+fn each_key_of_a_status_and_of_an_instance_explains_a_cause() {
+    let instances = Vec::from_iter(table::INSTANCE.keys());
+    let statuses = Vec::from_iter(table::STATUS.keys());
+    for case in 0..instances.len().max(statuses.len()) {
+        let server = Server::start();
+        let instance = instances[case % instances.len()];
+        let status = statuses[case % statuses.len()];
+        // Twenty minutes. From minute 15 on, one of three instances fails.
+        let lines = (0..600).map(|number| {
+            let name = ["first", "second", "third"][number as usize % 3];
+            let code = if number >= 450 && name == "second" { 502 } else { 200 };
+            let request = [
+                ("request_id", json!(format!("request-{number:06}"))),
+                ("method", json!("POST")),
+                ("path", json!("/pay")),
+                (status, json!(code)),
+                (instance, json!(name)),
+            ];
+            line("till", 2 * number, &request)
+        });
+        server.send_lines(&Vec::from_iter(lines));
+        let start = (START + 600_000_000_000).to_string();
+        let answer = server.get("/api/v1/why", &[("start", &start)]).expect(200);
+        let cause = &answer["causes"][0];
+        assert_eq!(json!([cause["kind"], cause["requests"]]), json!(["errors", 50]), "{status}");
+        let fields = cause["fields"].as_array().unwrap();
+        assert!(fields.iter().any(|field| field["value"] == "second"), "{instance}: {cause}");
+    }
+}
+
+#[test]
+fn a_context_may_be_longer_than_a_page_of_the_server() {
+    let server = Server::start();
+    let lines = (0..10_010).map(|at| line("till", at, &[("msg", json!(format!("step {at}")))]));
+    server.send_lines(&Vec::from_iter(lines));
+    let found = server.cli(&["grep", "-C5002", "--since", "2026-01-01", "--json", "\"step 5003\""]);
+    let printed = crate::harness::json_lines(&stdout_of(&found));
+    let bodies = printed.iter().map(|record| record["body"].as_str().unwrap().to_owned());
+    assert!(bodies.eq((1..=10_005).map(|at| format!("step {at}"))), "{} records", printed.len());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 22] = [
+const CASES: [(&str, &str, &str, &str); 30] = [
     (r#"[{"t":5},{"t":"12s"}]"#, "| sum(t + t)", "[[10]]", "1 value of `t` was skipped"),
     (r#"[{"t":0},{"t":"12s"}]"#, "| max(t / 1s)", "[[12.0]]", "1 value of `t` was skipped"),
     (
@@ -16,7 +16,20 @@ const CASES: [(&str, &str, &str, &str); 22] = [
         "1 value of `t` was skipped",
     ),
     (r#"[{"t":"5"},{"t":"12s"}]"#, "| max(abs(t))", "[[5]]", "1 value of `t` was skipped"),
-    (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(t * 2)", "[[6000000000]]", ""),
+    (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(t * 2)", "[[null]]", "duration() reads it"),
+    (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(duration(t) * 2)", "[[6000000000]]", ""),
+    (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(t + 1s)", "[[5000000000]]", ""),
+    (r#"[{"t":5},{"t":"x"},{}]"#, "| max(coalesce(t, 0))", "[[5]]", "1 value of `t` was skipped"),
+    (r#"[{"t":5},{"t":"x"}]"#, "| set y = coalesce(t, 0) | sum(y)", "[[5]]", "1 value of `y` was"),
+    ("[{},{}]", "| sum(timestamp)", "[[null]]", "`sum` has skipped times"),
+    (r#"[{"cart":[{"p":1},{"p":5}]}]"#, "| count() by cart.p", r#"[["1",1]]"#, "expand cart"),
+    (r#"[{"box":[{"p":1},{"p":5}]}]"#, "| expand box | sum(box.p)", "[[6]]", ""),
+    (
+        r#"[{"order":7,"m":9},{"order":7,"m":"x"}]"#,
+        "| where same(order, m>5) | count()",
+        "[[2]]",
+        "1 value of `m` was skipped",
+    ),
     (r#"[{"x":5},{"x":"n/a"}]"#, "| count() weight x", "[[5]]", "1 value of `x` was skipped"),
     (r#"[{"b":"x","a":"y"}]"#, "| where a < b | count()", "[[0]]", "write `$b`"),
     (r#"[{"rt":2000,"elapsed_ms":200}]"#, "| where rt > elapsed_ms | count()", "[[0]]", "$b"),
@@ -95,8 +108,8 @@ fn a_step_uses_a_value_or_says_why_not() {
 #[test]
 fn each_route_says_what_its_condition_skips() {
     let server = Server::start();
-    send(&server, "till", r#"[{"n":4,"request_id":"req-1"},{"n":"x"}]"#);
-    let routes = "search count histogram patterns journeys services fields latency compare";
+    send(&server, "till", r#"[{"n":4,"request_id":"req-1"},{"n":"x","level":"error"}]"#);
+    let routes = "search count histogram patterns journeys services fields latency compare errors";
     for route in routes.split(' ') {
         let answer = server.get(&format!("/api/v1/{route}"), &[("q", "n>1")]).expect(200);
         assert!(answer["notes"].to_string().contains("1 value of `n` was"), "{route}: {answer}");
@@ -110,6 +123,32 @@ fn sql_counts_the_texts_among_numbers() {
     let answer = sql(&server, "SELECT sum(n) FROM logs");
     assert_eq!(answer["rows"], json!([[4]]));
     assert!(answer["notes"].to_string().contains("2 values of `n` were skipped"), "{answer}");
+}
+
+#[test]
+fn sql_says_which_values_a_name_leaves_out() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"items":[{"p":1},{"p":5}],"duration_ns":7},{"took_ms":2}]"#);
+    for (column, sum, note) in [
+        ("\"items.p\"", 1, "only the first `items.p`"),
+        ("duration_ns", 7, "needle.duration"),
+        ("\"needle.duration\"", 2_000_007, ""),
+    ] {
+        let answer = sql(&server, &format!("SELECT sum({column}) FROM logs"));
+        assert_eq!(answer["rows"], json!([[sum]]), "{column}");
+        let notes = answer.get("notes").map(Value::to_string).unwrap_or_default();
+        assert!(notes.contains(note) && note.is_empty() == notes.is_empty(), "{column}: {notes}");
+    }
+}
+
+#[test]
+fn a_search_and_a_table_compute_with_the_same_values() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"t":5},{"t":"12s"}]"#);
+    let query = "| set y = t * 2 | where y>1";
+    let table = server.get("/api/v1/aggregate", &[("q", &format!("{query} | count()"))]);
+    assert_eq!(table.expect(200)["rows"], json!([[1]]));
+    assert_eq!(server.search(query).len(), 1);
 }
 
 #[test]

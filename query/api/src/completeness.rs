@@ -64,17 +64,22 @@ impl From<needle_storage::CoveredTime> for CoveredTime {
     }
 }
 
+/// Adds the notes or reasons that a list does not have yet.
+pub fn add_new(known: &mut Vec<String>, notes: Vec<String>) {
+    for note in notes {
+        if !known.contains(&note) {
+            known.push(note);
+        }
+    }
+}
+
 impl Completeness {
     /// Adds what another query has not searched.
     pub fn include(&mut self, other: Completeness) {
         if other.state == CompletenessState::Partial {
             self.state = other.state;
             self.shards_failed = self.shards_failed.max(other.shards_failed);
-            for reason in other.reasons {
-                if !self.reasons.contains(&reason) {
-                    self.reasons.push(reason);
-                }
-            }
+            add_new(&mut self.reasons, other.reasons);
         }
         self.shards_searched = self.shards_searched.max(other.shards_searched);
     }
@@ -85,11 +90,7 @@ impl Completeness {
             self.state = page.state;
         }
         self.covered = self.covered.or(page.covered);
-        for reason in page.reasons {
-            if !self.reasons.contains(&reason) {
-                self.reasons.push(reason);
-            }
-        }
+        add_new(&mut self.reasons, page.reasons);
     }
 
     /// Removes the timeout of a page whose next page is read.

@@ -49,20 +49,23 @@ pub(crate) fn note_on_journey_id(keys: &AttributeKeys) -> Option<String> {
     })
 }
 
-/// In `logs`, an attribute `duration` with numbers hides the durations that other logs state.
+/// In `logs`, a numeric attribute `duration` or `duration_ns` hides the durations that other logs
+/// state.
 pub(crate) fn note_on_duration(
     keys: &AttributeKeys,
     tables: &TableUse,
     known: &FieldCounts,
 ) -> Option<String> {
-    const DURATION: &str = "duration";
-    (is_named(DURATION, keys) && tables.signals.contains(&Signal::Logs)).then_some(())?;
-    let has_numbers = columns::kinds(&[DURATION.to_owned()], &known.attributes).any(is_number);
-    let other = duration_keys().find(|key| *key != DURATION && known.attributes.contains_key(*key));
-    other.filter(|_| has_numbers).map(|other| {
+    tables.signals.contains(&Signal::Logs).then_some(())?;
+    let has_numbers =
+        |key: &str| columns::kinds(&[key.to_owned()], &known.attributes).any(is_number);
+    let hides = |name: &&str| is_named(name, keys) && has_numbers(name);
+    let name = ["duration", "duration_ns"].into_iter().find(hides)?;
+    let stated = if has_numbers("duration_ns") { "\"needle.duration\"" } else { "duration_ns" };
+    duration_keys().find(|key| *key != name && known.attributes.contains_key(*key)).map(|other| {
         format!(
-            "in logs, `duration` is the attribute of that name, whose numbers have no unit: use \
-             duration_ns for the durations that logs state, as in `{other}`"
+            "in logs, `{name}` is only the attribute of that name: use {stated} for the durations \
+             that logs state, as in `{other}`"
         )
     })
 }

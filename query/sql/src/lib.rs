@@ -42,6 +42,6 @@ pub use named_journeys::{JourneyTables, NamedJourney, NamedJourneyVisitor};
 pub use names::NameResolver;
 pub use rows::Rows;
 pub use select::{StatementResult, run_statement};
-pub use skipped::{Reason, Skipped, notes_on_skipped, why_not_compared};
+pub use skipped::{Reason, Skipped, note_on_list, notes_on_skipped, why_not_compared};
 pub use stack_trace::StackTrace;
 pub use table_provider::QuerySource;

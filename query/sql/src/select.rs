@@ -17,6 +17,7 @@ use crate::limits::SQL_STACK_BYTES;
 use crate::names::{self, NameResolver};
 use crate::numbers::Widening;
 use crate::rows::{Rows, kind_of};
+use crate::skipped::note_on_list;
 use crate::statement::{self, AttributeKeys, StatementKind, TableUse};
 use crate::status_codes::{self, STATUS, STATUS_CODE};
 use crate::table_provider::{QuerySource, RecordsTable};
@@ -108,6 +109,9 @@ fn rows(
         hidden_names::note_on_journey_id(&keys).filter(|_| journey_column.is_none()),
         hidden_names::note_on_duration(&keys, &tables, &known),
     ];
+    let names = keys.iter().filter(|(place, _)| *place == KeyPlace::Either);
+    let on_lists = names.map(|(_, name)| note_on_list(name, &known));
+    let notes = notes.into_iter().chain(on_lists).flatten().collect();
     let columns_of = |signal| table_columns(signal, &keys, &tables, &known, resolver);
     let mut widening = Widening::default();
     let mut as_numbers = BTreeSet::new();
@@ -139,7 +143,7 @@ fn rows(
     for scan in &mut numbers {
         scan.columns.retain(|read| columns.iter().any(|column| column.column == *read));
     }
-    Ok(StatementResult { rows, notes: notes.into_iter().flatten().collect(), numbers })
+    Ok(StatementResult { rows, notes, numbers })
 }
 
 /// The existing fields, if the statement uses attributes.

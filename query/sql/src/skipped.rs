@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use needle_storage::FieldCounts;
+use needle_storage::model::ValueKind;
 use needle_storage::predicate::Literal;
 use parking_lot::Mutex;
+
+use crate::columns::kinds;
 
 /// What has happened to some values, and why. It continues "3 values of `f` were".
 pub type Reason = &'static str;
@@ -14,6 +18,8 @@ pub(crate) const LIST: Reason =
     "skipped: a list or an object is not a number; `expand` reads a list";
 pub(crate) const DURATION_TEXT: Reason =
     "skipped: a duration in a text does not count beside plain numbers; duration() reads it";
+pub(crate) const UNCLEAR_DURATION: Reason =
+    "skipped: a duration in a text is not a plain number; duration() reads it";
 pub(crate) const TIME_TEXT: Reason =
     "skipped: a time in a text does not count beside numbers or durations";
 pub(crate) const OTHER_TYPE: Reason = "skipped: the type does not fit that of the other operand";
@@ -51,43 +57,44 @@ pub fn notes_on_skipped(skipped: Skipped) -> impl Iterator<Item = String> {
     })
 }
 
-/// What one operation has seen in one run of a plan.
+/// The note for a name whose values lie in a list. A record then has only the first of them.
+pub fn note_on_list(name: &str, known: &FieldCounts) -> Option<String> {
+    let is_list = |key: &&str| {
+        kinds(&[(*key).to_owned()], &known.attributes).any(|kind| kind == ValueKind::Array)
+    };
+    let list = name.match_indices('.').map(|(at, _)| &name[..at]).find(is_list)?;
+    Some(format!("of a list, only the first `{name}` counts: `| expand {list}` reads all of them"))
+}
+
+/// The counts of one operation in one run of a plan.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct SkipCounts {
     /// The rows in which all its operands have a value.
     pub(crate) rows: u64,
     /// By the place of the operand, and by the reason.
     pub(crate) skipped: BTreeMap<(usize, Reason), u64>,
-    /// For each operand of arithmetic, whether it has had a plain number.
-    pub(crate) has_number: [bool; 2],
-    /// Whether it has had a duration in a text, beside a number or another text.
-    pub(crate) has_duration_text: [bool; 2],
 }
 
 /// Receives the counts of one operation.
-pub(crate) type Counter = Arc<Mutex<Seen>>;
+pub(crate) type SkipCounter = Arc<Mutex<SkipCounts>>;
 
 /// The skipped values of all plans of a query. Several plans and operations may read a value, so
 /// the largest count is that of a field.
 #[derive(Debug, Default)]
 pub(crate) struct Skips {
     /// Each with the names of its operands.
-    counters: Vec<(Vec<String>, Counter)>,
+    counters: Vec<(Vec<String>, SkipCounter)>,
     skipped: Skipped,
     /// The names that had no number at all, but durations or times in texts.
     only_texts: BTreeSet<(String, Reason)>,
     /// Those of them whose texts the plans read.
     read_texts: BTreeSet<(String, Reason)>,
-    /// The names of which arithmetic has had both plain numbers and durations in texts.
-    mixed: BTreeSet<String>,
-    /// Those of them whose numbers alone the plans compute with.
-    read_numbers: BTreeSet<String>,
 }
 
 impl Skips {
     /// The counter for an operation whose operands have these names.
-    pub(crate) fn counter(&mut self, names: Vec<String>) -> Counter {
-        let counter = Counter::default();
+    pub(crate) fn counter(&mut self, names: Vec<String>) -> SkipCounter {
+        let counter = SkipCounter::default();
         self.counters.push((names, counter.clone()));
         counter
     }
@@ -95,11 +102,9 @@ impl Skips {
     /// Takes the counts of the last run. A plan may run again.
     pub(crate) fn end_run(&mut self) -> &Skipped {
         for (names, counter) in &self.counters {
-            let seen = std::mem::take(&mut *counter.lock());
-            let has_no_number = seen.rows == seen.skipped.values().sum::<u64>();
-            let is_mixed = |at: &usize| seen.has_number[*at] && seen.has_duration_text[*at];
-            self.mixed.extend((0..2).filter(is_mixed).map(|place| names[place].clone()));
-            for ((place, reason), count) in seen.skipped {
+            let counts = std::mem::take(&mut *counter.lock());
+            let has_no_number = counts.rows == counts.skipped.values().sum::<u64>();
+            for ((place, reason), count) in counts.skipped {
                 let key = (names[place].clone(), reason);
                 if has_no_number && [DURATION_TEXT, TIME_TEXT].contains(&reason) {
                     self.only_texts.insert(key.clone());
@@ -111,22 +116,15 @@ impl Skips {
         &self.skipped
     }
 
-    /// Whether the query has to begin again, to read the texts of names that have no numbers, or to
-    /// skip those of names that have some. Then it forgets the counts.
+    /// Whether the query has to begin again, to read the texts of names that have no numbers. Then
+    /// it forgets the counts.
     pub(crate) fn begins_again(&mut self) -> bool {
         self.end_run();
-        if self.only_texts.is_subset(&self.read_texts) && self.mixed.is_subset(&self.read_numbers) {
+        if self.only_texts.is_subset(&self.read_texts) {
             return false;
         }
-        let read_texts = &self.only_texts | &self.read_texts;
-        let read_numbers = &self.mixed | &self.read_numbers;
-        *self = Skips { read_texts, read_numbers, ..Skips::default() };
+        *self = Skips { read_texts: &self.only_texts | &self.read_texts, ..Skips::default() };
         true
-    }
-
-    /// Whether arithmetic skips the durations in the texts of a name.
-    pub(crate) fn reads_only_numbers(&self, name: &str) -> bool {
-        self.read_numbers.contains(name)
     }
 
     /// Whether the plans read the texts of a name that were skipped for a reason.

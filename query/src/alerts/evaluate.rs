@@ -9,8 +9,9 @@ use needle_storage::model::UnixNanos;
 use super::alert::Alert;
 use super::evidence;
 use super::findings::{Collector, Evaluation, known_labels};
-use super::queries::{blocking, causes, table};
+use super::queries::{causes, table};
 use super::rule::{Labels, Rule};
+use crate::blocking;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
 

@@ -48,9 +48,3 @@ pub(super) async fn within<T>(
         )))
     })
 }
-
-/// Reads the rows of a table where that holds up no request.
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
-}

@@ -23,6 +23,7 @@ use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::{self, warnings};
 use crate::services::graph;
+use crate::services::requests::Resolved;
 use crate::stitch::{OffsetObservation, RecordVisitor};
 
 /// What one query reads from: a consistent view of the tenant's records.
@@ -37,6 +38,8 @@ pub(super) struct QueryContext {
     pub(super) executor: Executor,
     pub(super) report: Report,
     pub(super) deadline: Option<Instant>,
+    /// What `is:request` and `is:failed` select in the steps of the query.
+    pub(super) requests: Option<Arc<Resolved>>,
 }
 
 impl QueryContext {
@@ -57,6 +60,7 @@ impl QueryContext {
             executor,
             report,
             deadline: None,
+            requests: None,
         }
     }
 
@@ -145,7 +149,7 @@ impl QueryContext {
             };
             read.ok().map(|(counts, _)| counts)
         };
-        [query.notes.clone(), warnings::of(predicate, is_empty, known)].concat()
+        [query.notes.clone(), warnings::of(predicate, &query.steps, is_empty, known)].concat()
     }
 
     /// Counts the records with skipped values between two times, for the report. The answer waits

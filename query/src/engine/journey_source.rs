@@ -36,7 +36,8 @@ impl JourneySource for QueryContext {
         Ok(bulk::reaching(self, seeds)?)
     }
 
-    fn prefer_ids(&self, predicate: &mut Predicate) -> Result<(), SqlError> {
+    fn prepare(&self, predicate: &mut Predicate) -> Result<(), SqlError> {
+        self.apply_requests(predicate);
         Ok(prefer_ids(predicate, &self.snapshot, &self.cancelled())?)
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
-use needle_storage::predicate::IdKind;
+use needle_storage::predicate::{IdKind, Predicate};
 
 use super::QueryEngine;
 use super::context::QueryContext;
@@ -88,11 +88,7 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
-        self.list(tenant, request, |context, request| {
-            let predicate = context
-                .select(&request.query, request.start, request.end)?
-                .noting_skipped()
-                .stored()?;
+        self.list(tenant, request, |context, request, predicate| {
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
             Ok(list::find(context, &wanted, UnixNanos::now())?)
@@ -106,12 +102,8 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
-        self.list(tenant, request, |context, mut request| {
+        self.list(tenant, request, |context, mut request, predicate| {
             let after = request.cursor.take();
-            let predicate = context
-                .select(&request.query, request.start, request.end)?
-                .noting_skipped()
-                .stored()?;
             let wanted = search::plan(&request, predicate)?;
             slowest::find(context, &wanted, after.as_deref(), UnixNanos::now())
         })
@@ -123,13 +115,16 @@ impl QueryEngine {
         &self,
         tenant: &Tenant,
         request: SearchRequest,
-        find: fn(&QueryContext, SearchRequest) -> Result<JourneysAnswer, QueryError>,
+        find: fn(&QueryContext, SearchRequest, Predicate) -> Result<JourneysAnswer, QueryError>,
     ) -> Result<JourneysAnswer, QueryError> {
         self.answer("journeys", tenant, move |context| {
             let (until, position) = request.cursor.as_deref().map(cursor::to_list).unzip();
             let until = until.flatten().unwrap_or(context.snapshot.next_record_id());
             let cursor = position.map(str::to_owned);
-            let mut answer = find(&context.before(until), SearchRequest { cursor, ..request })?;
+            let context = context.before(until);
+            let selection = context.select(&request.query, request.start, request.end)?;
+            let predicate = selection.noting_skipped().stored()?;
+            let mut answer = find(&context, SearchRequest { cursor, ..request }, predicate)?;
             note_filter(context.snapshot.filter(), &mut answer.completeness.reasons);
             answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
             Ok(answer)

@@ -5,24 +5,20 @@ use std::sync::Arc;
 
 use needle_sql::{MemoryCharge, Reason, Skipped, notes_on_skipped};
 use needle_storage::model::UnixNanos;
-use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError};
 use parking_lot::Mutex;
 
 use crate::error::QueryError;
-use crate::language::Query;
 use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer, FieldValuesAnswer,
     FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer,
-    SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
+    SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
 };
+use crate::search::skipped::SkippedRecords;
 
 /// The start and the end of a read.
 pub(super) type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
-
-/// A query and its filter, whose skipped values are still to be counted.
-type DeferredCount = (Query, Predicate, TimeRange);
 
 /// The report of one query. Its clones share it.
 #[derive(Clone, Default)]
@@ -33,7 +29,8 @@ struct Entries {
     notes: Vec<String>,
     /// A page reads its time in slices, and other answers read one time range several times.
     skipped: BTreeMap<TimeRange, Skipped>,
-    deferred: Option<DeferredCount>,
+    /// The skipped values that are still to be counted.
+    deferred: Option<(SkippedRecords, TimeRange)>,
     coverage: Coverage,
     /// Why the steps have stopped a scan.
     error: Option<QueryError>,
@@ -58,11 +55,11 @@ impl Report {
         }
     }
 
-    pub(super) fn defer_count(&self, count: DeferredCount) {
-        self.0.lock().deferred = Some(count);
+    pub(super) fn defer_count(&self, records: SkippedRecords, range: TimeRange) {
+        self.0.lock().deferred = Some((records, range));
     }
 
-    pub(super) fn take_deferred(&self) -> Option<DeferredCount> {
+    pub(super) fn take_deferred(&self) -> Option<(SkippedRecords, TimeRange)> {
         self.0.lock().deferred.take()
     }
 
@@ -109,14 +106,6 @@ impl Report {
             completeness.reasons.extend(coverage.failures);
         }
         Ok(answer)
-    }
-}
-
-fn add_new(known: &mut Vec<String>, notes: Vec<String>) {
-    for note in notes {
-        if !known.contains(&note) {
-            known.push(note);
-        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Gives `is:request` and `is:failed` their records, in the filter and in the steps of a query.
 
+use std::sync::Arc;
+
 use needle_sql::steps::{Expression, Step};
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::Predicate;
@@ -14,19 +16,19 @@ use crate::services::requests;
 const RELATION_MARGIN_NS: i64 = 3_600_000_000_000;
 
 impl QueryContext {
-    /// The query with conditions that storage can test. Failed reads go into the report.
+    /// The same context with the requests that a query asks for. Failed reads go into the report.
     pub(super) fn with_requests(
         &self,
         query: &Query,
         start: Option<UnixNanos>,
         end: Option<UnixNanos>,
-    ) -> Result<Query, QueryError> {
-        let mut query = query.clone();
+    ) -> Result<QueryContext, QueryError> {
+        let mut context = self.clone();
         if !query.asks_for_requests() {
-            return Ok(query);
+            return Ok(context);
         }
         // A relation reaches other services, and records outside of the time range.
-        let (margin_ns, filter) = if has_relation(&query) {
+        let (margin_ns, filter) = if has_relation(query) {
             (RELATION_MARGIN_NS, &Predicate::All)
         } else {
             (0, &query.filter)
@@ -38,11 +40,14 @@ impl QueryContext {
         let reader = Reader::new(&self.snapshot, &cancelled, (start, end));
         let found = requests::resolve(&reader, filter)?;
         self.report.add_failures(reader.coverage().failures);
-        found.apply(&mut query.filter);
-        for step in &mut query.steps {
-            step.change_predicates(&mut |predicate| found.apply(predicate));
-        }
-        Ok(query)
+        self.report.add_notes(Vec::from_iter(found.note.clone()));
+        context.requests = Some(Arc::new(found));
+        Ok(context)
+    }
+
+    /// Replaces each `is:request` and `is:failed` by conditions that storage can test.
+    pub(super) fn apply_requests(&self, predicate: &mut Predicate) {
+        self.requests.iter().for_each(|requests| requests.apply(predicate));
     }
 }
 

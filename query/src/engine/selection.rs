@@ -19,7 +19,7 @@ use super::report::{Answer, TimeRange};
 use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
-use crate::search::skipped::{as_duration, skipped_records};
+use crate::search::skipped::{SkippedRecords, as_duration, skipped_records};
 
 /// The records of a query in a time range.
 #[derive(Clone)]
@@ -42,11 +42,13 @@ impl QueryContext {
     ) -> Result<Selection, QueryError> {
         in_order(start, end)?;
         query.expect_records()?;
-        let query = self.with_requests(&self.with_known_keys(query, false)?, start, end)?;
+        let mut query = self.with_known_keys(query, false)?;
+        let context = self.with_requests(&query, start, end)?;
+        context.apply_requests(&mut query.filter);
         let mut filter = query.filter.clone();
         self.resolve_ids(&query, &mut filter)?;
         self.report.add_notes(query.notes.clone());
-        Ok(Selection { context: self.clone(), query, filter, start, end })
+        Ok(Selection { context, query, filter, start, end })
     }
 
     /// The answer with the report. The count of skipped values comes last, so that it takes no time
@@ -56,39 +58,50 @@ impl QueryContext {
         mut answer: Result<T, QueryError>,
     ) -> Result<T, QueryError> {
         let is_whole = answer.as_mut().is_ok_and(|answer| answer.remarks().1.covered.is_none());
-        if let Some((query, filter, range)) = self.report.take_deferred().filter(|_| is_whole) {
-            self.count_skipped_by(&query, &filter, range);
+        if let Some((records, range)) = self.report.take_deferred().filter(|_| is_whole) {
+            self.count_skipped(records, range);
         }
         self.report.complete(answer)
     }
 
-    /// Counts the stored values that the filter and the steps of a query skip.
-    pub(super) fn count_skipped_by(&self, query: &Query, filter: &Predicate, range: TimeRange) {
+    /// The records with stored values that the filter and the steps of a query skip.
+    pub(super) fn skipped_by(&self, query: &Query, filter: &Predicate) -> SkippedRecords {
         let mut in_steps = Vec::new();
+        let mut in_relations = Vec::new();
         for step in query.steps.iter().filter(|step| !matches!(step, Step::Append(_))) {
             step.visit(&mut |part| {
-                match part {
-                    Part::Predicate(predicate) => in_steps.push(predicate.clone()),
-                    Part::Value(Expression::Stored(field)) if field.name == "duration" => {
-                        in_steps.push(as_duration());
-                    }
-                    // A relation reads other records.
-                    Part::Value(value) => return !matches!(value, Expression::Related(_)),
-                }
-                true
+                let Part::Value(related @ Expression::Related(_)) = part else {
+                    return add_comparison(part, &mut in_steps);
+                };
+                related.visit(&mut |part| add_comparison(part, &mut in_relations));
+                false
             });
         }
-        let mut records = skipped_records(&Predicate::Or(in_steps), filter);
+        in_steps.iter_mut().chain(&mut in_relations).for_each(|it| self.apply_requests(it));
+        // A relation reads other records than those of the filter.
+        let mut records = skipped_records(&Predicate::Or(in_relations), &Predicate::All);
+        records.extend(skipped_records(&Predicate::Or(in_steps), filter));
         records.extend(skipped_records(filter, &Predicate::All));
-        self.count_skipped(records, range);
+        records
     }
+}
+
+/// Adds the condition that skips the same stored values as a part of a step. Returns true, so that
+/// a visitor goes on.
+fn add_comparison(part: Part<'_>, comparisons: &mut Vec<Predicate>) -> bool {
+    comparisons.extend(match part {
+        Part::Predicate(predicate) => Some(predicate.clone()),
+        Part::Value(Expression::Stored(field)) if field.name == "duration" => Some(as_duration()),
+        Part::Value(_) => None,
+    });
+    true
 }
 
 impl Selection {
     /// The same. The values that it skips are counted once the answer is there.
     pub(super) fn noting_skipped(self) -> Selection {
-        let range = (self.start, self.end);
-        self.context.report.defer_count((self.query.clone(), self.filter.clone(), range));
+        let records = self.context.skipped_by(&self.query, &self.filter);
+        self.context.report.defer_count(records, (self.start, self.end));
         self
     }
 
@@ -127,7 +140,7 @@ impl Selection {
 
     /// Counts the stored values that the comparisons of the query skip in a part of its time range.
     pub(super) fn count_skipped(&self, range: TimeRange) {
-        self.context.count_skipped_by(&self.query, &self.filter, range);
+        self.context.count_skipped(self.context.skipped_by(&self.query, &self.filter), range);
     }
 
     /// The number of rows.

@@ -46,15 +46,16 @@ impl QueryContext {
         if let Some(table) = self.table_of_rollups(request)? {
             return Ok(table);
         }
-        let query = &self.with_requests(query, *start, *end)?;
+        let context = self.with_requests(query, *start, *end)?;
         let mut filter = query.filter.clone();
+        context.apply_requests(&mut filter);
         self.resolve_ids(query, &mut filter)?;
         let (steps, source) = (&query.steps, self.source());
         let pipeline = Pipeline { filter, steps, start: *start, end: *end, zone: zone.clone() };
-        let inputs = Inputs { source: &source, executor: &self.executor, journeys: self };
+        let inputs = Inputs { source: &source, executor: &self.executor, journeys: &context };
         let (rows, notes) = pipeline.table(inputs).map_err(|error| query_error(error, ""))?;
         self.report.add_skipped(source.skipped(), (*start, *end));
-        self.count_skipped_by(query, &pipeline.filter, (*start, *end));
+        self.count_skipped(context.skipped_by(query, &pipeline.filter), (*start, *end));
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
         Ok(table)
@@ -82,6 +83,7 @@ impl QueryContext {
         let (rows, notes) = rows.map_err(|error| query_error(error, ""))?;
         let mut table = Table::new(rows, completeness(&reader.coverage()));
         table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
+        table.notes.extend(series.note);
         table.percentiles_exact = series.exact;
         table.notes.extend((!series.exact).then(|| APPROXIMATE_NOTE.to_owned()));
         Ok(Some(table))

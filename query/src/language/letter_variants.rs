@@ -1,7 +1,7 @@
 //! Lets a word with a variant of a letter, such as `ς`, find the texts that have its capital.
 
 use needle_storage::model::with_usual_letters;
-use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
 
 /// Adds the spelling with usual letters to a search for words that have variants. The spelling of
 /// the query stays, because the index of an older shard has a word only as it is written.
@@ -15,9 +15,8 @@ pub(super) fn in_both_spellings(search: Predicate) -> Predicate {
         Predicate::Field {
             field: Field::Body,
             test: FieldTest::Compare(Comparison::Equal, literal),
-        } => with_usual_letters(&literal.text).map(|text| {
-            on_field(&Field::Body, FieldTest::Compare(Comparison::Equal, Literal::of(&text)))
-        }),
+        } => with_usual_letters(&literal.text)
+            .map(|text| Predicate::compare(Field::Body, Comparison::Equal, &text)),
         _ => None,
     };
     match other {

@@ -312,16 +312,10 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
 fn any_error() -> Predicate {
     let severity =
         Literal { severity: Some(needle_storage::model::Severity::ERROR), ..Literal::of("error") };
-    let status = Literal::of("error");
+    let test = FieldTest::Compare(Comparison::GreaterOrEqual, severity);
     Predicate::Or(vec![
-        Predicate::Field {
-            field: Field::Severity,
-            test: FieldTest::Compare(Comparison::GreaterOrEqual, severity),
-        },
-        Predicate::Field {
-            field: Field::Status,
-            test: FieldTest::Compare(Comparison::Equal, status),
-        },
+        Predicate::Field { field: Field::Severity, test },
+        Predicate::compare(Field::Status, Comparison::Equal, "error"),
     ])
 }
 

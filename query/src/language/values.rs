@@ -139,10 +139,7 @@ fn class_of_status(field: &Field, operand: &Operand) -> Result<Option<Predicate>
         return Ok(None);
     }
     operand.equality("a class of status codes")?;
-    let bound = |comparison, text: String| Predicate::Field {
-        field: field.clone(),
-        test: FieldTest::Compare(comparison, Literal::of(&text)),
-    };
+    let bound = |comparison, text: String| Predicate::compare(field.clone(), comparison, &text);
     Ok(Some(Predicate::And(vec![
         bound(Comparison::GreaterOrEqual, format!("{hundreds}00")),
         bound(Comparison::LessOrEqual, format!("{hundreds}99")),

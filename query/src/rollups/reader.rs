@@ -44,6 +44,11 @@ impl<'a> Reader<'a> {
         self.coverage.borrow_mut().include(coverage);
     }
 
+    /// Adds what a lookup could not read.
+    pub(crate) fn add_failures(&self, coverage: Coverage) {
+        self.coverage.borrow_mut().add_failures(coverage.failures);
+    }
+
     /// The rollups with records in the time range.
     pub(crate) fn rollups(&self) -> Result<&[Rollup], ReadError> {
         if let Some(known) = self.rollups.get() {

@@ -29,12 +29,16 @@ pub(crate) fn skipped_records(predicate: &Predicate, filter: &Predicate) -> Skip
 
 /// The comparison that skips what a function of numbers skips in a field.
 pub(crate) fn as_number(field: Field) -> Predicate {
-    compare(&field, Comparison::GreaterOrEqual, "0")
+    Predicate::compare(field, Comparison::GreaterOrEqual, "0")
 }
 
 /// The comparison that skips what a function of `duration` skips.
 pub(crate) fn as_duration() -> Predicate {
-    compare(&Field::Attribute(vec![DURATION.to_owned()]), Comparison::GreaterOrEqual, "0s")
+    Predicate::compare(
+        Field::Attribute(vec![DURATION.to_owned()]),
+        Comparison::GreaterOrEqual,
+        "0s",
+    )
 }
 
 /// `beside` has the conditions that hold together with the predicate.
@@ -88,13 +92,14 @@ fn skipped_by(leaf: &Predicate) -> Option<(&str, Reason, Predicate)> {
     let not = |predicate| Predicate::Not(Box::new(predicate));
     let test = |field: &Field, test| Predicate::Field { field: field.clone(), test };
     let is_like = |pattern| test(field, FieldTest::Wildcard(Wildcard::new(pattern)));
-    let is_text = compare(field, Comparison::Greater, "");
+    let is_text = Predicate::compare(field.clone(), Comparison::Greater, "");
     if is_network(&literal.text) {
         return Some((name, NETWORK, Predicate::And(vec![is_text, not(is_like("*/*"))])));
     }
     // Null and the empty text are no values.
     let mut all = if literal.number.is_some() {
-        let truths = ["true", "false"].map(|truth| compare(field, Comparison::Equal, truth));
+        let truths = ["true", "false"]
+            .map(|truth| Predicate::compare(field.clone(), Comparison::Equal, truth));
         vec![Predicate::Or([is_text].into_iter().chain(truths).collect())]
     } else {
         vec![test(field, FieldTest::Exists), not(is_like(""))]
@@ -103,10 +108,6 @@ fn skipped_by(leaf: &Predicate) -> Option<(&str, Reason, Predicate)> {
     let is_duration = name == DURATION && literal.duration_ns.is_some();
     all.extend(is_duration.then(|| not(test(&Field::Duration, FieldTest::Exists))));
     Some((name, if is_duration { NO_UNIT } else { why_not_compared(literal) }, Predicate::And(all)))
-}
-
-fn compare(field: &Field, order: Comparison, text: &str) -> Predicate {
-    Predicate::Field { field: field.clone(), test: FieldTest::Compare(order, Literal::of(text)) }
 }
 
 /// Whether a text is a network such as `10.0.0.0/24`.

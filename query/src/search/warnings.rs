@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_sql::note_on_list;
+use needle_sql::steps::{Expression, Function, Part, Step};
 use needle_storage::FieldCounts;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
@@ -13,6 +15,7 @@ use crate::language::{LEVELS, NAMES, fallback_keys, has_other_meaning, is_fallba
 /// first only those that are cheap to read, and all of them before a field is reported as missing.
 pub(crate) fn of(
     predicate: &Predicate,
+    steps: &[Step],
     is_empty: bool,
     known: impl Fn(Known) -> Option<FieldCounts>,
 ) -> Vec<String> {
@@ -34,6 +37,7 @@ pub(crate) fn of(
         if !named.is_empty()
             && let Some(known) = known(extent)
         {
+            notes.extend(on_lists(steps, &known));
             let present: Vec<_> = named
                 .iter()
                 .filter(|field| !is_absent(field, &known))
@@ -46,6 +50,21 @@ pub(crate) fn of(
         }
     }
     notes.into_iter().collect()
+}
+
+/// The warnings for the fields whose values some steps read from a list.
+fn on_lists(steps: &[Step], known: &FieldCounts) -> Vec<String> {
+    let mut notes = Vec::new();
+    for step in steps {
+        step.visit(&mut |part| {
+            if let Part::Value(Expression::Stored(field)) = part {
+                notes.extend(note_on_list(&field.name, known));
+            }
+            // A field beside others is the fallback of one that `expand` or `parse` has made.
+            !matches!(part, Part::Value(Expression::Call(Function::Coalesce, _)))
+        });
+    }
+    notes
 }
 
 /// The warning for a comparison by order with a text that is the name of an attribute.
@@ -192,7 +211,7 @@ mod tests {
             events: [key("exception.type")].into(),
             ..FieldCounts::default()
         };
-        of(&parse(query).expect("a query"), is_empty, |_| Some(known.clone()))
+        of(&parse(query).expect("a query"), &[], is_empty, |_| Some(known.clone()))
     }
 
     #[test]
@@ -254,7 +273,7 @@ mod tests {
     fn no_field_is_reported_as_missing_if_the_list_of_fields_is_incomplete() {
         let known = FieldCounts { more: true, ..FieldCounts::default() };
         assert_eq!(
-            of(&parse("servce:web").expect("a query"), true, |_| Some(known.clone())),
+            of(&parse("servce:web").expect("a query"), &[], true, |_| Some(known.clone())),
             Vec::<String>::new()
         );
     }

@@ -46,6 +46,7 @@ pub(crate) fn answer(
     for (name, number) in &stats.numbers {
         requests.take_served(name, &mut stats.services[*number].served);
     }
+    let mut notes = Vec::from_iter(requests.note());
     let mut requests = requests.summaries(&reader);
 
     let mut completeness = completeness(&reader.coverage());
@@ -59,7 +60,7 @@ pub(crate) fn answer(
     };
     let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
     services.sort_by(|a, b| a.name.cmp(&b.name));
-    let notes = note_on_unmatched_requests(&services).into_iter().collect();
+    notes.extend(note_on_unmatched_requests(&services));
     Ok(ServicesAnswer { services, silent: None, seconds, notes, completeness })
 }
 
@@ -171,14 +172,8 @@ impl ServiceStats {
             self.times = widened(self.times, Some((time, time)));
             let code = names.and_then(|names| names.code(row));
             let number = code.map_or(&mut unnamed, |code| &mut known[code]);
-            let number = match *number {
-                Some(number) => Some(number),
-                None => {
-                    *number = self.number(view.service(row));
-                    *number
-                }
-            };
-            match number {
+            *number = number.or_else(|| self.number(view.service(row)));
+            match *number {
                 Some(number) => self.services[number].add(view, row, time, &mut self.budget),
                 None => self.overflow += 1,
             }

@@ -102,7 +102,10 @@ proptest! {
                 prop_assert_eq!(of_query(&store, &text), wanted, "{}", text);
             }
             let condition = format!("v {operator} {literal}");
-            prop_assert_eq!(of_sql(&store, &condition).0, wanted.0, "{}", condition);
+            let (count, skipped) = of_sql(&store, &condition);
+            prop_assert_eq!(count, wanted.0, "{}", condition);
+            // For `=`, SQL also reads the column as numbers.
+            prop_assert!(operator == "=" || skipped == wanted.1, "{}: {}", condition, skipped);
         }
     }
 }

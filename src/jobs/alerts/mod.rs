@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use needle_query::{AlertStore, QueryEngine, Rule, RuleId, RuleState};
+use needle_query::{AlertStore, QueryEngine, Rule, RuleId, RuleState, blocking};
 use needle_storage::Store;
 use prometheus_client::registry::Registry;
 use tokio::sync::{Semaphore, watch};
@@ -140,14 +140,5 @@ fn assign(tasks: &mut BTreeMap<RuleId, Running>, assignment: Assignment, shared:
             let task = tokio::spawn(rule_task::run(shared.clone(), state, versions));
             tasks.insert(id, Running { rule, task });
         }
-    }
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match tokio::task::spawn_blocking(work).await.map_err(|error| error.try_into_panic()) {
-        Ok(done) => done,
-        Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime shuts down, and drops this task.
-        Err(Err(_)) => std::future::pending().await,
     }
 }

@@ -49,6 +49,7 @@ impl QueryEngine {
             let records = ErrorRecords::of(context, &Scope { start, ..scope.clone() })?;
             let mut shapes = shapes(context, &records, buckets.unwrap_or(TimeBuckets::ONE))?;
             let errors = records.scope;
+            context.select(&errors.query, start, end)?.noting_skipped();
             add_history(context, &errors, &mut shapes)?;
             let mut groups = merged(shapes);
             let (total_groups, total) =

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use needle_storage::model::{RecordsView, SpanId, StatusCode, TraceId, column};
-use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
+use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
 use super::by_service::ByService;
@@ -48,10 +48,9 @@ pub(super) fn within(
     };
     reader.run(&scan, &mut add)?;
     // An earlier span is a parent only if it lasts into the window.
-    let margin = Literal::of(&format!("{MARGIN_NS}ns"));
-    let test = FieldTest::Compare(Comparison::GreaterOrEqual, margin);
-    let long =
-        Predicate::And(vec![Predicate::Field { field: Field::Duration, test }, spans.clone()]);
+    let margin = format!("{MARGIN_NS}ns");
+    let is_long = Predicate::compare(Field::Duration, Comparison::GreaterOrEqual, &margin);
+    let long = Predicate::And(vec![is_long, spans.clone()]);
     let start = Some(window.start().saturating_add_signed(-PARENT_AGE_MAX_NS));
     if start < scan.start {
         reader.run(&ColumnScan { predicate: &long, start, end: scan.start, ..scan }, &mut add)?;

@@ -22,14 +22,14 @@ use std::collections::BTreeMap;
 use needle_storage::model::{
     RecordId, RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
-use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
+use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
 use crate::rollups::{Cell, Question, decode};
 use by_service::ByService;
-pub(crate) use resolve::{is_resolved, resolve};
+pub(crate) use resolve::{Resolved, is_resolved, resolve};
 pub(crate) use series::series;
 pub(crate) use stats::{RequestStats, RequestSummary};
 
@@ -41,10 +41,7 @@ fn may_be_entry(kind: SpanKind) -> bool {
 
 /// The spans that [`serves_request`] accepts; with `failed`, those of them that failed.
 fn served_spans(failed: bool) -> Predicate {
-    let equals = |field, text| Predicate::Field {
-        field,
-        test: FieldTest::Compare(Comparison::Equal, Literal::of(text)),
-    };
+    let equals = |field, text| Predicate::compare(field, Comparison::Equal, text);
     let kinds = ["server", "consumer"].map(|kind| equals(Field::SpanKind, kind));
     let mut all = vec![Predicate::Signal(Signal::Spans), Predicate::Or(kinds.into())];
     all.extend(failed.then(|| equals(Field::Status, "error")));

@@ -16,6 +16,8 @@ use crate::stitch::access_lines;
 pub(crate) struct Resolved {
     all: Predicate,
     failed: Predicate,
+    /// On failures that are not among them.
+    pub(crate) note: Option<String>,
 }
 
 /// Finds the requests among the records that `filter` may match.
@@ -46,13 +48,14 @@ pub(crate) fn resolve(reader: &Reader<'_>, filter: &Predicate) -> Result<Resolve
             [Predicate::IsRequest { failed: only_failed }, sources.server_spans(only_failed)];
         Predicate::Or(known.into_iter().chain(lines).chain(among).collect())
     };
-    Ok(Resolved { all: requests(false), failed: requests(true) })
+    Ok(Resolved { all: requests(false), failed: requests(true), note: sources.note })
 }
 
 impl Resolved {
     /// Replaces each `is:request` and `is:failed`.
     pub(crate) fn apply(&self, predicate: &mut Predicate) {
         match predicate {
+            _ if is_resolved(predicate) => {}
             Predicate::And(all) | Predicate::Or(all) => {
                 all.iter_mut().for_each(|inner| self.apply(inner));
             }

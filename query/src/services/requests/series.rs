@@ -23,6 +23,8 @@ pub(crate) struct Series {
     pub(crate) rows: Vec<TotalsRow>,
     /// Whether all percentiles are exact.
     pub(crate) exact: bool,
+    /// On failures that are not among the requests.
+    pub(crate) note: Option<String>,
 }
 
 /// The groups so far, by value. A record without a value is in the group of the empty text.
@@ -73,12 +75,13 @@ pub(crate) fn series(
             return Ok(None);
         }
     }
+    let note = sources.note.clone();
     let mut groups: BTreeMap<String, Buckets> = groups.by_value.into_iter().collect();
     for (service, buckets) in others.into_buckets() {
         let value = if wanted.by == TotalsBy::Service { service } else { String::new() };
         add_requests(groups.entry(value).or_default(), buckets, only_failed);
     }
-    Ok(Some(finish(groups, wanted)))
+    Ok(Some(Series { note, ..finish(groups, wanted) }))
 }
 
 /// Whether a filter asks for failed requests or for all, if it does at all; and its other
@@ -184,7 +187,7 @@ fn add_requests(group: &mut Buckets, requests: Buckets, only_failed: bool) {
 }
 
 fn finish(groups: BTreeMap<String, Buckets>, wanted: &WantedTotals) -> Series {
-    let mut series = Series { rows: Vec::new(), exact: true };
+    let mut series = Series { rows: Vec::new(), exact: true, note: None };
     for (value, buckets) in groups {
         for (bucket, mut tally) in buckets {
             series.exact &= wanted.shares.is_empty() || tally.durations.is_exact();

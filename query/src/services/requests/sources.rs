@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use needle_storage::model::{Severity, Signal};
-use needle_storage::predicate::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate};
-use needle_storage::{ReadError, Search};
+use needle_storage::predicate::{Comparison, Field, IdKind, IdTest, Predicate};
+use needle_storage::{FoundRecords, ReadError, Search};
 
 use super::access_rollup::{LineQuery, Lines};
 use super::by_service::of_services;
@@ -14,9 +14,7 @@ use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
 use crate::stitch::access_lines;
 
-/// With fewer requests, spans say little about the failures of a service.
-const SAMPLE_MIN: u64 = 100;
-/// So many requests without a failure show that a service has next to none, also in a sample.
+/// So many requests show the failures of a service, also in a sample.
 const CONCLUSIVE_MIN: u64 = 10_000;
 /// The number of logs whose spans are looked up.
 const PROBES: usize = 9;
@@ -29,6 +27,9 @@ pub(super) struct Sources {
     pub(super) lines: Vec<(Lines, BTreeSet<String>)>,
     /// The services whose server spans are not their requests.
     pub(super) sampled: BTreeSet<String>,
+    /// Names the services that have more failed access lines than failed spans, if those are their
+    /// requests.
+    pub(super) note: Option<String>,
 }
 
 impl Sources {
@@ -68,20 +69,27 @@ fn lacks_failures(of_spans: Count, lines: Count) -> bool {
     lines.all > of_spans.all + margin && lines.failed > of_spans.failed
 }
 
-/// The conditions for the failed access lines, or for all if none has failed.
-fn telling_lines(lines: Count) -> Vec<Predicate> {
-    let failed = (lines.failed > 0).then(access_lines::failed);
-    failed.into_iter().chain([Lines::Inbound.predicate()]).collect()
-}
-
 fn has_id() -> Predicate {
     Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into())
 }
 
 fn is_error() -> Predicate {
-    let level = Literal::of(&Severity::ERROR.0.to_string());
-    let test = FieldTest::Compare(Comparison::GreaterOrEqual, level);
-    Predicate::Field { field: Field::Severity, test }
+    Predicate::compare(Field::Severity, Comparison::GreaterOrEqual, &Severity::ERROR.0.to_string())
+}
+
+/// The note for the services whose spans have fewer failures than their access lines.
+fn note_on_failed_lines(spans: &Counts, lines: &Counts) -> Option<String> {
+    let named = |(name, spans): (&String, &Count)| {
+        let failed = lines.get(name).filter(|lines| lines.failed > spans.failed)?.failed;
+        Some(format!("{name} ({failed}, beside {} failed spans)", spans.failed))
+    };
+    let services = Vec::from_iter(spans.iter().filter_map(named)).join(", ");
+    (!services.is_empty()).then(|| {
+        format!(
+            "failed access lines are not counted as requests, because their service has spans: \
+             {services}; `kind:log status>=500` finds them"
+        )
+    })
 }
 
 /// Receives the requests that no test of a single record can recognize.
@@ -94,12 +102,15 @@ pub(super) fn find<E: From<ReadError>>(
     take: Take<'_, E>,
 ) -> Result<Sources, E> {
     let finder = Finder { reader, census };
-    let with_lines = finder.services(|_, sent| sent.logs.all > sent.served.all);
+    let with_lines = finder.services(|_, sent| sent.logs.all >= sent.served.all.max(1));
     let inbound = finder.count_lines(Lines::Inbound, with_lines)?;
-    let later = finder.later_sources(&inbound)?;
+    let mut spans = finder.count_spans(&inbound)?;
+    let later = finder.later_sources(spans.clone(), &inbound)?;
+    spans.retain(|name, _| !later.contains_key(name));
+    let note = note_on_failed_lines(&spans, &inbound);
     let may_use = |name: &str, source| later.get(name).is_none_or(|it| *it == source);
     let sampled = finder.services(|name, sent| sent.served.all > 0 && later.contains_key(name));
-    let mut sources = Sources { sampled, ..Sources::default() };
+    let mut sources = Sources { sampled, note, ..Sources::default() };
     let traced = finder.services(|name, sent| sent.served.all > 0 && !later.contains_key(name));
     sources.by_service.extend(traced.into_iter().map(|name| (name, RequestSource::ServerSpans)));
 
@@ -143,22 +154,32 @@ impl Finder<'_, '_> {
         wanted.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The services whose spans are only a sample, with the source that takes their place.
-    fn later_sources(&self, lines: &Counts) -> Result<BTreeMap<String, RequestSource>, ReadError> {
+    /// The requests by spans of the services whose logs may take their place.
+    fn count_spans(&self, lines: &Counts) -> Result<Counts, ReadError> {
         let with_entries = self.services(|name, sent| {
             let has_logs = lines.contains_key(name) || sent.logs.failed > 0;
             sent.possible_entries && sent.served.all == 0 && has_logs
         });
-        let mut chosen = self.count(RequestSource::EntrySpans, &with_entries)?;
+        let mut spans = self.count(RequestSource::EntrySpans, &with_entries)?;
         let served = self.census.iter().filter(|(_, sent)| sent.served.all > 0);
-        chosen.extend(served.map(|(name, sent)| (name.clone(), sent.served)));
+        spans.extend(served.map(|(name, sent)| (name.clone(), sent.served)));
+        Ok(spans)
+    }
+
+    /// The services whose spans are only a sample, with the source that takes their place.
+    fn later_sources(
+        &self,
+        mut chosen: Counts,
+        lines: &Counts,
+    ) -> Result<BTreeMap<String, RequestSource>, ReadError> {
         let mut later = BTreeMap::new();
         for (name, spans) in &mut chosen {
             // No access line stands for a message.
             let lines = lines.get(name).filter(|_| !self.census[name].has_failed_consumer);
-            if let Some(&lines) = lines
-                && (is_sample(*spans, lines) || lacks_failures(*spans, lines))
-                && !self.are_traced(name, telling_lines(lines))?
+            let Some(&lines) = lines else { continue };
+            let probed = || if lines.failed > 0 { access_lines::failed() } else { Predicate::All };
+            if (is_sample(*spans, lines) || lacks_failures(*spans, lines))
+                && !self.are_traced(name, vec![probed(), Lines::Inbound.predicate()])?
             {
                 *spans = lines;
                 later.insert(name.clone(), RequestSource::AccessLines);
@@ -167,10 +188,8 @@ impl Finder<'_, '_> {
         // To count ids reads all logs of a service, so it needs a sign of hidden failures.
         let with_ids = self.services(|name, &Sent { logs, .. }| {
             chosen.get(name).is_some_and(|&requests| {
-                let has_no_failure = requests.failed == 0 && requests.all < CONCLUSIVE_MIN;
-                let are_few =
-                    requests.all < SAMPLE_MIN.max(logs.failed) && !lines.contains_key(name);
-                logs.failed > 0 && is_sample(requests, logs) && (has_no_failure || are_few)
+                let are_few = requests.all < CONCLUSIVE_MIN.max(logs.failed);
+                are_few && logs.failed > requests.failed && is_sample(requests, logs)
             })
         });
         let mut untraced = BTreeSet::new();
@@ -194,12 +213,15 @@ impl Finder<'_, '_> {
         tests.extend([Predicate::Signal(Signal::Logs), own.clone()]);
         let predicate = Predicate::And(tests);
         let first = Search { predicate, start, end, ascending: true, after: None, limit: PROBES };
-        let logs = snapshot.search(&first, cancelled)?.records;
+        let FoundRecords { records: logs, coverage, .. } = snapshot.search(&first, cancelled)?;
+        self.reader.add_failures(coverage);
         let traces = logs.iter().filter_map(|log| log.common().trace_id);
         let mut traced = 0;
         for trace in traces.filter_map(|id| IdTest::exact(IdKind::Trace, &id.to_string())) {
             let spans = vec![Predicate::Id(trace), Predicate::Signal(Signal::Spans), own.clone()];
-            let (count, _) = snapshot.count(&Predicate::And(spans), None, None, cancelled)?;
+            let (count, coverage) =
+                snapshot.count(&Predicate::And(spans), None, None, cancelled)?;
+            self.reader.add_failures(coverage);
             traced += usize::from(count > 0);
         }
         Ok(2 * traced > logs.len())

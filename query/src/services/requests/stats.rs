@@ -126,6 +126,11 @@ impl RequestStats {
         Ok(())
     }
 
+    /// The note on failures that are not among the requests.
+    pub(crate) fn note(&self) -> Option<String> {
+        self.sources.note.clone()
+    }
+
     pub(super) fn into_buckets(self) -> impl Iterator<Item = (String, Buckets)> {
         self.tallies.into_iter()
     }

@@ -270,6 +270,8 @@ fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
     (0..150).for_each(|_| records.log("", 0, false, good_line));
     spans(&mut records, "ids", SpanKind::SERVER, 120, 0);
     logs(&mut records, 300, 50);
+    spans(&mut records, "ids-of-failed", SpanKind::SERVER, 120, 1);
+    logs(&mut records, 300, 50);
     spans(&mut records, "jobs", SpanKind::SERVER, 20, 0);
     spans(&mut records, "jobs", SpanKind::INTERNAL, 200, 1);
     spans(&mut records, "lines", SpanKind::SERVER, 1, 0);
@@ -280,10 +282,37 @@ fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
         "cut ServerSpans 10 0 9",
         "health ServerSpans 100 0 9",
         "ids LogIds 300 50 -1",
+        "ids-of-failed LogIds 300 50 -1",
         "jobs ServerSpans 20 0 9",
         "lines LogIds 100 50 -1",
     ];
     assert_eq!(lines(&records.stored(), "", (None, None)), expected);
+}
+
+#[test]
+fn failed_access_lines_that_are_no_requests_get_a_note() {
+    let mut records = Records::new();
+    for (service, failed_spans) in [("agrees", 8), ("differs", 0)] {
+        for trace in 1..=100 {
+            records.of(service, 1).span(SpanKind::SERVER, [trace, 1, 0], 9, trace <= failed_spans);
+            let status = if trace <= 8 { 502 } else { 200 };
+            records.log("", 0, false, &format!("method=GET,path=/a,status={status}"));
+        }
+    }
+    let store = records.stored();
+    let in_table = |text: &str| {
+        let request = AggregateRequest { query: Query::parse(text).unwrap(), ..Default::default() };
+        store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request)).unwrap().notes
+    };
+    let notes = store.run_in_every_state(|_| {
+        let of_services = services(&store, "", (None, None)).notes;
+        assert_eq!(store.count("is:failed").notes, of_services);
+        assert_eq!(in_table("is:failed | count() by service"), of_services);
+        of_services
+    });
+    let [note] = notes.as_slice() else { panic!("{notes:?}") };
+    assert!(note.contains("spans: differs (8, beside 0 failed spans);"), "{note}");
+    assert!(store.count("service:agrees is:failed").notes.is_empty());
 }
 
 #[test]

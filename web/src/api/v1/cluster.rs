@@ -1,8 +1,7 @@
 //! Implements `GET /api/v1/cluster`.
 
 use axum::response::Response;
-use needle_api::{ClusterAnswer, ClusterNode};
-use needle_query::{ClusterReport, NodeReport};
+use needle_api::ClusterAnswer;
 
 use super::response;
 use crate::error::{ApiError, ErrorBody};
@@ -21,27 +20,5 @@ use crate::state::Web;
 pub(crate) async fn cluster(web: Web) -> Result<Response, ApiError> {
     web.require_no_filter()?;
     let report = web.engine().cluster_report().await?;
-    Ok(response::json(move || answer(report)).await)
-}
-
-fn answer(report: Option<ClusterReport>) -> ClusterAnswer {
-    let Some(ClusterReport { nodes, unflushed_records, unflushed_s }) = report else {
-        return ClusterAnswer { nodes: Vec::new(), unflushed_records: 0, unflushed_s: 0.0 };
-    };
-    let node = |node: NodeReport| {
-        let NodeReport { session, name, roles, version, commit, .. } = node;
-        let NodeReport { silent_s, claims, cache_hits, cache_misses, .. } = node;
-        ClusterNode {
-            session,
-            name,
-            roles,
-            version,
-            commit,
-            silent_s,
-            claims,
-            cache_hits,
-            cache_misses,
-        }
-    };
-    ClusterAnswer { nodes: nodes.into_iter().map(node).collect(), unflushed_records, unflushed_s }
+    Ok(response::json(move || report.unwrap_or_default()).await)
 }

@@ -2,6 +2,7 @@
 
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+pub(crate) use needle_query::blocking;
 use serde::Serialize;
 
 /// Converts and serializes a response as JSON. This happens on a blocking thread, because a journey
@@ -11,11 +12,4 @@ pub(crate) async fn json<T: Serialize>(convert: impl FnOnce() -> T + Send + 'sta
         blocking(move || serde_json::to_vec(&convert()).expect("wire types are always JSON"));
     ([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body.await)
         .into_response()
-}
-
-/// Runs work that blocks where it holds up no other request.
-pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let done = tokio::task::spawn_blocking(work).await;
-    // The task is never cancelled, so this is a panic. It is passed on to the request.
-    done.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }

@@ -10,6 +10,7 @@ use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
 use super::buckets::{BUCKET, Grouping, UNTIL};
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
+use super::skips::chooses_value;
 use super::step::show;
 use crate::steps::compute::{FoldFunction, Operation, Reading, Windows};
 use crate::steps::tree::{
@@ -208,7 +209,7 @@ impl Planner<'_> {
                 return Ok((self.stored_numbers(plan, field)?, field.is_duration()));
             }
             (Some(argument), _) => match self.value(plan, argument)? {
-                value @ Value { kind: Kind::Text, .. } => {
+                value if value.kind == Kind::Text || chooses_value(plan, argument) => {
                     self.quantities(plan, argument, value, Reading::Numbers)
                 }
                 value => Value { is_ordered: false, ..value },
@@ -233,6 +234,10 @@ impl Planner<'_> {
             }
             None => self.argument(plan, call)?,
         };
+        if call.function == AggregateFunction::Sum && value.kind == Kind::Time {
+            let note = "`sum` has skipped times: subtract another time first, or use min or max";
+            self.doubts.borrow_mut().notes.insert(note.to_owned());
+        }
         let mut arguments =
             vec![if call.argument.is_some() { measured.input(value.expr) } else { value.expr }];
         match (call.function, context.time) {

@@ -12,6 +12,7 @@ use super::planner::{Planned, Planner};
 use super::skips::may_skip;
 use crate::columns::kinds;
 use crate::names::is_number;
+use crate::skipped::note_on_list;
 use crate::steps::compute::{FoldFunction, Operation, Reading, SPELLING, Values, literal};
 use crate::steps::tree::{
     AggregateFunction, Condition, Expression, Function, Related, StoredField,
@@ -65,12 +66,7 @@ impl Planner<'_> {
             true => self.number(plan, argument),
             false => self.value(plan, argument),
         };
-        let mut values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
-        let has_unit = values.iter().any(|it| matches!(it.kind, Kind::Duration | Kind::Time));
-        if function.is_of_numbers() && !has_unit {
-            let operands = arguments.iter().zip(values);
-            values = operands.map(|(operand, value)| self.operand(plan, operand, value)).collect();
-        }
+        let values = arguments.iter().map(compile).collect::<Planned<Vec<Value>>>()?;
         let kind = kind_of_call(function, values.last().map(|value| value.kind));
         let values = values.into_iter().map(|value| value.expr).collect();
         Ok(Value::of(
@@ -83,7 +79,10 @@ impl Planner<'_> {
     pub(super) fn number(&self, plan: &mut Plan, expression: &Expression) -> Planned<Value> {
         match expression {
             Expression::Stored(field) if field.groups_as_text() && !field.numbers.is_empty() => {
-                self.note_list(field)?;
+                if field.name.contains('.') {
+                    let note = note_on_list(&field.name, self.known_fields()?);
+                    self.doubts.borrow_mut().notes.extend(note);
+                }
                 Ok(Value::of(plan.read(TableColumn::Scalar(field.numbers.clone())), Kind::Double))
             }
             other => self.value(plan, other),
@@ -109,18 +108,6 @@ impl Planner<'_> {
         let operand = Expression::Stored(field.clone());
         let scalars = self.number(plan, &operand)?;
         Ok(self.quantities(plan, &operand, scalars, reading))
-    }
-
-    /// Notes a field whose values may lie in a list. A record then has only the first of them.
-    fn note_list(&self, field: &StoredField) -> Planned<()> {
-        for (at, _) in field.name.match_indices('.') {
-            let list = [field.name[..at].to_owned()];
-            if kinds(&list, &self.known_fields()?.attributes).any(|it| it == ValueKind::Array) {
-                let [list] = list;
-                self.doubts.borrow_mut().lists.insert(field.name.clone(), list);
-            }
-        }
-        Ok(())
     }
 
     /// Whether all values of some fields are integers.
@@ -228,7 +215,7 @@ impl Planner<'_> {
     /// A predicate as it would run before the first `|`.
     pub(super) fn prepared(&self, predicate: &Predicate) -> Planned<Predicate> {
         let mut predicate = predicate.clone();
-        self.inputs.journeys.prefer_ids(&mut predicate)?;
+        self.inputs.journeys.prepare(&mut predicate)?;
         Ok(predicate)
     }
 }

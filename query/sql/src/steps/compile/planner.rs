@@ -1,7 +1,7 @@
 //! Holds what all plans of one query share, and runs them.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -43,15 +43,15 @@ pub(super) struct Doubts {
     pub(super) inferred: usize,
     /// No related record was found, in a journey that is still arriving or lacks parents.
     pub(super) open: usize,
-    /// The fields whose values may lie in a list, with the name of that list.
-    pub(super) lists: BTreeMap<String, String>,
+    /// The notes on values that do not count.
+    pub(super) notes: BTreeSet<String>,
 }
 
 impl Doubts {
     pub(super) fn add(&mut self, other: &Doubts) {
         self.inferred += other.inferred;
         self.open += other.open;
-        self.lists.extend(other.lists.clone());
+        self.notes.extend(other.notes.clone());
     }
 }
 

@@ -74,7 +74,7 @@ impl Planner<'_> {
     }
 
     fn notes(&self) -> Vec<String> {
-        let Doubts { inferred, open, lists } = self.doubts.take();
+        let Doubts { inferred, open, notes } = self.doubts.take();
         let records =
             |count| if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
         let inferred = (inferred > 0).then(|| {
@@ -83,12 +83,7 @@ impl Planner<'_> {
         let open = (open > 0).then(|| {
             format!("for {}, a relation found nothing in a journey that is still arriving or lacks parents", records(open))
         });
-        let lists = lists.into_iter().map(|(name, list)| {
-            format!(
-                "of a list, only the first `{name}` counts: `| expand {list}` reads all of them"
-            )
-        });
-        inferred.into_iter().chain(open).chain(lists).collect()
+        inferred.into_iter().chain(open).chain(notes).collect()
     }
 }
 

@@ -6,9 +6,7 @@ use std::collections::BTreeSet;
 use datafusion::logical_expr::Expr;
 use needle_storage::TableColumn;
 use needle_storage::model::{Scalar, TraceId};
-use needle_storage::predicate::{
-    Comparison, Facet, Field, FieldTest, IdKind, IdTest, Literal, Predicate,
-};
+use needle_storage::predicate::{Comparison, Facet, Field, IdKind, IdTest, Predicate};
 
 use super::aggregate::{CallContext, Measured};
 use super::plan::Plan;
@@ -137,8 +135,7 @@ fn having(field: &StoredField, keys: &BTreeSet<String>) -> Option<Predicate> {
     };
     let test = |field: &Field, key: &String| match field {
         Field::Service | Field::Anywhere(_) | Field::Attribute(_) | Field::Resource(_) => {
-            let test = FieldTest::Compare(Comparison::Equal, Literal::of(key));
-            Some(Predicate::Field { field: field.clone(), test })
+            Some(Predicate::compare(field.clone(), Comparison::Equal, key))
         }
         _ => None,
     };

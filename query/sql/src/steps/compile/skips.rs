@@ -6,7 +6,7 @@ use super::plan::{Kind, Plan, Value};
 use super::planner::{Planned, Planner};
 use crate::skipped::{DURATION_TEXT, TIME_TEXT};
 use crate::steps::compute::{Operation, Reading};
-use crate::steps::tree::{ColumnId, Expression, Function, Part};
+use crate::steps::tree::{ColumnId, Expression, Function, Part, Step};
 
 impl Planner<'_> {
     /// The expression that applies an operation to the values of some operands.
@@ -61,18 +61,6 @@ impl Planner<'_> {
         Value { expr, kind, is_ordered: matches!(reading, Reading::Doubles) }
     }
 
-    /// The values of an operand of arithmetic. Durations in texts count, unless an earlier run has
-    /// found plain numbers beside them.
-    pub(super) fn operand(&self, plan: &Plan, operand: &Expression, value: Value) -> Value {
-        let name = name_of(operand, &|column| plan.name_of(column));
-        let skips = &self.inputs.source.skips;
-        if !name.is_some_and(|name| skips.lock().reads_only_numbers(&name)) {
-            return value;
-        }
-        let plain = Operation::Quantity(Reading::Plain);
-        Value::of(self.checked(plan, plain, [operand], vec![value.expr]), value.kind)
-    }
-
     /// Compiles a value that counts only for the rows in which a condition holds.
     pub(super) fn guarded<T>(
         plan: &mut Plan,
@@ -106,6 +94,18 @@ fn name_of(
         name.is_none()
     });
     name
+}
+
+/// Whether an expression returns one of its arguments, which may be a text beside numbers.
+pub(super) fn chooses_value(plan: &Plan, expression: &Expression) -> bool {
+    match expression {
+        Expression::Call(Function::Coalesce, _) | Expression::If(_) => true,
+        Expression::Column(column) => plan.assignments.iter().any(|step| match step {
+            Step::Set(set) => set.column == *column && chooses_value(plan, &set.value),
+            _ => false,
+        }),
+        _ => false,
+    }
 }
 
 /// Whether an expression has an operation that may skip a value.

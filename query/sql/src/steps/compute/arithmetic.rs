@@ -51,6 +51,14 @@ pub(super) fn quantity_with_unit(value: &Scalar<'_>) -> Option<(Unit, Number)> {
     }
 }
 
+/// Whether an operand is a duration in a text that stands where a plain number could. Arithmetic
+/// skips it, so that no result mixes the two. In `t / 1s`, only a duration has a result.
+pub(super) fn is_unclear_duration(operand: &Scalar<'_>, other: Option<&Scalar<'_>>) -> bool {
+    let unit = |value| quantity_with_unit(value).map(|(unit, _)| unit);
+    let is_text = |value| matches!(value, &Scalar::Text(_)) && unit(value) == Some(Unit::Duration);
+    is_text(operand) && other.is_none_or(|it| is_text(it) || unit(it) == Some(Unit::None))
+}
+
 /// The unit of the result of an operator; none if it does not take operands with these units.
 pub(super) fn unit_of(operator: &Function, left: Unit, right: Unit) -> Option<Unit> {
     use Function::{Add, Divide, Multiply, Remainder, Subtract};
@@ -75,9 +83,14 @@ pub(super) fn calculate(
     right: &Scalar<'_>,
 ) -> Option<Scalar<'static>> {
     use Function::{Add, Divide, Multiply, Subtract};
+    let is_unclear =
+        || is_unclear_duration(left, Some(right)) || is_unclear_duration(right, Some(left));
     let (left_unit, left) = quantity_with_unit(left)?;
     let (right_unit, right) = quantity_with_unit(right)?;
     let unit = unit_of(operator, left_unit, right_unit)?;
+    if left_unit.max(right_unit) == Unit::Duration && is_unclear() {
+        return None;
+    }
     // A double has too few digits for the nanoseconds of a time.
     let whole = |number: Number| match number {
         Number::Double(nanos) if unit == Unit::Time => Number::Double(nanos.round()).narrowed(),
@@ -109,7 +122,7 @@ pub(super) fn of_number(
     value: &Scalar<'_>,
     decimals: Option<&Scalar<'_>>,
 ) -> Option<Scalar<'static>> {
-    let (unit, number) = quantity_with_unit(value).filter(|(unit, _)| *unit != Unit::Time)?;
+    let (unit, number) = quantity(value).filter(|(unit, _)| *unit != Unit::Time)?;
     Some(unit.of(match (function, number, decimals) {
         (Function::Log2, ..) => return Some(Unit::None.of(Number::Double(number.as_f64().log2()))),
         (Function::Round, _, Some(decimals)) => {

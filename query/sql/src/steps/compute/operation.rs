@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::arithmetic::{
-    Unit, calculate, holds, identity, of_number, order, quantity, quantity_with_unit, sort_key,
+    Unit, calculate, holds, identity, of_number, order, quantity_with_unit, sort_key,
 };
 use super::calendar::{Calendar, Windows};
 use super::column::Values;
@@ -30,7 +30,7 @@ use super::{labels, text_functions};
 use crate::error::COMPUTED_VALUES;
 use crate::error_group::ErrorText;
 use crate::limits::COMPUTED_BYTES_MAX;
-use crate::skipped::{Counter, ON_OTHER_NODE, Seen};
+use crate::skipped::{ON_OTHER_NODE, SkipCounter, SkipCounts};
 use crate::steps::tree::{Function, LabelFormat, TextFormat};
 
 /// A function of the values of one row. Unless it says otherwise, it returns scalars.
@@ -69,7 +69,7 @@ pub(crate) enum Operation {
     Quantity(Reading),
     /// An operation that counts the values which it skips. The last argument is whether a row
     /// counts. Another node has no counter.
-    Counted(Box<Operation>, #[serde(skip)] Option<Counter>),
+    Counted(Box<Operation>, #[serde(skip)] Option<SkipCounter>),
     /// The value of a relation, by record id or by key. It exists on one node only.
     #[serde(skip)]
     Lookup(Arc<RelatedValues>),
@@ -82,8 +82,6 @@ pub(crate) enum Reading {
     Numbers,
     /// As doubles of Arrow.
     Doubles,
-    /// Without the durations and times in texts.
-    Plain,
     /// Only the durations, also those in texts.
     Durations,
     /// Only the times, also those in texts.
@@ -262,7 +260,6 @@ impl Compiled {
             Operation::Call(function) => return self.call(function, arguments, row, made),
             Operation::If => Some(arguments.get(if holds(&first()) { 1 } else { 2 }, row)),
             Operation::AsDuration => first().number().map(|nanos| Unit::Duration.of(nanos)),
-            Operation::Quantity(Reading::Plain) => quantity(&first()).map(|(unit, it)| unit.of(it)),
             Operation::Quantity(reading) => {
                 let wanted =
                     if matches!(reading, Reading::Times) { Unit::Time } else { Unit::Duration };
@@ -409,7 +406,7 @@ impl Compiled {
 /// Applies an operation to all but the last argument, and counts the values that it skips.
 fn counted(
     operation: &Operation,
-    counter: Option<&Counter>,
+    counter: Option<&SkipCounter>,
     arguments: &Arguments,
     rows: std::ops::Range<usize>,
 ) -> Result<ArrayRef> {
@@ -418,13 +415,13 @@ fn counted(
     let result = Compiled::of(operation.clone()).apply(&operands, rows)?;
     let (guard, factor) = &arguments.0[last];
     let guard = guard.as_boolean();
-    let count = |seen: &mut Seen| {
-        operation.count_skips(&operands, &result, |row| guard.value(row * factor), seen);
-        seen.skipped.is_empty() && !seen.has_duration_text.contains(&true)
+    let count = |counts: &mut SkipCounts| {
+        operation.count_skips(&operands, &result, |row| guard.value(row * factor), counts);
+        counts.skipped.is_empty()
     };
     match counter {
         Some(counter) => _ = count(&mut counter.lock()),
-        None if count(&mut Seen::default()) => {}
+        None if count(&mut SkipCounts::default()) => {}
         None => return Err(DataFusionError::Execution(ON_OTHER_NODE.to_owned())),
     }
     Ok(result)

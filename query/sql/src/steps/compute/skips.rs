@@ -4,9 +4,9 @@ use arrow::array::{Array as _, ArrayRef, AsArray as _};
 use needle_storage::model::Scalar;
 use needle_storage::predicate::{Comparison, FieldTest, Literal, Predicate};
 
-use super::arithmetic::{Unit, order, quantity, quantity_with_unit, unit_of};
+use super::arithmetic::{Unit, is_unclear_duration, order, quantity, quantity_with_unit, unit_of};
 use super::operation::{Arguments, Operation, Reading};
-use crate::skipped::{self, Reason, Seen, why_not_compared};
+use crate::skipped::{self, Reason, SkipCounts, why_not_compared};
 use crate::steps::tree::Function;
 
 impl Function {
@@ -43,21 +43,17 @@ impl Operation {
         operands: &Arguments,
         result: &ArrayRef,
         wanted: impl Fn(usize) -> bool,
-        seen: &mut Seen,
+        counts: &mut SkipCounts,
     ) {
         let shows_skips = !matches!(
             self,
             Operation::Quantity(Reading::Numbers) | Operation::Call(Function::Length)
         );
-        let is_arithmetic = matches!(self, Operation::Call(function) if function.is_of_numbers());
         let truths = result.as_boolean_opt();
         let has_result = |row| truths.map_or_else(|| result.is_valid(row), |it| it.value(row));
         let comparable = if let Operation::Test(test) = self { comparable(test) } else { None };
         for row in (0..result.len()).filter(|row| operands.are_valid(*row) && wanted(*row)) {
-            seen.rows += 1;
-            if is_arithmetic {
-                note_units(operands.all(row), seen);
-            }
+            counts.rows += 1;
             if shows_skips && has_result(row) {
                 continue;
             }
@@ -69,7 +65,7 @@ impl Operation {
                 }
                 None => self.why_skipped(&first, operands.all(row).nth(1).as_ref()),
             };
-            skip.into_iter().for_each(|skip| *seen.skipped.entry(skip).or_default() += 1);
+            skip.into_iter().for_each(|skip| *counts.skipped.entry(skip).or_default() += 1);
         }
     }
 
@@ -102,28 +98,18 @@ impl Operation {
     }
 }
 
-/// Notes the operands that are plain numbers, and the durations in texts that stand where a plain
-/// number could. In `t / 1s`, only a duration has a result.
-fn note_units<'a>(operands: impl Iterator<Item = Scalar<'a>>, seen: &mut Seen) {
-    let mut units = [Some(Unit::None); 2];
-    let mut are_texts = [false; 2];
-    for (place, operand) in operands.take(2).enumerate() {
-        units[place] = quantity_with_unit(&operand).map(|(unit, _)| unit);
-        are_texts[place] = matches!(operand, Scalar::Text(_));
-        seen.has_number[place] |= units[place] == Some(Unit::None);
-    }
-    let may_be_number = |place: usize| are_texts[place] || units[place] == Some(Unit::None);
-    for place in (0..2).filter(|place| are_texts[*place] && may_be_number(1 - place)) {
-        seen.has_duration_text[place] |= units[place] == Some(Unit::Duration);
-    }
-}
-
 /// A division by 0 and the logarithm of 0 have no result either, but skip nothing.
 fn why_not_computed(
     function: &Function,
     first: &Scalar<'_>,
     second: Option<&Scalar<'_>>,
 ) -> Option<(usize, Reason)> {
+    if is_unclear_duration(first, second) {
+        return Some((0, skipped::UNCLEAR_DURATION));
+    }
+    if second.is_some_and(|second| is_unclear_duration(second, Some(first))) {
+        return Some((1, skipped::UNCLEAR_DURATION));
+    }
     let Some((unit, _)) = quantity_with_unit(first) else { return Some((0, why_no_number(first))) };
     let Some(second) = second else {
         return (unit == Unit::Time).then_some((0, skipped::NO_NUMBER));
