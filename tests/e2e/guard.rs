@@ -220,6 +220,31 @@ fn wrong_tokens_are_limited_by_address_and_do_not_lock_out_others() {
 }
 
 #[test]
+fn another_website_cannot_change_anything_even_with_a_token() {
+    let server = Server::start();
+    let bearer = format!("Bearer {}", token(&server, "admin", "default"));
+    let status = |method: &str, path: &str, site: &str| {
+        let headers = [("authorization", &*bearer), ("sec-fetch-site", site)];
+        request_with(method, &format!("{}{path}", server.url()), &headers).status
+    };
+    for (method, path) in [
+        ("POST", "/api/v1/admin/flush"),
+        ("POST", "/api/v1/sql"),
+        ("POST", "/api/v1/alerts/preview"),
+        ("POST", "/mcp"),
+        ("PUT", "/api/v1/boards/a"),
+        ("DELETE", "/api/v1/saved-searches/a"),
+        ("DELETE", "/api/v1/alerts/rules/a"),
+        ("DELETE", "/api/v1/records?id=request-1"),
+    ] {
+        let is_refused = |site| status(method, path, site) == 403;
+        let refused = ["cross-site", "same-site", "same-origin", "none"].map(is_refused);
+        assert_eq!(refused, [true, true, false, false], "{method} {path}");
+    }
+    assert_eq!(status("GET", "/api/v1/count", "cross-site"), 200);
+}
+
+#[test]
 fn a_browser_session_cannot_be_used_by_other_websites() {
     let server = Server::start();
     let url = server.url();

@@ -1,6 +1,9 @@
 //! Defines the permissions that routes require. A route cannot be added without one.
 
 use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+use axum::response::Response;
 use tokio_util::sync::CancellationToken;
 use utoipa::ToSchema as _;
 use utoipa::openapi::path::Operation;
@@ -8,7 +11,7 @@ use utoipa::openapi::security::SecurityRequirement;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, ResponseBuilder};
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
-use crate::error::ErrorBody;
+use crate::error::{ApiError, ErrorBody};
 use crate::state::RouterState;
 
 /// The permission that a route requires.
@@ -62,8 +65,18 @@ impl Routes {
         }
     }
 
-    /// Adds a route.
+    /// Adds a route of needle's own API. Except with GET, other websites cannot call it.
     pub(crate) fn route(
+        self,
+        access: Access,
+        (schemas, paths, handler): UtoipaMethodRouter<RouterState>,
+    ) -> Routes {
+        let handler = handler.route_layer(from_fn(refuse_cross_site));
+        self.foreign_route(access, (schemas, paths, handler))
+    }
+
+    /// Adds a route of another tool's API, in which a POST only reads.
+    pub(crate) fn foreign_route(
         mut self,
         access: Access,
         (schemas, mut paths, method_router): UtoipaMethodRouter<RouterState>,
@@ -105,6 +118,17 @@ impl Routes {
     pub(crate) fn split(self) -> (OpenApi, [(Access, Router<RouterState>); 3]) {
         (self.description, self.groups.map(|(access, group)| (access, group.into())))
     }
+}
+
+/// Rejects requests that another website sends through a browser. Any page in a browser on this
+/// machine can send a plain POST request here. Browsers add the origin of such a request (Fetch
+/// Metadata, `Sec-Fetch-Site`), while other programs do not send this header.
+async fn refuse_cross_site(request: Request, next: Next) -> Result<Response, ApiError> {
+    let site = request.headers().get("sec-fetch-site");
+    if request.method().is_safe() || site.is_none_or(|it| it == "same-origin" || it == "none") {
+        return Ok(next.run(request).await);
+    }
+    Err(ApiError::CrossSite)
 }
 
 fn add_common_errors(operation: &mut Operation) {

@@ -64,7 +64,7 @@ impl ForeignApi {
                 paths.add_path_operation(&path, vec![HttpMethod::Post], operation);
                 filter = filter.or(MethodFilter::POST);
             }
-            routes = routes.route(Access::Read, (Vec::new(), paths, on(filter, serve)));
+            routes = routes.foreign_route(Access::Read, (Vec::new(), paths, on(filter, serve)));
         }
         routes
     }

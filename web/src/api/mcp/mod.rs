@@ -29,7 +29,6 @@ use rmcp::transport::streamable_http_server::session::never::NeverSessionManager
 use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
 use rmcp::{ErrorData, RoleServer, ServerHandler};
 
-use super::v1::flush::refuse_cross_site;
 use super::v1::parameters::CurrentTenant;
 use crate::error::ApiError;
 use crate::state::Web;
@@ -58,7 +57,6 @@ pub(crate) async fn mcp(
     CurrentTenant(tenant): CurrentTenant,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(request.headers())?;
     // rmcp wants both types by name. `*/*` and no header allow them too (RFC 9110, 12.5.1).
     if request.headers().get(ACCEPT).is_none_or(|accepted| accepted == "*/*") {
         let both = HeaderValue::from_static("application/json, text/event-stream");

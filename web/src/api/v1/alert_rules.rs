@@ -3,7 +3,6 @@
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Path;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::alerts::{alert_of, problems, rules_of};
-use super::flush::refuse_cross_site;
 use super::parameters::{
     CurrentTenant, NoParameters, Parameters, QueryWithTimeout, TimeoutParameter, time_range,
 };
@@ -119,10 +117,8 @@ pub(crate) async fn save(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let text: RuleText = read(&body)?;
     if text.name != name {
         return Err(refused(format!(
@@ -156,9 +152,7 @@ pub(crate) async fn remove(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let id = query::RuleId { tenant, name };
     let remove = move || {
         web.audit_deletion("rule.delete", (&id.tenant, &id.name), web.alerts().remove_rule(&id))
@@ -184,10 +178,8 @@ pub(crate) async fn preview(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     QueryWithTimeout { timeout, .. }: QueryWithTimeout<NoParameters>,
-    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let AlertPreviewRequest { rule, start, end, cursor } = read(&body)?;
     let (name, rule) = (rule.name.clone(), checked(rule, &tenant).await?);
     let ((start, end), now) = (time_range(start, end)?, UnixNanos::now());

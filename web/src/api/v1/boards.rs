@@ -2,12 +2,10 @@
 
 use axum::body::Bytes;
 use axum::extract::Path;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::flush::refuse_cross_site;
 use super::parameters::CurrentTenant;
 use super::response::{self, blocking};
 use crate::boards::{Board, Panel};
@@ -68,7 +66,6 @@ pub(crate) async fn list_boards(
     responses(
         (status = 200, description = "Saved", body = Board),
         (status = 400, description = "Bad name, query or body", body = ErrorBody),
-        (status = 403, description = "Sent by another site through a browser", body = ErrorBody),
         (status = 409, description = "The stored board has another version", body = ErrorBody)
     )
 )]
@@ -76,10 +73,8 @@ pub(crate) async fn save_board(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let BoardToSave { panels, version, previous_name } = serde_json::from_slice(&body)
         .map_err(|error| SaveError::Refused(format!("the board cannot be read: {error}")))?;
     let save =
@@ -94,18 +89,13 @@ pub(crate) async fn save_board(
     path = "/api/v1/boards/{name}",
     tag = "boards",
     params(("name" = String, Path, description = "Its name")),
-    responses(
-        (status = 200, description = "It is gone", body = RemovedBoard),
-        (status = 403, description = "Sent by another site through a browser", body = ErrorBody)
-    )
+    responses((status = 200, description = "It is gone", body = RemovedBoard))
 )]
 pub(crate) async fn remove_board(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let remove = move || {
         web.audit_deletion("board.delete", (&tenant, &name), web.boards().remove(&tenant, &name))
     };

@@ -1,11 +1,9 @@
 //! Implements `DELETE /api/v1/records`.
 
-use axum::http::HeaderMap;
 use axum::response::Response;
 use needle_api::DeleteAnswer;
 use serde::Deserialize;
 
-use super::flush::refuse_cross_site;
 use super::parameters::{CurrentTenant, Parameters, non_empty};
 use super::response;
 use crate::error::{ApiError, ErrorBody};
@@ -30,17 +28,14 @@ pub(crate) struct DeleteParameters {
     params(DeleteParameters),
     responses(
         (status = 200, description = "The records are deleted", body = DeleteAnswer),
-        (status = 400, description = "Bad parameter, or missing id", body = ErrorBody),
-        (status = 403, description = "The request comes from another website", body = ErrorBody)
+        (status = 400, description = "Bad parameter, or missing id", body = ErrorBody)
     )
 )]
 pub(crate) async fn delete(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
-    headers: HeaderMap,
     Parameters(parameters): Parameters<DeleteParameters>,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let id = non_empty(parameters.id).ok_or_else(|| ApiError::Parameter {
         name: "id",
         value: String::new(),

@@ -2,13 +2,11 @@
 
 use axum::body::Bytes;
 use axum::extract::Path;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::flush::refuse_cross_site;
 use super::parameters::CurrentTenant;
 use super::response::{self, blocking};
 use crate::documents::SaveError;
@@ -83,18 +81,15 @@ pub(crate) async fn list(
     request_body = SearchToSave,
     responses(
         (status = 200, description = "Saved", body = SavedSearch),
-        (status = 400, description = "Bad name, link or body", body = ErrorBody),
-        (status = 403, description = "Sent by another site through a browser", body = ErrorBody)
+        (status = 400, description = "Bad name, link or body", body = ErrorBody)
     )
 )]
 pub(crate) async fn save(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let SearchToSave { query, link } = serde_json::from_slice(&body).map_err(|error| {
         ApiError::Save(SaveError::Refused(format!("the body cannot be used: {error}")))
     })?;
@@ -119,18 +114,13 @@ pub(crate) struct RemovedSearch {
     path = "/api/v1/saved-searches/{name}",
     tag = "fields",
     params(("name" = String, Path, description = "Its name")),
-    responses(
-        (status = 200, description = "It is gone", body = RemovedSearch),
-        (status = 403, description = "Sent by another site through a browser", body = ErrorBody)
-    )
+    responses((status = 200, description = "It is gone", body = RemovedSearch))
 )]
 pub(crate) async fn remove(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
     Path(name): Path<String>,
-    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let remove = move || {
         web.audit_deletion("search.delete", (&tenant, &name), web.saved().remove(&tenant, &name))
     };

@@ -6,7 +6,6 @@ use axum::response::Response;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::flush::refuse_cross_site;
 use super::parameters::{CurrentTenant, NoParameters, QueryWithTimeout, TimeoutParameter};
 use super::table::{self, ResponseFormat, TableAnswer};
 use crate::error::{ApiError, ErrorBody};
@@ -45,7 +44,6 @@ pub(crate) struct SqlRequest {
             )
         ),
         (status = 400, description = "Bad statement", body = ErrorBody),
-        (status = 403, description = "The request comes from another website", body = ErrorBody),
         (status = 406, description = "The format is not supported", body = ErrorBody),
         (status = 422, description = "The result needs too much memory", body = ErrorBody)
     )
@@ -57,7 +55,6 @@ pub(crate) async fn sql(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    refuse_cross_site(&headers)?;
     let form = ResponseFormat::of(&headers)?;
     let SqlRequest { query } =
         serde_json::from_slice(&body).map_err(|error| ApiError::Body(error.to_string()))?;
