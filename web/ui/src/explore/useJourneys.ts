@@ -1,7 +1,7 @@
 // The requests of the scope, page by page.
 
-import { useInfiniteQuery } from "@tanstack/react-query";
-import { journeys, type ApiError, type JourneysAnswer, type JourneysSort } from "../api";
+import { journeys, type JourneysAnswer, type JourneysSort } from "../api";
+import { usePages } from "../api/usePages";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
@@ -12,18 +12,10 @@ export type FoundJourneys = ReturnType<typeof useJourneys>;
 export function useJourneys(sort: JourneysSort, fields: readonly string[], enabled: boolean) {
   const { query, times, asOf } = useScope();
   const q = recordsPart(query);
-  return useInfiniteQuery<
-    JourneysAnswer,
-    ApiError,
-    { pages: JourneysAnswer[] },
-    unknown[],
-    string | undefined
-  >({
+  return usePages<JourneysAnswer>({
     queryKey: ["journeys", q, times, asOf, sort, fields],
-    initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
       journeys({ q, ...times, sort, fields, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
-    getNextPageParam: (page) => page.next_cursor ?? undefined,
     placeholderData: (before) => before,
     enabled,
   });

@@ -1,8 +1,8 @@
 // Every line of the request in time order, over the full width.
 
-import { useInfiniteQuery } from "@tanstack/react-query";
 import { useMemo, type ReactNode } from "react";
-import { search, type ApiError, type JourneyHead, type LogOrSpan, type SearchAnswer } from "../api";
+import { search, type JourneyHead, type LogOrSpan, type SearchAnswer } from "../api";
+import { usePages } from "../api/usePages";
 import type { Filter } from "../components/RecordFields";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
@@ -62,18 +62,10 @@ const IDS_MAX = 200;
 function FetchedLogs({ head, onFilter }: Pick<LogViewProps, "head" | "onFilter">) {
   const ids = [...(head.trace_ids ?? []), ...(head.request_ids ?? [])].slice(0, IDS_MAX);
   const q = `kind:log (${ids.map((id) => condition("id", id)).join(" OR ")})`;
-  const query = useInfiniteQuery<
-    SearchAnswer,
-    ApiError,
-    { pages: SearchAnswer[] },
-    unknown[],
-    string | undefined
-  >({
+  const query = usePages<SearchAnswer>({
     queryKey: ["journey-logs", q],
-    initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
       search({ q, order: "asc", cursor: pageParam, limit: PAGE_LOGS }, signal),
-    getNextPageParam: (page) => page.next_cursor ?? undefined,
   });
   const logs = useMemo(() => query.data?.pages.flatMap((page) => page.records) ?? [], [query.data]);
   if (query.error && logs.length === 0)

@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
+import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { ErrorsCell, LatencyCell, RateCell } from "../services/cells";
 import { rateTitle } from "../services/format";
@@ -25,6 +26,7 @@ export function ServicesByChange() {
     <section className="panel min-h-48 p-3" aria-label="Services" aria-busy={isPending}>
       <h2 className="panel-title mb-1">Services by change</h2>
       {error && <Failure error={error} retry={() => void refetch()} />}
+      <Notes notes={data?.notes} />
       <SilentServices names={silent} className="my-2" />
       <table className="plain-table">
         <thead>

@@ -1,6 +1,5 @@
 // Records of the scope, page by page.
 
-import { useInfiniteQuery } from "@tanstack/react-query";
 import { useEffect, useMemo } from "react";
 import {
   completenessOfPages,
@@ -10,6 +9,7 @@ import {
   type LogOrSpan,
   type SearchAnswer,
 } from "../api";
+import { usePages } from "../api/usePages";
 import type { Paging } from "../design/NextPage";
 import type { Query } from "../query/described";
 import { recordsPart } from "../query/edit";
@@ -44,18 +44,10 @@ export function useRecords(
   const { sorted } = described;
   const [order, limit] = sorted ? ["desc" as const, SORTED_RECORDS] : [byTime, PAGE_RECORDS];
   const { times, asOf } = useScope();
-  const query = useInfiniteQuery<
-    SearchAnswer,
-    ApiError,
-    { pages: SearchAnswer[] },
-    unknown[],
-    string | undefined
-  >({
+  const query = usePages<SearchAnswer>({
     queryKey: ["records", q, times, asOf, order, fields],
-    initialPageParam: undefined,
     queryFn: ({ pageParam, signal }) =>
       search({ q, ...times, order, fields, cursor: pageParam, limit }, signal),
-    getNextPageParam: (page) => page.next_cursor ?? undefined,
     placeholderData: (before) => before,
   });
   const pages = query.data?.pages;

@@ -6,6 +6,7 @@ import { LoadingRows } from "../design/Loading";
 import { Segments } from "../design/Segments";
 import { Nothing } from "../explore/Nothing";
 import { recordsPart } from "../query/edit";
+import { Notes } from "../query/Notes";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { useScope } from "../scope/ScopeProvider";
 import { QueryNote } from "./QueryNote";
@@ -43,6 +44,7 @@ function Services({ view }: { view: "table" | "map" }) {
   if (!data) return <LoadingRows />;
   return (
     <>
+      <Notes notes={data.notes} />
       <SilentServices names={data.silent} className="mx-4 my-2" />
       {data.ranked.length === 0 ? (
         <Nothing what="services" />

@@ -11,6 +11,7 @@ export interface Services {
   ranked: ServiceSummary[];
   /** Those with records only in the time before. */
   silent: string[];
+  notes: string[];
 }
 
 function byAttention(a: ServiceSummary, b: ServiceSummary): number {
@@ -18,10 +19,11 @@ function byAttention(a: ServiceSummary, b: ServiceSummary): number {
 }
 
 async function load(scoped: Scoped, signal: AbortSignal): Promise<Services> {
-  const { services, silent = [] } = await servicesByChange(scoped, signal);
+  const { services, silent = [], notes = [] } = await servicesByChange(scoped, signal);
   return {
     ranked: services.toSorted(byAttention),
     silent: silent.map((service) => service.name),
+    notes,
   };
 }
 

@@ -11,10 +11,9 @@ import { RangeMenu } from "../scope/RangeMenu";
 import { RefreshMenu } from "../scope/RefreshMenu";
 import { ScopeProvider } from "../scope/ScopeProvider";
 import { ShareMenu } from "../share/ShareMenu";
-import { FailedRefresh } from "./FailedRefresh";
+import { AnswerWarnings } from "./AnswerWarnings";
 import { HealthDot } from "./HealthDot";
 import { hasRange, Navigation, PAGES } from "./Navigation";
-import { PartialAnswers } from "./PartialAnswers";
 import { SavedMenu } from "./SavedMenu";
 import { SettingsMenu } from "./SettingsMenu";
 import { Unreachable } from "./Unreachable";
@@ -66,8 +65,7 @@ function Frame() {
         </div>
       </header>
       <Unreachable />
-      <FailedRefresh />
-      <PartialAnswers />
+      <AnswerWarnings />
       <main id="main" tabIndex={-1} className="flex min-h-0 flex-1 flex-col outline-none">
         <Outlet />
       </main>

@@ -4,11 +4,11 @@ import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useRef, useState } from "react";
 import { sql, sqlFile, type ApiError, type TableAnswer } from "../api";
-import { DataLine } from "../components/Data";
 import { CompletenessNote } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { LoadingRows } from "../design/Loading";
 import { Notice } from "../design/Notice";
+import { Notes } from "../query/Notes";
 import { saveFile } from "../design/saveFile";
 import { Columns } from "./Columns";
 import "./sql.css";
@@ -132,11 +132,7 @@ export function SqlPage() {
         {query.isFetching && !query.data && <LoadingRows />}
         {query.data && !query.error && (
           <Suspense fallback={<LoadingRows />}>
-            {query.data.notes?.map((note) => (
-              <Notice key={note} tone="warn" className="m-2">
-                <DataLine text={note} />
-              </Notice>
-            ))}
+            <Notes notes={query.data.notes} />
             <AnswerTable answer={query.data} placeKey={`sql ${statement}`} />
           </Suspense>
         )}
