@@ -4,8 +4,9 @@ use crate::model::{RecordsView, UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::time_range::TimeRange;
 
-use super::scan::recording::{Recording, ReplayedSink};
+use super::scan::recording::Recording;
 use super::scan::{RowNumbers, RowSink};
+use super::sweep::ReplayedSink;
 
 /// The rows and columns to scan.
 #[derive(Clone, Copy, Debug)]

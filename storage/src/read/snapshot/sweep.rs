@@ -10,6 +10,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
 
 use super::scan::batch::{Batch, Selection};
+use super::scan::recording::Recording;
 use super::scan::segments::Candidates;
 use super::scan::source::Source;
 use super::scan::{RowSink, Scan, ScanError, ScanOrder, live, matches_all};
@@ -50,6 +51,32 @@ pub(super) trait Total {
     /// The approximate memory of a part; none if it has reached a limit and cannot be merged.
     fn bytes_of(part: &Self::Part) -> Option<usize>;
     fn merge(&mut self, part: Self::Part);
+}
+
+/// A sink that cannot be split. Other threads record their calls, and it receives them in order.
+pub(super) trait ReplayedSink: RowSink {
+    /// An empty recording that wants the same rows.
+    fn recording(&self) -> Recording;
+}
+
+impl<S: ReplayedSink> Total for S {
+    type Part = Recording;
+
+    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
+        self.wants(time_min, time_max)
+    }
+
+    fn empty_part(&self) -> Recording {
+        self.recording()
+    }
+
+    fn bytes_of(part: &Recording) -> Option<usize> {
+        Some(part.bytes)
+    }
+
+    fn merge(&mut self, part: Recording) {
+        part.replay(self);
+    }
 }
 
 /// Reads a source into a total or a part, until the last argument cancels it.

@@ -1,8 +1,8 @@
 //! Counts the log templates of bodies, without converting rows to records.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
+use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 
 use crate::memtable::MemBatch;
@@ -73,7 +73,8 @@ impl Snapshot {
             None => self.stored_templates(&mut counting, cancelled)?,
         };
         let (templates, overflow) = counting.gathered.finish();
-        Ok(FoundTemplates { templates, services: counting.services.names, overflow, coverage })
+        let services = counting.services.0.into_iter().collect();
+        Ok(FoundTemplates { templates, services, overflow, coverage })
     }
 
     /// The places in the counts tell the records apart, but nothing can be read there.
@@ -244,7 +245,7 @@ impl<'w> Total for TemplateCollector<'w, TemplateCounts> {
     }
 
     fn merge(&mut self, part: Self::Part) {
-        let names = part.services.names.iter();
+        let names = part.services.0.iter();
         let numbers: Vec<u32> = names.map(|name| self.services.number(name)).collect();
         for (template, mut counts) in part.gathered.templates {
             counts.services.iter_mut().for_each(|(it, _)| *it = numbers[*it as usize]);
@@ -311,20 +312,11 @@ impl<'w, G: Gathered> TemplateCollector<'w, G> {
 
 /// Assigns numbers to services.
 #[derive(Clone, Default)]
-struct Services {
-    numbers: HashMap<String, u32, ahash::RandomState>,
-    names: Vec<String>,
-}
+struct Services(IndexSet<String, ahash::RandomState>);
 
 impl Services {
     fn number(&mut self, name: &str) -> u32 {
-        if let Some(number) = self.numbers.get(name) {
-            return *number;
-        }
-        let number = self.names.len() as u32;
-        self.names.push(name.to_owned());
-        self.numbers.insert(name.to_owned(), number);
-        number
+        self.0.get_index_of(name).unwrap_or_else(|| self.0.insert_full(name.to_owned()).0) as u32
     }
 }
 

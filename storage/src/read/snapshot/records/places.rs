@@ -12,11 +12,12 @@ use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::column_scan::ColumnScan;
 use crate::read::snapshot::scan::batch::Selection;
-use crate::read::snapshot::scan::recording::{Recording, ReplayedSink};
+use crate::read::snapshot::scan::recording::Recording;
 use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{self, RowNumbers, RowSink};
 use crate::read::snapshot::shared::batch_read::BatchRead;
+use crate::read::snapshot::sweep::ReplayedSink;
 use crate::read::snapshot::{Coverage, HeaderProjection, ReadError, Snapshot};
 use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 

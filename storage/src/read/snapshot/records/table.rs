@@ -8,9 +8,10 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::RequiredColumns;
-use crate::read::snapshot::scan::recording::{Recording, ReplayedSink};
+use crate::read::snapshot::scan::recording::Recording;
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use crate::read::snapshot::sweep::ReplayedSink;
 use crate::read::snapshot::sweep::Sources;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};

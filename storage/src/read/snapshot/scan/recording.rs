@@ -7,7 +7,6 @@ use super::{RowNumbers, RowSink};
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::read::record_place::RecordSource;
 use crate::read::snapshot::scan::time_range::TimeRange;
-use crate::read::snapshot::sweep::Total;
 
 /// The calls that a sink of the rows between two times would have got.
 #[derive(Clone)]
@@ -34,32 +33,6 @@ struct Rows {
     signal: Signal,
     batch: RecordBatch,
     matching: Vec<u32>,
-}
-
-/// A sink that cannot be split. Other threads record their calls, and it receives them in order.
-pub(crate) trait ReplayedSink: RowSink {
-    /// An empty recording that wants the same rows.
-    fn recording(&self) -> Recording;
-}
-
-impl<S: ReplayedSink> Total for S {
-    type Part = Recording;
-
-    fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.wants(time_min, time_max)
-    }
-
-    fn empty_part(&self) -> Recording {
-        self.recording()
-    }
-
-    fn bytes_of(part: &Recording) -> Option<usize> {
-        Some(part.bytes)
-    }
-
-    fn merge(&mut self, part: Recording) {
-        part.replay(self);
-    }
 }
 
 impl Recording {
