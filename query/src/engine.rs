@@ -254,6 +254,7 @@ impl QueryEngine {
                 .select(&request.query, request.start, request.end)?
                 .noting_skipped()
                 .derived();
+            request.by.iter().for_each(|name| context.note_list(name));
             let plan = histogram::HistogramPlan::of(&request, predicate, bounds)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })
@@ -294,6 +295,7 @@ impl QueryEngine {
             let Scope { query, start, end } = &request.of;
             let (snapshot, predicate) =
                 context.select(query, *start, *end)?.noting_skipped().derived();
+            context.note_list(&request.name);
             let plan = fields::ValuesPlan::of(&request, predicate)?;
             Ok(plan.answer(snapshot.histogram(&plan.histogram, &context.cancelled())?))
         })

@@ -54,7 +54,9 @@ fn the_page_of_attributes_is_current() {
     let mut page = "# Attributes
 
 Queries, journeys, services, context and causes give these keys the same meaning. If a record has
-several keys of a row, the first one counts. `make docs` generates this page.
+several keys of a row, the first one counts. In a query, the key that is spelled like the name comes
+before all others; `status:503` also finds a log whose `status` is a word and whose code has another
+key. `make docs` generates this page.
 
 | name in queries | meaning | OpenTelemetry | loggers, proxies and shippers |
 |---|---|---|---|

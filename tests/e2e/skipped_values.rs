@@ -6,7 +6,7 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 30] = [
+const CASES: [(&str, &str, &str, &str); 37] = [
     (r#"[{"t":5},{"t":"12s"}]"#, "| sum(t + t)", "[[10]]", "1 value of `t` was skipped"),
     (r#"[{"t":0},{"t":"12s"}]"#, "| max(t / 1s)", "[[12.0]]", "1 value of `t` was skipped"),
     (
@@ -21,6 +21,18 @@ const CASES: [(&str, &str, &str, &str); 30] = [
     (r#"[{"t":"1s"},{"t":"2s"}]"#, "| sum(t + 1s)", "[[5000000000]]", ""),
     (r#"[{"t":5},{"t":"x"},{}]"#, "| max(coalesce(t, 0))", "[[5]]", "1 value of `t` was skipped"),
     (r#"[{"t":5},{"t":"x"}]"#, "| set y = coalesce(t, 0) | sum(y)", "[[5]]", "1 value of `y` was"),
+    (r#"[{"w":5},{"w":7},{"w":7}]"#, "| count() by w | max(w)", "[[7]]", ""),
+    (r#"[{"w":5},{"w":"x"}]"#, "| top 2 w | sum(w)", "[[5]]", "1 value of `w` was skipped"),
+    (r#"[{"e":1},{"e":""}]"#, "| sum(e), max(e * 2)", "[[1,2]]", ""),
+    (r#"[{"k":9},{"k":"x"}]"#, "| count() | append (k>3 | count())", "[[2],[1]]", "1 value of `k`"),
+    (
+        r#"[{"g":"a"},{"g":"c"},{"g":"c"},{"g":"c"},{"g":"b"},{"g":"b"}]"#,
+        "| count() | append (g:* | count() by g)",
+        r#"[[6,null],[3,"c"],[2,"b"],[1,"a"]]"#,
+        "",
+    ),
+    (r#"[{"status":"ok","http.status_code":503}]"#, "status:503 | count()", "[[1]]", ""),
+    (r#"[{"status":"ok","http.status_code":503}]"#, "status!=503 | count()", "[[0]]", ""),
     ("[{},{}]", "| sum(timestamp)", "[[null]]", "`sum` has skipped times"),
     (r#"[{"cart":[{"p":1},{"p":5}]}]"#, "| count() by cart.p", r#"[["1",1]]"#, "expand cart"),
     (r#"[{"box":[{"p":1},{"p":5}]}]"#, "| expand box | sum(box.p)", "[[6]]", ""),
@@ -110,9 +122,22 @@ fn each_route_says_what_its_condition_skips() {
     let server = Server::start();
     send(&server, "till", r#"[{"n":4,"request_id":"req-1"},{"n":"x","level":"error"}]"#);
     let routes = "search count histogram patterns journeys services fields latency compare errors";
-    for route in routes.split(' ') {
-        let answer = server.get(&format!("/api/v1/{route}"), &[("q", "n>1")]).expect(200);
+    let start = START.to_string();
+    for route in routes.split(' ').chain(["why"]) {
+        let parameters = [("q", "n>1"), ("start", &start)];
+        let answer = server.get(&format!("/api/v1/{route}"), &parameters).expect(200);
         assert!(answer["notes"].to_string().contains("1 value of `n` was"), "{route}: {answer}");
+    }
+}
+
+#[test]
+fn lists_of_values_say_that_they_count_the_first_member() {
+    let server = Server::start();
+    send(&server, "till", r#"[{"items":[{"p":1},{"p":5}]}]"#);
+    let values = server.get("/api/v1/fields/items.p/values", &[]).expect(200);
+    let histogram = server.get("/api/v1/histogram", &[("by", "items.p")]).expect(200);
+    for answer in [values, histogram] {
+        assert!(answer["notes"].to_string().contains("only the first `items.p`"), "{answer}");
     }
 }
 

@@ -3,7 +3,7 @@
 
 use needle_storage::predicate::{Field, Predicate};
 
-use crate::language::{Query, describe, is_on_status_of_logs};
+use crate::language::{Query, describe, is_beside_status, is_on_status_of_logs};
 
 pub(crate) const NOTE: &str = "conditions on levels, statuses and durations are left out, because \
     failed and slow requests are compared with the others";
@@ -54,7 +54,7 @@ fn keep_scope(filter: &Predicate, kept: &mut Vec<Predicate>) -> bool {
 
 fn is_outcome(predicate: &Predicate) -> bool {
     match predicate {
-        _ if is_on_status_of_logs(predicate) => true,
+        _ if is_on_status_of_logs(predicate) || is_beside_status(predicate) => true,
         Predicate::Field { field, .. } => is_outcome_field(field),
         Predicate::HasException | Predicate::IsRequest { failed: true } => true,
         Predicate::Not(inner) => is_outcome(inner),

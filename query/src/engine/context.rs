@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use needle_sql::{Executor, QuerySource};
+use needle_sql::{Executor, QuerySource, note_on_list};
 use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
@@ -84,6 +84,11 @@ impl QueryContext {
         QueryContext { snapshot, cancelled_flag, report: Report::default(), ..self.clone() }
     }
 
+    /// The same query for a read of its own, whose notes are not those of the answer.
+    pub(super) fn unreported(&self) -> QueryContext {
+        QueryContext { report: Report::default(), ..self.clone() }
+    }
+
     /// The snapshot for the only scan of a query. With more scans, a partial one would make the
     /// answer wrong also for the time that it has covered.
     pub(super) fn until_deadline(&self) -> Snapshot {
@@ -150,6 +155,18 @@ impl QueryContext {
             read.ok().map(|(counts, _)| counts)
         };
         [query.notes.clone(), warnings::of(predicate, &query.steps, is_empty, known)].concat()
+    }
+
+    /// Reports if the newest records have the values of a name in a list.
+    pub(super) fn note_list(&self, name: &str) {
+        for shards in [1, 32].into_iter().filter(|_| name.contains('.')) {
+            let known = self.snapshot.newest(shards).known_fields(&self.cancelled());
+            let Ok((known, _)) = known else { return };
+            self.report.add_notes(Vec::from_iter(note_on_list(name, &known)));
+            if known.attributes.contains_key(name) || known.resource.contains_key(name) {
+                return;
+            }
+        }
     }
 
     /// Counts the records with skipped values between two times, for the report. The answer waits

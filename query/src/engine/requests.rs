@@ -27,12 +27,11 @@ impl QueryContext {
         if !query.asks_for_requests() {
             return Ok(context);
         }
-        // A relation reaches other services, and records outside of the time range.
-        let (margin_ns, filter) = if has_relation(query) {
-            (RELATION_MARGIN_NS, &Predicate::All)
-        } else {
-            (0, &query.filter)
-        };
+        // A relation reaches other services, and records outside of the time range. An appended
+        // table has its own filter.
+        let margin_ns = if has_relation(query) { RELATION_MARGIN_NS } else { 0 };
+        let appends = query.steps.iter().any(|step| matches!(step, Step::Append(_)));
+        let filter = if margin_ns > 0 || appends { &Predicate::All } else { &query.filter };
         let back_ns = query.steps.iter().map(reach_back_ns).fold(margin_ns, i64::saturating_add);
         let start = start.map(|start| start.saturating_add_signed(-back_ns));
         let end = end.map(|end| end.saturating_add_signed(margin_ns));

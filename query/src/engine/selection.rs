@@ -19,7 +19,7 @@ use super::report::{Answer, TimeRange};
 use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
-use crate::search::skipped::{SkippedRecords, as_duration, skipped_records};
+use crate::search::skipped::{SkippedRecords, as_duration, skipped_records, unite};
 
 /// The records of a query in a time range.
 #[derive(Clone)]
@@ -65,10 +65,17 @@ impl QueryContext {
     }
 
     /// The records with stored values that the filter and the steps of a query skip.
-    pub(super) fn skipped_by(&self, query: &Query, filter: &Predicate) -> SkippedRecords {
+    pub(super) fn skipped_by(&self, steps: &[Step], filter: &Predicate) -> SkippedRecords {
         let mut in_steps = Vec::new();
         let mut in_relations = Vec::new();
-        for step in query.steps.iter().filter(|step| !matches!(step, Step::Append(_))) {
+        let mut of_appended = SkippedRecords::new();
+        for step in steps {
+            if let Step::Append(appended) = step {
+                let mut filter = appended.filter.clone();
+                self.apply_requests(&mut filter);
+                unite(&mut of_appended, self.skipped_by(&appended.steps, &filter));
+                continue;
+            }
             step.visit(&mut |part| {
                 let Part::Value(related @ Expression::Related(_)) = part else {
                     return add_comparison(part, &mut in_steps);
@@ -82,6 +89,7 @@ impl QueryContext {
         let mut records = skipped_records(&Predicate::Or(in_relations), &Predicate::All);
         records.extend(skipped_records(&Predicate::Or(in_steps), filter));
         records.extend(skipped_records(filter, &Predicate::All));
+        unite(&mut records, of_appended);
         records
     }
 }
@@ -100,7 +108,7 @@ fn add_comparison(part: Part<'_>, comparisons: &mut Vec<Predicate>) -> bool {
 impl Selection {
     /// The same. The values that it skips are counted once the answer is there.
     pub(super) fn noting_skipped(self) -> Selection {
-        let records = self.context.skipped_by(&self.query, &self.filter);
+        let records = self.context.skipped_by(&self.query.steps, &self.filter);
         self.context.report.defer_count(records, (self.start, self.end));
         self
     }
@@ -140,7 +148,7 @@ impl Selection {
 
     /// Counts the stored values that the comparisons of the query skip in a part of its time range.
     pub(super) fn count_skipped(&self, range: TimeRange) {
-        self.context.count_skipped(self.context.skipped_by(&self.query, &self.filter), range);
+        self.context.count_skipped(self.context.skipped_by(&self.query.steps, &self.filter), range);
     }
 
     /// The number of rows.

@@ -55,7 +55,7 @@ impl QueryContext {
         let inputs = Inputs { source: &source, executor: &self.executor, journeys: &context };
         let (rows, notes) = pipeline.table(inputs).map_err(|error| query_error(error, ""))?;
         self.report.add_skipped(source.skipped(), (*start, *end));
-        self.count_skipped(context.skipped_by(query, &pipeline.filter), (*start, *end));
+        self.count_skipped(context.skipped_by(steps, &pipeline.filter), (*start, *end));
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes = [self.notes(query, &query.tested_fields(), table.is_empty()), notes].concat();
         Ok(table)

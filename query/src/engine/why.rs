@@ -40,7 +40,7 @@ fn why(
     let periods = analysis::periods(&request, context.snapshot.time_bounds(), now)?;
     let all = || periods.others.iter().chain([&periods.range]);
     let (start, end) = (all().map(|it| it.start).min(), all().map(|it| it.end).max());
-    let predicate = context.select(&request.query, start, end)?.stored()?;
+    let predicate = context.select(&request.query, start, end)?.noting_skipped().stored()?;
     let source = Source { reader: context, predicate, budget, now, is_late: &|| context.is_late() };
     let mut answer = analysis::why(&source, periods, scope.as_ref())?;
     if answer.requests == 0 {

@@ -402,6 +402,21 @@ pub(super) fn status_code_keys(written: &str) -> Vec<String> {
     beginning_with(written, ["status", "status_code"].into_iter().chain(keys))
 }
 
+/// The key `status`, and the other keys of a status code.
+pub(super) fn code_beside_status() -> [Field; 2] {
+    let others = conventions::STATUS.keys().filter(|key| *key != "status");
+    [vec!["status".to_owned()], others.map(str::to_owned).collect()].map(Field::Attribute)
+}
+
+/// Whether a condition is the part of `status:503` that searches beside the key `status`.
+pub(crate) fn is_beside_status(predicate: &Predicate) -> bool {
+    fn is_on(predicate: &Predicate, place: usize) -> bool {
+        matches!(predicate, Predicate::Field { field, .. } if *field == code_beside_status()[place])
+    }
+    matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [word, code]
+        if is_on(word, 0) && code.has_test(|test| is_on(test, 1))))
+}
+
 /// Whether a condition is the part of `status:error` that searches the status codes of logs.
 pub(crate) fn is_on_status_of_logs(predicate: &Predicate) -> bool {
     matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [

@@ -261,12 +261,25 @@ fn status(name: &str, operand: &Operand) -> Result<Option<Predicate>, LanguageEr
     let is_code = text.starts_with(|c: char| c.is_ascii_digit())
         && !matches!(operand.text, SearchText::Regex { .. });
     let lower = text.to_ascii_lowercase();
-    let is_status =
-        is_code || STATUSES.contains(&lower.as_str()) || nearest(&lower, &STATUSES).is_some();
+    let is_status = STATUSES.contains(&lower.as_str()) || nearest(&lower, &STATUSES).is_some();
     let is_pattern = matches!(&operand.text, SearchText::Regex { .. }) || text.contains('*');
-    let field =
-        if is_code { Field::Anywhere(fields::status_code_keys(name)) } else { Field::Status };
-    (is_status || is_pattern).then(|| field_predicate(&field, operand)).transpose()
+    if is_code {
+        return status_code(name, operand).map(Some);
+    }
+    (is_status || is_pattern).then(|| field_predicate(&Field::Status, operand)).transpose()
+}
+
+/// The predicate for a status code. A word in the key `status` does not hide another key.
+fn status_code(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
+    let first = field_predicate(&Field::Anywhere(fields::status_code_keys(name)), operand)?;
+    let [word, code] = fields::code_beside_status();
+    let has_word = Predicate::Field { field: word, test: FieldTest::Exists };
+    let beside = |operand| Ok(Predicate::And(vec![has_word, field_predicate(&code, operand)?]));
+    if operand.operator == Operator::NotEqual {
+        let is_equal = beside(&operand.with_operator(Operator::Equal))?;
+        return Ok(Predicate::And(vec![first, Predicate::Not(Box::new(is_equal))]));
+    }
+    Ok(Predicate::Or(vec![first, beside(operand)?]))
 }
 
 fn has(operand: &Operand) -> Result<Predicate, LanguageError> {

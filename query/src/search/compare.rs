@@ -14,7 +14,7 @@ use needle_storage::{
 use super::fields::{attribute_name, column_name, resource_name};
 use super::histogram::at_most;
 use crate::error::QueryError;
-use crate::language::is_on_status_of_logs;
+use crate::language::{is_beside_status, is_on_status_of_logs};
 use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
 use crate::output::completeness::completeness;
 use crate::response::{
@@ -60,7 +60,7 @@ impl ComparePlan {
     fn note(&mut self, predicate: &Predicate) {
         match predicate {
             // The status codes of spans say why they failed.
-            _ if is_on_status_of_logs(predicate) => {}
+            _ if is_on_status_of_logs(predicate) || is_beside_status(predicate) => {}
             // The method and the path of an access line may tell failed requests from the others.
             _ if requests::is_resolved(predicate) => self.queried.push(Field::Status),
             Predicate::IsRequest { failed: true } => {

@@ -10,6 +10,7 @@ use needle_sql::{Reason, why_not_compared};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
 use super::warnings::keys;
+use crate::language::is_beside_status;
 use crate::services::requests::is_resolved;
 
 const DURATION: &str = "duration";
@@ -25,6 +26,14 @@ pub(crate) fn skipped_records(predicate: &Predicate, filter: &Predicate) -> Skip
     let mut found = SkippedRecords::new();
     collect(predicate, &mut filter.conditions(), &mut found);
     found
+}
+
+/// Adds the records of another read. A record that both reads skip counts once.
+pub(crate) fn unite(all: &mut SkippedRecords, more: SkippedRecords) {
+    for (key, records) in more {
+        let both = all.remove(&key).into_iter().chain([records]).collect();
+        all.insert(key, Predicate::Or(both));
+    }
 }
 
 /// The comparison that skips what a function of numbers skips in a field.
@@ -48,7 +57,7 @@ fn collect<'p>(
     found: &mut SkippedRecords,
 ) {
     match predicate {
-        _ if is_resolved(predicate) => {}
+        _ if is_resolved(predicate) || is_beside_status(predicate) => {}
         Predicate::And(all) => {
             let outer = beside.len();
             beside.extend(predicate.conditions());

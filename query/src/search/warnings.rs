@@ -9,7 +9,9 @@ use needle_storage::FieldCounts;
 use needle_storage::model::Within;
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
-use crate::language::{LEVELS, NAMES, fallback_keys, has_other_meaning, is_fallback, nearest};
+use crate::language::{
+    LEVELS, NAMES, fallback_keys, has_other_meaning, is_beside_status, is_fallback, nearest,
+};
 
 /// The warnings for a query whose result `is_empty` or not. `known` returns the existing fields:
 /// first only those that are cheap to read, and all of them before a field is reported as missing.
@@ -100,6 +102,7 @@ pub(crate) enum Known {
 fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predicate)) {
     match predicate {
         _ if crate::services::requests::is_resolved(predicate) => {}
+        _ if is_beside_status(predicate) => {}
         Predicate::And(inner) | Predicate::Or(inner) => {
             inner.iter().for_each(|inner| for_each_test(inner, visit));
         }

@@ -4,8 +4,7 @@ pub(crate) mod graph;
 pub(crate) mod requests;
 pub(crate) mod span_metrics;
 
-use std::collections::HashMap;
-
+use indexmap::IndexMap;
 use needle_storage::model::{
     RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
@@ -43,8 +42,8 @@ pub(crate) fn answer(
     let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
     let mut requests = RequestStats::new(TimeBuckets::ONE, exact_max);
     requests.add_other_sources(&reader, predicate, census)?;
-    for (name, number) in &stats.numbers {
-        requests.take_served(name, &mut stats.services[*number].served);
+    for (name, service) in &mut stats.services {
+        requests.take_served(name, &mut service.served);
     }
     let mut notes = Vec::from_iter(requests.note());
     let mut requests = requests.summaries(&reader);
@@ -54,11 +53,11 @@ pub(crate) fn answer(
         completeness.state = CompletenessState::Partial;
         completeness.reasons.push(beyond);
     }
-    let summary = |(name, number): (String, usize)| {
+    let summary = |(name, service): (String, Service)| {
         let requests = requests.remove(&name).unwrap_or_default();
-        std::mem::take(&mut stats.services[number]).summary(name, seconds, requests)
+        service.summary(name, seconds, requests)
     };
-    let mut services: Vec<ServiceSummary> = stats.numbers.into_iter().map(summary).collect();
+    let mut services: Vec<ServiceSummary> = stats.services.into_iter().map(summary).collect();
     services.sort_by(|a, b| a.name.cmp(&b.name));
     notes.extend(note_on_unmatched_requests(&services));
     Ok(ServicesAnswer { services, silent: None, seconds, notes, completeness })
@@ -79,8 +78,7 @@ fn note_on_unmatched_requests(services: &[ServiceSummary]) -> Option<String> {
 /// Counts records by service.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceStats {
-    numbers: HashMap<String, usize, ahash::RandomState>,
-    services: Vec<Service>,
+    services: IndexMap<String, Service, ahash::RandomState>,
     /// Records of services beyond [`SERVICES_MAX`].
     overflow: u64,
     /// The times of the first and of the last record.
@@ -123,7 +121,7 @@ impl ServiceStats {
         let has_many_spans = of_spans.iter().map(|rollup| rollup.rows).sum::<u64>() > exact_max;
         let rollups = if has_many_spans { all } else { &of_logs };
         let (mut stats, mut rest) = ServiceStats::of_rollups(reader, predicate, rollups, true)?;
-        if (1..=exact_max).contains(&stats.services.iter().map(Service::shown_durations).sum()) {
+        if (1..=exact_max).contains(&stats.services.values().map(Service::shown_durations).sum()) {
             (stats, rest) = ServiceStats::of_rollups(reader, predicate, &of_logs, true)?;
         }
         stats.add_rest(reader, predicate, &rest, &[COUNTED_COLUMNS, MEASURED_COLUMNS].concat())?;
@@ -182,20 +180,15 @@ impl ServiceStats {
 
     /// The index of a service, or `None` if there are too many services.
     fn number(&mut self, name: &str) -> Option<usize> {
-        if let Some(number) = self.numbers.get(name) {
-            return Some(*number);
-        }
-        let number = self.services.len();
-        (number < SERVICES_MAX).then(|| {
-            self.numbers.insert(name.to_owned(), number);
-            self.services.push(Service::default());
-            number
+        self.services.get_index_of(name).or_else(|| {
+            let has_room = self.services.len() < SERVICES_MAX;
+            has_room.then(|| self.services.insert_full(name.to_owned(), Service::default()).0)
         })
     }
 
     /// All counted services.
     pub(crate) fn services(&self) -> impl Iterator<Item = (&str, &Service)> {
-        self.numbers.iter().map(|(name, number)| (name.as_str(), &self.services[*number]))
+        self.services.iter().map(|(name, service)| (name.as_str(), service))
     }
 
     /// A description of the records that were not counted by service.

@@ -18,7 +18,7 @@ use crate::error::QueryError;
 use crate::language::{LanguageError, in_query, nearest, places};
 use crate::output::completeness::completeness;
 use crate::output::table::Table;
-use crate::search::skipped::{as_number, skipped_records};
+use crate::search::skipped::{SkippedRecords, as_number, skipped_records, unite};
 
 /// Runs a statement, and counts the values that it skips.
 pub(super) fn answer(context: &QueryContext, text: &str) -> Result<Table, QueryError> {
@@ -26,21 +26,16 @@ pub(super) fn answer(context: &QueryContext, text: &str) -> Result<Table, QueryE
     source.journeys = Some(Arc::new(context.clone()));
     let (table, numbers) = run(&source, &context.executor, text)?;
     // The scans of one time range are counted together, so that a record counts once.
-    let mut by_range: BTreeMap<TimeRange, BTreeMap<_, Vec<Predicate>>> = BTreeMap::new();
+    let mut by_range: BTreeMap<TimeRange, SkippedRecords> = BTreeMap::new();
     for TableScan { predicate, start, end, columns } in numbers {
         let places = columns.into_iter().flat_map(|column| match column {
             TableColumn::Text(Facet::First(places)) => places,
             _ => Vec::new(),
         });
         let numeric = Predicate::Or(places.map(as_number).collect());
-        for (key, records) in skipped_records(&numeric, &predicate) {
-            by_range.entry((start, end)).or_default().entry(key).or_default().push(records);
-        }
+        unite(by_range.entry((start, end)).or_default(), skipped_records(&numeric, &predicate));
     }
-    for (range, skipped) in by_range {
-        let skipped = skipped.into_iter().map(|(key, any)| (key, Predicate::Or(any)));
-        context.count_skipped(skipped.collect(), range);
-    }
+    by_range.into_iter().for_each(|(range, skipped)| context.count_skipped(skipped, range));
     Ok(table)
 }
 

@@ -215,7 +215,7 @@ fn add_history(
     let start = errors.start.map(|start| start.saturating_add_signed(-FIRST_SEEN_HISTORY_NS));
     let versions = Vec::from_iter(VERSION.keys()).join(", ");
     let steps = &format!("min(timestamp), first(coalesce({versions})) by service, error_group()");
-    let table = context.table(&Scope { start, ..errors.clone() }.table(steps)?)?;
+    let table = context.unreported().table(&Scope { start, ..errors.clone() }.table(steps)?)?;
     context.report.add_failures(table.completeness.reasons.clone());
     for row in table.rows() {
         let [service, text, first, version] = row.as_slice() else { continue };

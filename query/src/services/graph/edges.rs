@@ -1,6 +1,9 @@
 //! Counts the calls of each pair of caller and callee.
 
 use std::collections::HashMap;
+use std::hash::Hash;
+
+use indexmap::IndexSet;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,35 +14,17 @@ use crate::rollups::durations::{Durations, ExactBudget};
 
 use super::peers::Peer;
 
-/// Assigns numbers to values, in order of their first use.
-#[derive(Debug)]
-pub(super) struct Interner<T> {
-    numbers: HashMap<T, u32, ahash::RandomState>,
-    all: Vec<T>,
-}
+/// Values in the order of their first use.
+type Interner<T> = IndexSet<T, ahash::RandomState>;
 
-impl<T> Default for Interner<T> {
-    fn default() -> Self {
-        Interner { numbers: HashMap::default(), all: Vec::new() }
-    }
-}
-
-impl<T: Clone + Eq + std::hash::Hash> Interner<T> {
-    /// The number of a value, or `None` if there are too many.
-    fn number<Q>(&mut self, wanted: &Q, max: usize) -> Option<u32>
-    where
-        T: std::borrow::Borrow<Q>,
-        Q: Eq + std::hash::Hash + ToOwned<Owned = T> + ?Sized,
-    {
-        if let Some(number) = self.numbers.get(wanted) {
-            return Some(*number);
-        }
-        let number =
-            u32::try_from(self.all.len()).ok().filter(|number| (*number as usize) < max)?;
-        self.numbers.insert(wanted.to_owned(), number);
-        self.all.push(wanted.to_owned());
-        Some(number)
-    }
+/// The number of a value, or `None` if there are too many.
+fn intern<Q>(all: &mut Interner<Q::Owned>, wanted: &Q, max: usize) -> Option<u32>
+where
+    Q: Eq + Hash + ToOwned<Owned: Eq + Hash> + ?Sized,
+{
+    let known = all.get_index_of(wanted);
+    let number = known.or_else(|| (all.len() < max).then(|| all.insert_full(wanted.to_owned()).0));
+    number?.try_into().ok()
 }
 
 /// The number of all peers overflow the limit.
@@ -112,14 +97,14 @@ pub(super) struct Edges {
 impl Edges {
     /// The number of a service, or `None` (which is counted) if there are too many services.
     pub(super) fn service(&mut self, name: &str) -> Option<u32> {
-        let number = self.services.number(name, SERVICES_MAX);
+        let number = intern(&mut self.services, name, SERVICES_MAX);
         self.uncounted += u64::from(number.is_none());
         number
     }
 
     /// The number of a peer. Calls to peers overflow the limit are not counted.
     pub(super) fn peer(&mut self, peer: &Peer) -> u32 {
-        self.peers.number(peer, GRAPH_EDGES_MAX).unwrap_or(OTHER_PEERS)
+        intern(&mut self.peers, peer, GRAPH_EDGES_MAX).unwrap_or(OTHER_PEERS)
     }
 
     pub(super) fn add(&mut self, pair: Pair, call: Call) {
@@ -155,7 +140,7 @@ impl Edges {
 
     /// The peers by number; none if a span was left out because of a limit.
     pub(super) fn into_peers(self) -> Option<Vec<Peer>> {
-        (self.uncounted == 0).then_some(self.peers.all)
+        (self.uncounted == 0).then(|| self.peers.into_iter().collect())
     }
 
     /// Removes the calls to peers whose name means a known service: that service received no
@@ -169,7 +154,7 @@ impl Edges {
         let mut uncounted = 0;
         self.counts.retain(|pair, counts| {
             let Target::Peer(number) = pair.callee else { return true };
-            let peer = &self.peers.all[number as usize];
+            let peer = &self.peers[number as usize];
             let stays = !*known
                 .entry(number)
                 .or_insert_with(|| services.iter().any(|service| peer.means(service)));
@@ -181,17 +166,17 @@ impl Edges {
 
     /// All pairs of caller and callee.
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&str, Callee<'_>)> {
-        self.counts.keys().map(|pair| {
-            (self.services.all[pair.caller as usize].as_str(), self.callee(pair.callee))
-        })
+        self.counts
+            .keys()
+            .map(|pair| (self.services[pair.caller as usize].as_str(), self.callee(pair.callee)))
     }
 
     fn callee(&self, target: Target) -> Callee<'_> {
         match target {
             Target::Service(service) | Target::Inferred(service) => {
-                Callee::Service(&self.services.all[service as usize])
+                Callee::Service(&self.services[service as usize])
             }
-            Target::Peer(peer) => Callee::Peer(&self.peers.all[peer as usize]),
+            Target::Peer(peer) => Callee::Peer(&self.peers[peer as usize]),
         }
     }
 
@@ -224,7 +209,7 @@ impl Edges {
         let Percentiles { p50_ns, p95_ns, p99_ns, exact } = counts.durations.percentiles();
         let inferred = matches!(pair.callee, Target::Inferred(_));
         GraphEdge {
-            caller: self.services.all[pair.caller as usize].clone(),
+            caller: self.services[pair.caller as usize].clone(),
             callee: match self.callee(pair.callee) {
                 Callee::Service(service) => service.to_owned(),
                 Callee::Peer(peer) => peer.name.clone(),

@@ -1,7 +1,8 @@
 //! Selects records by service, and keeps a value for each service.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
+use indexmap::IndexMap;
 use needle_storage::model::RecordsView;
 use needle_storage::predicate::{Field, FieldTest, Predicate};
 use regex::RegexBuilder;
@@ -19,10 +20,7 @@ pub(super) fn of_services(names: &BTreeSet<String>) -> Predicate {
 
 /// A value for each service.
 #[derive(Debug, Default)]
-pub(super) struct ByService<T> {
-    numbers: HashMap<String, usize, ahash::RandomState>,
-    values: Vec<(String, T)>,
-}
+pub(super) struct ByService<T>(IndexMap<String, T, ahash::RandomState>);
 
 impl<T: Default> ByService<T> {
     /// Calls `visit` with each row and the value of its service.
@@ -39,28 +37,25 @@ impl<T: Default> ByService<T> {
             let code = names.and_then(|names| names.code(row));
             let number = code.map_or(&mut unnamed, |code| &mut known[code]);
             let number = *number.get_or_insert_with(|| self.number(view.service(row)));
-            visit(&mut self.values[number].1, row);
+            visit(&mut self.0[number], row);
         }
     }
 
     pub(super) fn get_mut(&mut self, name: &str) -> &mut T {
         let number = self.number(name);
-        &mut self.values[number].1
+        &mut self.0[number]
     }
 
     fn number(&mut self, name: &str) -> usize {
-        self.numbers.get(name).copied().unwrap_or_else(|| {
-            self.numbers.insert(name.to_owned(), self.values.len());
-            self.values.push((name.to_owned(), T::default()));
-            self.values.len() - 1
-        })
+        let known = self.0.get_index_of(name);
+        known.unwrap_or_else(|| self.0.insert_full(name.to_owned(), T::default()).0)
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {
-        self.values.iter().map(|(_, value)| value)
+        self.0.values()
     }
 
     pub(super) fn into_iter(self) -> impl Iterator<Item = (String, T)> {
-        self.values.into_iter()
+        self.0.into_iter()
     }
 }

@@ -16,7 +16,7 @@ use crate::stitch::access_lines;
 pub(crate) struct Resolved {
     all: Predicate,
     failed: Predicate,
-    /// On failures that are not among them.
+    /// On access lines that differ from them.
     pub(crate) note: Option<String>,
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Series {
     pub(crate) rows: Vec<TotalsRow>,
     /// Whether all percentiles are exact.
     pub(crate) exact: bool,
-    /// On failures that are not among the requests.
+    /// On access lines that differ from the requests.
     pub(crate) note: Option<String>,
 }
 

@@ -27,8 +27,7 @@ pub(super) struct Sources {
     pub(super) lines: Vec<(Lines, BTreeSet<String>)>,
     /// The services whose server spans are not their requests.
     pub(super) sampled: BTreeSet<String>,
-    /// Names the services that have more failed access lines than failed spans, if those are their
-    /// requests.
+    /// Names the services whose access lines differ from the spans that are their requests.
     pub(super) note: Option<String>,
 }
 
@@ -56,10 +55,15 @@ impl Sources {
     }
 }
 
-/// Whether the requests of spans are only a sample of those in logs. The ends of a time range and
-/// untraced health checks make smaller differences.
+/// Whether logs have many more requests than spans. The ends of a time range and untraced health
+/// checks make smaller differences.
+fn are_many_more(of_logs: Count, of_spans: Count) -> bool {
+    of_logs.all > 2 * of_spans.all + 2
+}
+
+/// Whether the requests of spans are only a sample of those in logs.
 fn is_sample(of_spans: Count, of_logs: Count) -> bool {
-    of_logs.all > 2 * of_spans.all + 2 && of_logs.failed >= of_spans.failed
+    are_many_more(of_logs, of_spans) && of_logs.failed >= of_spans.failed
 }
 
 /// Whether access lines show failed requests that have no span. This does not hold for ids, because
@@ -77,17 +81,22 @@ fn is_error() -> Predicate {
     Predicate::compare(Field::Severity, Comparison::GreaterOrEqual, &Severity::ERROR.0.to_string())
 }
 
-/// The note for the services whose spans have fewer failures than their access lines.
-fn note_on_failed_lines(spans: &Counts, lines: &Counts) -> Option<String> {
+/// The note for the services whose access lines have more failures than their spans, or many more
+/// requests.
+fn note_on_lines(spans: &Counts, lines: &Counts) -> Option<String> {
     let named = |(name, spans): (&String, &Count)| {
-        let failed = lines.get(name).filter(|lines| lines.failed > spans.failed)?.failed;
-        Some(format!("{name} ({failed}, beside {} failed spans)", spans.failed))
+        let lines =
+            lines.get(name).filter(|it| it.failed > spans.failed || are_many_more(**it, *spans))?;
+        Some(format!(
+            "{name} ({} of {} lines failed, {} of {} spans)",
+            lines.failed, lines.all, spans.failed, spans.all
+        ))
     };
     let services = Vec::from_iter(spans.iter().filter_map(named)).join(", ");
     (!services.is_empty()).then(|| {
         format!(
-            "failed access lines are not counted as requests, because their service has spans: \
-             {services}; `kind:log status>=500` finds them"
+            "spans count as requests, although the access lines differ: {services}; \
+             `kind:log status>=500` finds the failed lines"
         )
     })
 }
@@ -107,7 +116,7 @@ pub(super) fn find<E: From<ReadError>>(
     let mut spans = finder.count_spans(&inbound)?;
     let later = finder.later_sources(spans.clone(), &inbound)?;
     spans.retain(|name, _| !later.contains_key(name));
-    let note = note_on_failed_lines(&spans, &inbound);
+    let note = note_on_lines(&spans, &inbound);
     let may_use = |name: &str, source| later.get(name).is_none_or(|it| *it == source);
     let sampled = finder.services(|name, sent| sent.served.all > 0 && later.contains_key(name));
     let mut sources = Sources { sampled, note, ..Sources::default() };

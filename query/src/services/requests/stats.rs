@@ -126,7 +126,7 @@ impl RequestStats {
         Ok(())
     }
 
-    /// The note on failures that are not among the requests.
+    /// The note on access lines that differ from the requests.
     pub(crate) fn note(&self) -> Option<String> {
         self.sources.note.clone()
     }

@@ -290,7 +290,7 @@ fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
 }
 
 #[test]
-fn failed_access_lines_that_are_no_requests_get_a_note() {
+fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
     let mut records = Records::new();
     for (service, failed_spans) in [("agrees", 8), ("differs", 0)] {
         for trace in 1..=100 {
@@ -299,6 +299,8 @@ fn failed_access_lines_that_are_no_requests_get_a_note() {
             records.log("", 0, false, &format!("method=GET,path=/a,status={status}"));
         }
     }
+    records.of("errors-kept", 1).span(SpanKind::SERVER, [1, 2, 0], 9, true);
+    (0..30).for_each(|_| records.log("", 0, false, "method=GET,path=/a,status=200"));
     let store = records.stored();
     let in_table = |text: &str| {
         let request = AggregateRequest { query: Query::parse(text).unwrap(), ..Default::default() };
@@ -311,7 +313,9 @@ fn failed_access_lines_that_are_no_requests_get_a_note() {
         of_services
     });
     let [note] = notes.as_slice() else { panic!("{notes:?}") };
-    assert!(note.contains("spans: differs (8, beside 0 failed spans);"), "{note}");
+    let expected = "differ: differs (8 of 100 lines failed, 0 of 100 spans), \
+                    errors-kept (0 of 30 lines failed, 1 of 1 spans);";
+    assert!(note.contains(expected), "{note}");
     assert!(store.count("service:agrees is:failed").notes.is_empty());
 }
 
@@ -438,6 +442,9 @@ fn steps_know_the_requests_of_the_times_that_they_read() {
     assert_eq!(ask(share, (None, None)), [0.5]);
     let earlier = "service:mail is:request | count(), count(ago 10s) as before";
     assert_eq!(ask(earlier, (Some(at(10)), Some(at(20)))), [0.0, 3.0]);
+    let appended =
+        "service:cart | count() | append (service:nginx is:failed | count()) | sum(count)";
+    assert_eq!(ask(appended, (None, None)), [5.0 + 2.0]);
     let related = "service:cart kind:log | where journey(service:nginx is:failed) | count()";
     assert_eq!(ask(related, (Some(at(1)), Some(at(2)))), [1.0]);
 }

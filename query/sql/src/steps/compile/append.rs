@@ -3,7 +3,7 @@
 use datafusion::logical_expr::ident;
 use needle_storage::model::Scalar;
 
-use super::plan::{Input, Kind, Plan, Value};
+use super::plan::{Input, Kind, Plan, Value, sorted};
 use super::planner::{Planned, Planner};
 use super::step::show;
 use crate::rows::Rows;
@@ -31,13 +31,15 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    /// The rows of a table as scalars, with null in the columns that it lacks.
+    /// The rows of a table as scalars and in order, with null in the columns that it lacks.
     fn aligned(&self, table: &Plan, appended: &Appended) -> Planned<Rows> {
         let columns = appended.columns.iter().enumerate().map(|(place, (name, _))| {
             let value = shown(table, name).map_or(literal(&Scalar::Null), |it| it.expr.clone());
             Operation::Call(Function::Coalesce).of(vec![value]).alias(place.to_string())
         });
-        self.collect(table.build(self.inputs.source)?.project(columns)?, table.is_local)
+        let order = [table.order.as_slice(), &table.member_order].concat();
+        let rows = sorted(table.build(self.inputs.source)?, order)?;
+        self.collect(rows.project(columns)?, table.is_local)
     }
 }
 

@@ -154,6 +154,10 @@ impl Arguments {
         if let Scalar::Time(time) = self.get(argument, row) { Some(time) } else { None }
     }
 
+    fn are_scalars(&self, argument: usize) -> bool {
+        *self.0[argument].0.data_type() == DataType::BinaryView
+    }
+
     /// Whether none of them is null in a row.
     pub(super) fn are_valid(&self, row: usize) -> bool {
         self.0.iter().all(|(array, factor)| array.is_valid(row * factor))
@@ -198,7 +202,7 @@ impl Compiled {
             Operation::Counted(inner, counter) => {
                 counted(inner, counter.as_ref(), arguments, rows)?
             }
-            Operation::Quantity(Reading::Numbers) => {
+            Operation::Quantity(Reading::Numbers) if arguments.are_scalars(0) => {
                 let (values, factor) = &arguments.0[0];
                 let constant =
                     || ScalarValue::try_from_array(values, 0)?.to_array_of_size(rows.len());
@@ -260,6 +264,7 @@ impl Compiled {
             Operation::Call(function) => return self.call(function, arguments, row, made),
             Operation::If => Some(arguments.get(if holds(&first()) { 1 } else { 2 }, row)),
             Operation::AsDuration => first().number().map(|nanos| Unit::Duration.of(nanos)),
+            Operation::Quantity(Reading::Numbers) => Some(first()),
             Operation::Quantity(reading) => {
                 let wanted =
                     if matches!(reading, Reading::Times) { Unit::Time } else { Unit::Duration };

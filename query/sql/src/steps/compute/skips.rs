@@ -57,6 +57,11 @@ impl Operation {
             if shows_skips && has_result(row) {
                 continue;
             }
+            // As in conditions, an empty text is no value.
+            if operands.all(row).any(|it| matches!(it, Scalar::Text(text) if text.is_empty())) {
+                counts.rows -= 1;
+                continue;
+            }
             let first = operands.get(0, row);
             let skip = match &comparable {
                 Some((_, literal)) if literal.number.is_some() && first.number().is_some() => None,
