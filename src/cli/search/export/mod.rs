@@ -299,18 +299,10 @@ fn progress(command: &ExportCommand) -> ProgressBar {
 fn watch_ctrl_c() -> anyhow::Result<Arc<AtomicBool>> {
     let interrupted = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&interrupted);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    std::thread::Builder::new()
-        .name("ctrl-c".to_owned())
-        .spawn(move || {
-            let wait = || runtime.block_on(tokio::signal::ctrl_c());
-            if wait().is_ok() {
-                flag.store(true, Ordering::Relaxed);
-            }
-            if wait().is_ok() {
-                std::process::exit(130);
-            }
-        })
-        .context("cannot start a thread")?;
+    super::on_ctrl_c(move || {
+        if flag.swap(true, Ordering::Relaxed) {
+            std::process::exit(130);
+        }
+    })?;
     Ok(interrupted)
 }

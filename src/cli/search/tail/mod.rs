@@ -80,7 +80,7 @@ pub(crate) fn follow(
     anyhow::ensure!(time.until.is_none(), "--until has no effect on new records: leave it out");
     let now = output.now();
     let since = (!time.is_empty()).then(|| time.range(&now)).transpose()?;
-    end_with_ctrl_c()?;
+    super::on_ctrl_c(exit_interrupted)?;
     let mut tail = Tail {
         client: Client::new(server)?,
         printer: Printer::new(&output)?,
@@ -264,16 +264,9 @@ impl Tail {
 #[error("the server refused to follow")]
 struct Refused;
 
-/// Exits on Ctrl-C after the current line, with 128 + SIGINT, as shells expect.
-fn end_with_ctrl_c() -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    std::thread::Builder::new().name("ctrl-c".to_owned()).spawn(move || {
-        let interrupted = runtime.block_on(tokio::signal::ctrl_c());
-        if interrupted.is_ok() {
-            // The printing thread holds this lock while it writes whole lines.
-            let _stdout = io::stdout().lock();
-            std::process::exit(130);
-        }
-    })?;
-    Ok(())
+/// Exits after the current line, with 128 + SIGINT, as shells expect.
+fn exit_interrupted() {
+    // The printing thread holds this lock while it writes whole lines.
+    let _stdout = io::stdout().lock();
+    std::process::exit(130);
 }
