@@ -2,8 +2,8 @@
 //! and the hints for misdirected clients all read this table.
 //!
 //! A new protocol is a module with a [`Source`], a row in [`SOURCES`], a number in `BodyFormat`
-//! and, if it has a port, a flag in `src/settings/flags.rs`. The [`drivers`] do the rest: limits,
-//! decompression, backpressure, and the answer after the sync.
+//! and, if it has a port, a setting in `src/settings/mod.rs`. The [`drivers`] do the rest:
+//! limits, decompression, backpressure, and the answer after the sync.
 
 mod datadog;
 pub(crate) mod drivers;
