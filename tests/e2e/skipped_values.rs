@@ -6,7 +6,7 @@ use crate::harness::Server;
 use crate::search::START;
 
 /// The records of a service, a query for them, its rows, and a part of its notes.
-const CASES: [(&str, &str, &str, &str); 37] = [
+const CASES: [(&str, &str, &str, &str); 39] = [
     (r#"[{"t":5},{"t":"12s"}]"#, "| sum(t + t)", "[[10]]", "1 value of `t` was skipped"),
     (r#"[{"t":0},{"t":"12s"}]"#, "| max(t / 1s)", "[[12.0]]", "1 value of `t` was skipped"),
     (
@@ -33,6 +33,8 @@ const CASES: [(&str, &str, &str, &str); 37] = [
     ),
     (r#"[{"status":"ok","http.status_code":503}]"#, "status:503 | count()", "[[1]]", ""),
     (r#"[{"status":"ok","http.status_code":503}]"#, "status!=503 | count()", "[[0]]", ""),
+    (r#"[{"status":"ok","http.status_code":503}]"#, "status:5xx | count()", "[[1]]", ""),
+    (r#"[{"status":"ok"}]"#, "status>=500 | count()", "[[0]]", "1 value of `status` was"),
     ("[{},{}]", "| sum(timestamp)", "[[null]]", "`sum` has skipped times"),
     (r#"[{"cart":[{"p":1},{"p":5}]}]"#, "| count() by cart.p", r#"[["1",1]]"#, "expand cart"),
     (r#"[{"box":[{"p":1},{"p":5}]}]"#, "| expand box | sum(box.p)", "[[6]]", ""),

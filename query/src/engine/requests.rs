@@ -27,17 +27,18 @@ impl QueryContext {
         if !query.asks_for_requests() {
             return Ok(context);
         }
-        // A relation reaches other services, and records outside of the time range. An appended
-        // table has its own filter.
-        let margin_ns = if has_relation(query) { RELATION_MARGIN_NS } else { 0 };
-        let appends = query.steps.iter().any(|step| matches!(step, Step::Append(_)));
-        let filter = if margin_ns > 0 || appends { &Predicate::All } else { &query.filter };
+        // A relation reaches other services, and records outside of the time range.
+        let (margin_ns, filter) = if has_relation(query) {
+            (RELATION_MARGIN_NS, Predicate::All)
+        } else {
+            (0, filters_of(&query.filter, &query.steps))
+        };
         let back_ns = query.steps.iter().map(reach_back_ns).fold(margin_ns, i64::saturating_add);
         let start = start.map(|start| start.saturating_add_signed(-back_ns));
         let end = end.map(|end| end.saturating_add_signed(margin_ns));
         let cancelled = self.cancelled();
         let reader = Reader::new(&self.snapshot, &cancelled, (start, end));
-        let found = requests::resolve(&reader, filter)?;
+        let found = requests::resolve(&reader, &filter)?;
         self.report.add_failures(reader.coverage().failures);
         self.report.add_notes(Vec::from_iter(found.note.clone()));
         context.requests = Some(Arc::new(found));
@@ -48,6 +49,15 @@ impl QueryContext {
     pub(super) fn apply_requests(&self, predicate: &mut Predicate) {
         self.requests.iter().for_each(|requests| requests.apply(predicate));
     }
+}
+
+/// The records that a filter selects, or that of an appended table.
+fn filters_of(filter: &Predicate, steps: &[Step]) -> Predicate {
+    let appended = steps.iter().filter_map(|step| match step {
+        Step::Append(appended) => Some(filters_of(&appended.filter, &appended.steps)),
+        _ => None,
+    });
+    appended.fold(filter.clone(), |all, more| Predicate::Or(vec![all, more]))
 }
 
 fn has_relation(query: &Query) -> bool {

@@ -403,7 +403,7 @@ pub(super) fn status_code_keys(written: &str) -> Vec<String> {
 }
 
 /// The key `status`, and the other keys of a status code.
-pub(super) fn code_beside_status() -> [Field; 2] {
+pub(crate) fn code_beside_status() -> [Field; 2] {
     let others = conventions::STATUS.keys().filter(|key| *key != "status");
     [vec!["status".to_owned()], others.map(str::to_owned).collect()].map(Field::Attribute)
 }

@@ -40,8 +40,8 @@ pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
 pub(crate) use fields::{
-    NAMES, facet, fallback_keys, has_other_meaning, is_attribute, is_beside_status, is_fallback,
-    is_on_status_of_logs, places,
+    NAMES, code_beside_status, facet, fallback_keys, has_other_meaning, is_attribute,
+    is_beside_status, is_fallback, is_on_status_of_logs, places,
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};

@@ -5,17 +5,24 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use needle_sql::{Reason, why_not_compared};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
 use super::warnings::keys;
-use crate::language::is_beside_status;
+use crate::language::{code_beside_status, is_beside_status};
 use crate::services::requests::is_resolved;
 
 const DURATION: &str = "duration";
 const NO_UNIT: Reason = "skipped: not a duration with a unit; attr.duration reads a plain number";
 const NETWORK: Reason = "compared with a network as text: to find its addresses, write `| where subnet(a, 24):10.0.0.0/24`";
+
+static LACKS_CODE: LazyLock<Predicate> = LazyLock::new(|| {
+    let both =
+        code_beside_status().map(|field| Predicate::Field { field, test: FieldTest::Exists });
+    Predicate::Not(Box::new(Predicate::And(both.into())))
+});
 
 /// For each field and reason, the condition for the records with a skipped value.
 pub(crate) type SkippedRecords = BTreeMap<(String, Reason), Predicate>;
@@ -64,7 +71,16 @@ fn collect<'p>(
             all.iter().for_each(|inner| collect(inner, beside, found));
             beside.truncate(outer);
         }
-        Predicate::Or(any) => any.iter().for_each(|inner| collect(inner, beside, found)),
+        Predicate::Or(any) => {
+            for (place, inner) in any.iter().enumerate() {
+                // The word in `status` is not skipped if another key has the code.
+                let outer = beside.len();
+                let is_status = any.get(place + 1).is_some_and(is_beside_status);
+                beside.extend(is_status.then_some(&*LACKS_CODE));
+                collect(inner, beside, found);
+                beside.truncate(outer);
+            }
+        }
         Predicate::Not(inner) => collect(inner, beside, found),
         leaf => {
             let Some((name, reason, skipped)) = skipped_by(leaf) else { return };

@@ -78,6 +78,7 @@ fn services_of(filter: &Predicate) -> Predicate {
     match filter {
         _ if is_on_service(filter) => filter.clone(),
         Predicate::And(all) => Predicate::And(all.iter().map(services_of).collect()),
+        Predicate::Or(any) => Predicate::Or(any.iter().map(services_of).collect()),
         _ => Predicate::All,
     }
 }

@@ -317,6 +317,8 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
                     errors-kept (0 of 30 lines failed, 1 of 1 spans);";
     assert!(note.contains(expected), "{note}");
     assert!(store.count("service:agrees is:failed").notes.is_empty());
+    let appended = "service:agrees | count() | append (service:agrees is:failed | count())";
+    assert!(in_table(appended).is_empty());
 }
 
 #[test]

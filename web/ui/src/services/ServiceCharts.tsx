@@ -8,6 +8,7 @@ import { timeSeriesOf, wholeSteps, type TimeSeries } from "../charts/numbers";
 import { zoomTo } from "../charts/Plot";
 import { Failure } from "../design/Notice";
 import { allOf } from "../query/edit";
+import { Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 import { OF_REQUESTS, type Counted } from "./requests";
@@ -30,7 +31,10 @@ async function load(scoped: Scoped, { failed }: Counted, signal: AbortSignal) {
   const every = `every ${Math.max(1, Math.round(interval_ns / 1e9))}s fill`;
   const q = `${scoped.q} | ${numbers.join(", ")} ${every}`;
   const table = await aggregate({ ...scoped, q }, signal);
-  return timeSeriesOf(table, { time: 0, groups: [], numbers: numbers.map((_, i) => i + 1) });
+  const columns = { time: 0, groups: [], numbers: numbers.map((_, i) => i + 1) };
+  // A chart is less exact than approximate percentiles.
+  const notes = table.notes?.filter((note) => !note.startsWith("the percentiles are approximate"));
+  return { course: timeSeriesOf(table, columns), notes };
 }
 
 export function ServiceCharts({ q, counted }: { q: string; counted: Counted }) {
@@ -44,9 +48,12 @@ export function ServiceCharts({ q, counted }: { q: string; counted: Counted }) {
       : ["Records", "Errors", "Duration of records"];
   return (
     <div className="grid grid-cols-1 gap-4 lg:grid-cols-3">
-      <Chart {...COUNT} title={all} q={q} course={data} empty={`No ${counted.noun}`} />
-      <Chart {...FAILED} title={failed} q={q} course={data} empty="No errors" />
-      <Chart {...LATENCY} title={latency} q={q} course={data} empty="No durations" />
+      <div className="col-span-full empty:hidden">
+        <Notes notes={data?.notes} />
+      </div>
+      <Chart {...COUNT} title={all} q={q} course={data?.course} empty={`No ${counted.noun}`} />
+      <Chart {...FAILED} title={failed} q={q} course={data?.course} empty="No errors" />
+      <Chart {...LATENCY} title={latency} q={q} course={data?.course} empty="No durations" />
     </div>
   );
 }

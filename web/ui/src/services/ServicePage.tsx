@@ -9,7 +9,6 @@ import { Icon } from "../design/Icon";
 import { LoadingRows } from "../design/Loading";
 import { ErrorsLink } from "../errors/ErrorsLink";
 import { allOf, condition, narrowable, recordsPart } from "../query/edit";
-import { Notes } from "../query/Notes";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
 import { ALL_TIME } from "../scope/scope";
 import { WholeRequests } from "../query/WholeRequests";
@@ -61,7 +60,6 @@ function Service({ name }: { name: string }) {
         <Summary service={service} q={q} />
         <Actions service={service} q={q} />
       </div>
-      <Notes notes={data.notes.filter((note) => note.includes(name))} />
       <ServiceCharts q={q} counted={numbersOf(service).counted} />
       <ServiceCalls name={name} q={q} />
       <div className="grid grid-cols-1 items-start gap-4 lg:auto-cols-fr lg:grid-flow-col lg:grid-cols-none">
