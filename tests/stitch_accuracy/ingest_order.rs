@@ -2,7 +2,7 @@
 //! journeys are the same.
 
 use needle_query::Journey;
-use needle_storage::model::{Record, RecordId};
+use needle_storage::model::{ORIGINAL_KEY, Record, RecordId, Value};
 
 use crate::random::Random;
 use crate::scenarios::requests;
@@ -73,10 +73,25 @@ fn canonical(journey: Option<Journey>) -> String {
     journey.head.completeness.shards_searched = 0;
     for node in &mut journey.nodes {
         node.span.iter_mut().for_each(|span| span.common.record_id = RecordId(0));
-        node.logs.iter_mut().for_each(|log| forget_number(&mut log.record));
+        for log in &mut node.logs {
+            forget_number(&mut log.record);
+            forget_settled_message(&mut log.record);
+        }
         node.logs.sort_by_cached_key(|log| (log.record.common().time, format!("{log:?}")));
     }
     format!("{journey:#?}")
+}
+
+/// The other lines of a request decide whether pairs behind a level are a message or the fields of
+/// a record (`has_sentences` in ingest). The line and its attributes are the same in both cases.
+fn forget_settled_message(record: &mut Record) {
+    let Record::Log(log) = record else { return };
+    let has_only_pairs = |(key, line): &(String, Value)| {
+        key == ORIGINAL_KEY && line.text().contains(" INFO at=info ")
+    };
+    if log.common.attributes.iter().any(has_only_pairs) {
+        log.body = None;
+    }
 }
 
 fn forget_number(record: &mut Record) {
