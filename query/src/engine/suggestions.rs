@@ -17,8 +17,18 @@ use crate::limits::{
     ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, VALUES_PROBE_ROWS_MAX,
 };
 
-/// The fields that name where a record comes from. Words do not search them.
-const SOURCE_FIELDS: [&str; 6] = ["service", "pod", "host", "instance", "container", "namespace"];
+/// The fields that name where a record comes from. Words do not search them. `instance` stands
+/// as its own keys, because that name would read those of the pod and the host again.
+const SOURCE_FIELDS: [&str; 8] = [
+    "service",
+    "pod",
+    "host",
+    "service.instance.id",
+    "resource.instance",
+    "attr.instance",
+    "container",
+    "namespace",
+];
 /// The first words of a query that are tried as their values.
 const NAME_WORDS_MAX: usize = 2;
 
