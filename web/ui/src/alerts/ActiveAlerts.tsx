@@ -2,8 +2,9 @@
 
 import type { Alert } from "../api";
 import { DataLine } from "../components/Data";
+import { counted } from "../text/counted";
 import { AlertLinks, Finding, Labels, lasted, RuleLink, When } from "./AlertParts";
-import { byRule, counted } from "./lists";
+import { byRule } from "./lists";
 import { Paged } from "./Paged";
 
 export function ActiveAlerts({ alerts }: { alerts: readonly Alert[] }) {

@@ -1,7 +1,7 @@
 // The first items of a long list, the number of all, and a button for more.
 
 import { useRef, useState, type ReactNode } from "react";
-import { counted } from "./lists";
+import { counted } from "../text/counted";
 
 const STEP = 100;
 

@@ -4,8 +4,9 @@ import { useMemo } from "react";
 import { Meter } from "../design/Meter";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
+import { counted } from "../text/counted";
 import { Problem, Remarks, When } from "./AlertParts";
-import { counted, firingCounts } from "./lists";
+import { firingCounts } from "./lists";
 import { PastAlerts } from "./PastAlerts";
 import { RANGES, type PreviewRun, type usePreview } from "./usePreview";
 

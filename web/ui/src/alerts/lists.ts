@@ -58,8 +58,3 @@ export function firingCounts(
   }
   return counts;
 }
-
-/** "1 alert", "1,000 alerts". */
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
-}

@@ -13,9 +13,10 @@ import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { parseInstant } from "../time/instant";
 import { TimeCell } from "../time/TimeCell";
+import { counted } from "../text/counted";
 import { FLAG_MISSING, nameOf, serviceOf, type JourneyModel } from "./model";
 import { untilPause } from "./ownTime";
-import { counted, totalOf } from "./summary";
+import { totalOf } from "./summary";
 import { SummaryMenu } from "./SummaryMenu";
 
 interface HeaderProps {

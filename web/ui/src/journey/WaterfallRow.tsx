@@ -7,6 +7,7 @@ import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
 import { shortMessage } from "../records/message";
 import { useServiceColor } from "../services/ServiceColors";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import type { AlikeGroup } from "./alike";
@@ -153,7 +154,7 @@ function NodeWords({
       </bdi>
       {hidden > 0 && <span className="wf-count">+{hidden.toLocaleString("en")}</span>}
       {model.nodes === null && (model.logsTotal[node] ?? 0) > 0 && (
-        <span className="wf-count">{logCount(model.logsTotal[node] ?? 0)}</span>
+        <span className="wf-count">{counted(model.logsTotal[node] ?? 0, "log")}</span>
       )}
       {gaps && <span className="visually-hidden">{gaps.map(gapText).join(", ")}</span>}
       {(flags & FLAG_CRITICAL) !== 0 && <span className="visually-hidden">critical path</span>}
@@ -167,8 +168,6 @@ function NodeWords({
     </>
   );
 }
-
-const logCount = (count: number) => `${count.toLocaleString("en")} ${count === 1 ? "log" : "logs"}`;
 
 /** "48 × parse chunk · total 12.8 s · max 355 ms" */
 export function groupText(

@@ -1,15 +1,13 @@
 // A journey in a few lines of plain text, for a ticket or a chat.
 
 import type { JourneyHead, JourneySummary } from "../api";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { bySelfTime, timeText } from "./serviceTime";
 
 const SERVICES_NAMED = 3;
 const IDS_NAMED = 3;
-
-export const counted = (count: number, what: string) =>
-  `${count.toLocaleString("en")} ${what}${count === 1 ? "" : "s"}`;
 
 export function totalOf({ services }: JourneyHead, of: "spans" | "logs" | "errors"): number {
   return services.reduce((total, service) => total + service[of], 0);
