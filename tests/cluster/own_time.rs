@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::harness::{needle, poll, post, run, stdout_of};
+use crate::harness::{poll, post};
 use crate::nodes::{Cluster, Node};
 use crate::proxy::{Fault, Proxy};
 use crate::records::lines;
@@ -47,6 +47,10 @@ fn a_damaged_old_shard_makes_only_the_answers_on_its_time_partial() {
     let average = average.expect(200);
     assert_eq!(average["completeness"]["state"], "complete", "{average}");
     assert_eq!(average["rows"], json!([[4.0]]));
+    for route in ["/api/v1/journeys", "/api/v1/why"] {
+        let answer = query.get(route, &[("start", &hour_ago())]).expect(200);
+        assert_eq!(answer["completeness"]["state"], "complete", "{answer}");
+    }
     assert!(!query.is_complete());
     let ids = query.get("/api/v1/ids/in-text", &[("text", "failed for order-3 again")]).expect(200);
     assert_eq!(ids["completeness"]["state"], "partial", "{ids}");
@@ -70,29 +74,38 @@ fn an_old_shard_that_the_store_fails_to_read_does_not_fail_the_reads_of_others()
 fn a_backlog_makes_only_the_answers_on_its_tenant_and_time_partial() {
     let cluster = Cluster::on_files();
     cluster.configure(
-        "[cluster]\ncommit_interval_ms = 0\n\
+        "[cluster]\ncommit_interval_ms = 10\n\
          [storage]\nmemtable_bytes_max = 131072\nflush_bytes = 65536\n",
     );
-    let data = cluster.path("tokens");
     let [busy, quiet] = ["busy", "quiet"].map(|tenant| {
-        let mut create = needle(&["token", "create", "--scope=admin", "--data", &data]);
-        format!("Bearer {}", stdout_of(&run(create.args(["--tenant", tenant]))).trim())
+        let token = cluster.succeeds(&["token", "create", "--scope=admin", "--tenant", tenant]);
+        format!("Bearer {}", token.trim())
     });
-    let node = cluster.node_with("ingest,query", &["--data", &data]);
-    for number in 0..150 {
-        let body: String =
-            lines(number * 20..(number + 1) * 20).iter().map(|it| format!("{it}\n")).collect();
-        let headers = [("authorization", &*busy), ("content-type", "application/x-ndjson")];
-        post(&format!("{}/api/v1/logs", node.url()), &headers, body.as_bytes()).expect(200);
-    }
-    let state = |bearer: &str, range: &str| {
-        let url = format!("{}/api/v1/count?q=*{range}", node.url());
-        let answer = crate::harness::request_with("GET", &url, &[("authorization", bearer)]);
-        answer.expect(200)["completeness"]["state"].clone()
+    let ingest = cluster.node("ingest");
+    let send = |bearer: &str, numbers| {
+        let body: String = lines(numbers).iter().map(|it| format!("{it}\n")).collect();
+        let headers = [("authorization", bearer), ("content-type", "application/x-ndjson")];
+        post(&format!("{}/api/v1/logs", ingest.url()), &headers, body.as_bytes()).expect(200);
     };
-    poll("the backlog", || (state(&busy, "") == "partial").then_some(()));
-    assert_eq!(state(&busy, &format!("&start={}", hour_ago())), "complete");
-    assert_eq!(state(&quiet, ""), "complete");
+    let early = cluster.node("query");
+    // At the same time, so that log objects have records of both.
+    for number in 0..100 {
+        std::thread::scope(|scope| {
+            scope.spawn(|| send(&busy, number * 30..(number + 1) * 30));
+            scope.spawn(|| (number % 10 == 0).then(|| send(&quiet, number..number + 1)));
+        });
+    }
+    for node in [early, cluster.node("query")] {
+        let count = |bearer: &str, range: &str| {
+            let url = format!("{}/api/v1/count?q=*{range}", node.url());
+            crate::harness::request_with("GET", &url, &[("authorization", bearer)]).expect(200)
+        };
+        let is_complete = |answer: &Value| answer["completeness"]["state"] == "complete";
+        assert!(!is_complete(&count(&busy, "")));
+        assert!(is_complete(&count(&busy, &format!("&start={}", hour_ago()))));
+        let own = poll("the quiet tenant", || Some(count(&quiet, "")).filter(is_complete));
+        assert_eq!(own["count"], 10);
+    }
 }
 
 #[test]

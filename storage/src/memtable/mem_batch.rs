@@ -18,7 +18,7 @@ use crate::model::{
     IdHash, IdTerm, Record, RecordId, RecordsView, Signal, Tenant, UnixNanos, record_batches,
 };
 use crate::predicate::Predicate;
-use crate::wal::{DecodedRequest, Frame, SharedDecoder};
+use crate::wal::{DecodedRequest, Frame, RawRequest, SharedDecoder};
 
 /// Small batches are coalesced up to this many rows, so that a query reads few of them.
 const COALESCED_ROWS_MAX: usize = 16_384;
@@ -92,7 +92,17 @@ impl MemBatch {
         decoder: &SharedDecoder,
     ) -> Result<Option<MemBatch>, String> {
         let request = frame.request().map_err(|error| error.to_string())?;
-        let ids = frame.record_count as usize;
+        MemBatch::of_request(request, frame.record_count, first, decoder)
+    }
+
+    /// Like [`MemBatch::of_frame`], for the request of a frame that has so many record ids.
+    pub(crate) fn of_request(
+        request: RawRequest,
+        ids: u32,
+        first: RecordId,
+        decoder: &SharedDecoder,
+    ) -> Result<Option<MemBatch>, String> {
+        let ids = ids as usize;
         let decoded = catch_unwind(AssertUnwindSafe(|| match request.format.is_decoded() {
             true => request.decoded_body(),
             false => decoder.decode_numbered(&request, ids),

@@ -23,6 +23,8 @@ use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
 const ROWS_PER_LOOKUP: u64 = 32;
+/// Opening a shard costs about as much as reading the ids of this many rows.
+const ROWS_PER_OPEN: u64 = 32_768;
 /// Looking up more ids in a batch of some thousand rows costs more than reading all rows.
 const BATCH_LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 1_024 };
 
@@ -162,7 +164,7 @@ impl Snapshot {
         let is_wanted = |it: &Extent| look.wants(it.time_min, it.time_max);
         let mut rows = 0;
         let has_many_rows = self.shards.select(is_wanted).any(|(_, shard)| {
-            rows += shard.rows;
+            rows += shard.rows + ROWS_PER_OPEN;
             look.prefers_index(rows)
         });
         let keys = has_many_rows.then(|| keys_of(look.terms));

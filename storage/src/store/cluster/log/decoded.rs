@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::unflushed::Batches;
-use crate::memtable::{LogObject, MemBatch};
+use super::unflushed::{Batches, Held};
+use crate::memtable::{LogBatch, LogObject, MemBatch};
 
 /// A spare object is dropped when nobody has used it for so long.
 const SPARE_FOR: Duration = Duration::from_secs(5);
@@ -19,7 +19,15 @@ const SPARE_FOR: Duration = Duration::from_secs(5);
 pub(crate) struct DecodedObjects {
     /// By version.
     entries: Mutex<HashMap<u64, Entry>>,
+    /// The objects of which the node holds only the records of some tenants, by version.
+    partly_held: Mutex<HashMap<u64, PartlyHeld>>,
     spare_bytes_max: u64,
+}
+
+#[derive(Debug)]
+struct PartlyHeld {
+    object: LogObject,
+    batches: Vec<Arc<MemBatch>>,
 }
 
 #[derive(Debug)]
@@ -32,7 +40,7 @@ struct Entry {
 
 impl DecodedObjects {
     pub(crate) fn new(spare_bytes_max: u64) -> DecodedObjects {
-        DecodedObjects { entries: Mutex::default(), spare_bytes_max }
+        DecodedObjects { entries: Mutex::default(), partly_held: Mutex::default(), spare_bytes_max }
     }
 
     pub(super) fn get(&self, object: &LogObject) -> Option<Batches> {
@@ -40,6 +48,14 @@ impl DecodedObjects {
         let entry = entries.get_mut(&object.version).filter(|entry| entry.object == *object)?;
         entry.used = entry.used.map(|_| Instant::now());
         entry.batches.get().cloned()
+    }
+
+    /// Some records of the object of a batch, if those of its tenant are among them.
+    pub(super) fn get_part(&self, batch: &LogBatch) -> Option<Vec<Arc<MemBatch>>> {
+        let partly_held = self.partly_held.lock();
+        let held = partly_held.get(&batch.object.version).filter(|it| it.object == batch.object)?;
+        let has_tenant = held.batches.iter().any(|it| it.tenant == batch.summary.tenant);
+        has_tenant.then(|| held.batches.clone())
     }
 
     /// The records of an object. Of several callers only one decodes it. A failure is not kept.
@@ -59,19 +75,20 @@ impl DecodedObjects {
     }
 
     /// Sets the objects that the node holds. The others stay a moment if there are other nodes.
-    pub(super) fn hold<'a>(
-        &self,
-        held: impl Iterator<Item = (&'a LogObject, &'a Vec<Arc<MemBatch>>)>,
-        has_peers: bool,
-    ) {
+    pub(super) fn hold<'a>(&self, held: impl Iterator<Item = Held<'a>>, has_peers: bool) {
+        let (whole, partly): (Vec<Held<'_>>, Vec<Held<'_>>) = held.partition(|it| it.is_whole);
+        let partly = partly.into_iter().map(|Held { object, batches, .. }| {
+            (object.version, PartlyHeld { object: object.clone(), batches: batches.to_vec() })
+        });
+        *self.partly_held.lock() = partly.collect();
         let (mut entries, now) = (self.entries.lock(), Instant::now());
         entries.retain(|_, entry| has_peers || entry.used.is_some());
         entries.values_mut().for_each(|entry| _ = entry.used.get_or_insert(now));
-        for (object, batches) in held {
+        for Held { object, batches, .. } in whole {
             let entry = entry_of(&mut entries, object);
             // Another thread may be decoding it, and a round does not wait for that.
             if entry.batches.get().is_none() {
-                entry.batches = Arc::new(OnceLock::from(Ok(batches.clone())));
+                entry.batches = Arc::new(OnceLock::from(Ok(batches.to_vec())));
             }
             entry.used = None;
         }

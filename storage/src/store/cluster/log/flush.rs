@@ -126,10 +126,11 @@ impl Node {
         }
         let mut failed = Vec::new();
         self.learn_writers(&unread);
-        for (object, bytes) in self.fetch(&Vec::from_iter(&unread), Duration::MAX) {
+        let fetched = self.fetch(&Vec::from_iter(&unread), Duration::MAX);
+        for (object, bytes) in unread.iter().zip(fetched) {
             claim.note_progress()?;
             let at = objects.partition_point(|(other, _)| other.version < object.version);
-            match self.decode(object, bytes) {
+            match self.decode(object, bytes, None) {
                 Ok(batches) => objects[at].1 = Some(batches),
                 Err(reason) => failed.push((object, reason)),
             }

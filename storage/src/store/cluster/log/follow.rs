@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::commit::Committed;
 use super::log_object;
-use super::read::PATIENCE;
+use super::read::{PATIENCE, in_groups};
 use super::unflushed::{FlushRule, Flushable, UnflushedLog};
 use crate::catalog::CatalogError;
 use crate::memtable::{MemBatch, StoreState};
@@ -230,7 +230,7 @@ impl Node {
             // A repair may have given the records other ids.
             let own =
                 own.filter(|own| own.version == object.version && own.first == object.record_first);
-            let batches = own.map(|own| Ok(log_object::join(own.batches)));
+            let batches = own.map(|own| log_object::join(own.batches));
             let summaries = changes.batches.remove(&object.version).unwrap_or_default();
             let is_shared =
                 object.records >= SHARED_RECORDS_MIN.min(self.settings.distributed_rows_min);
@@ -242,7 +242,9 @@ impl Node {
             self.learn_writers(&changes.log_objects);
             let bytes_max = store.settings.memtable_bytes_max as u64;
             let unread = copy.log_objects.keep_newest(bytes_max, &self.query_nodes.all());
-            copy.log_objects.set_batches(self.read_for_queries(&unread, self.patience()));
+            // Queries wait for this round, so `run_reread_loop` reads the other groups.
+            let first = in_groups(&unread, bytes_max).next().unwrap_or_default();
+            copy.log_objects.set_batches(self.read_for_queries(first, self.patience()));
         }
         self.install(store, copy, changes);
         Ok(())
@@ -257,8 +259,9 @@ impl Node {
             }
             self.decoded.drop_unused();
             let unread = self.follower.copy.lock().log_objects.unread();
-            if !unread.is_empty() {
-                let read = self.read_for_queries(&unread, Duration::MAX);
+            let groups = in_groups(&unread, store.settings.memtable_bytes_max as u64);
+            for group in groups.take_while(|_| !store.is_closing()) {
+                let read = self.read_for_queries(group, Duration::MAX);
                 if read.iter().any(|(_, batches)| batches.is_err()) {
                     store.metrics.count_failure(Step::CatchUp);
                 }

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 
 use crate::layout::SYSTEM_DIR;
 use crate::memtable::{LogObject, MemBatch};
-use crate::model::RecordId;
+use crate::model::{RecordId, Tenant};
 use crate::wal::{Frame, FrameReadResult, SeqNo, SharedDecoder};
 
 const MAGIC: &[u8; 8] = b"NDLOBJ01";
@@ -128,11 +128,22 @@ impl Decoders {
         Ok(decoder)
     }
 
-    /// The records of an object, as the node that wrote it found them.
-    pub(crate) fn decode(&self, bytes: Bytes, object: &LogObject) -> Result<Vec<MemBatch>, String> {
+    /// The records of some tenants in an object, as the node that wrote it found them.
+    pub(crate) fn decode(
+        &self,
+        bytes: Bytes,
+        object: &LogObject,
+        is_wanted: impl Fn(&Tenant) -> bool,
+    ) -> Result<Vec<MemBatch>, String> {
         let (description, frames) = parse_listed(bytes, object)?;
         let decoder = self.described(description)?;
-        let decode = |frame: &Frame| MemBatch::of_frame(frame, frame.record_first, &decoder);
+        let decode = |frame: &Frame| {
+            let request = frame.request().map_err(|error| error.to_string())?;
+            if !is_wanted(&request.tenant) {
+                return Ok(None);
+            }
+            MemBatch::of_request(request, frame.record_count, frame.record_first, &decoder)
+        };
         frames.iter().filter_map(|frame| decode(frame).transpose()).collect()
     }
 }

@@ -5,6 +5,7 @@ pub(super) mod commit;
 pub(super) mod decoded;
 mod flush;
 pub(super) mod follow;
+mod gaps;
 pub(crate) mod log_object;
 pub(super) mod peers;
 mod read;

@@ -1,5 +1,6 @@
 //! Reads log objects from the node that wrote them or from the object store, and decodes them.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,13 +9,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _};
 use object_store::ObjectStoreExt as _;
+use tokio::time::timeout;
 
 use super::log_object;
-use super::unflushed::{Batches, SILENT_STORE};
+use super::unflushed::{Batches, Wanted};
 use crate::memtable::{LogBatch, LogObject, MemBatch};
+use crate::model::Tenant;
 use crate::scan_threads;
 use crate::store::cluster::Node;
 
+const SILENT_STORE: &str = "the object store does not answer";
 /// Log objects that are read at once.
 const READS_AT_ONCE: usize = 16;
 /// How long a query waits for an answer of the catalog or of the object store. Later queries do not
@@ -44,13 +48,15 @@ impl Node {
         }
         let path = || log_object::path(object.session, object.number);
         let unreadable = |reason: &str| format!("{} cannot be read: {reason}", path());
-        let objects = std::slice::from_ref(object);
-        // Another node may ask for an object before this node has followed the catalog to it.
-        if !self.follower.is_outdated() {
-            self.learn_writers(objects);
-        }
-        let read = self.read_for_queries(objects, self.patience()).pop();
-        let (_, batches) = read.ok_or_else(|| unreadable(SILENT_STORE))?;
+        let read = || {
+            // Another node may ask for an object before this node has followed the catalog to it.
+            if !self.follower.is_outdated() {
+                self.learn_writers(std::slice::from_ref(object));
+            }
+            let whole = [Wanted { object: object.clone(), tenants: None }];
+            self.read_for_queries(&whole, self.patience()).swap_remove(0).1
+        };
+        let batches = self.decoded.get_part(batch).map_or_else(read, Ok);
         let mut batches = batches.map_err(|reason| unreadable(&reason))?;
         batches.retain(|it| it.tenant == summary.tenant && it.signal == summary.signal);
         match batches.len() {
@@ -59,35 +65,36 @@ impl Node {
         }
     }
 
-    /// The records of log objects, decoded once for all threads. It leaves out the remaining ones
-    /// when none has arrived for `patience`.
+    /// The records of log objects. A whole object is decoded once for all threads. The remaining
+    /// objects fail when none has arrived for `patience`.
     pub(super) fn read_for_queries<'a>(
         &self,
-        objects: &'a [LogObject],
+        wanted: &'a [Wanted],
         patience: Duration,
-    ) -> Vec<(&'a LogObject, Batches)> {
+    ) -> Vec<(&'a Wanted, Batches)> {
         let (mut read, mut unread) = (Vec::new(), Vec::new());
-        for object in objects {
-            match self.decoded.get(object) {
-                Some(batches) => read.push((object, batches)),
-                None => unread.push(object),
+        for one in wanted {
+            match self.decoded.get(&one.object) {
+                Some(batches) => read.push((one, batches)),
+                None => unread.push(one),
             }
         }
-        let fetched = self.fetch(&unread, patience);
+        let fetched = self.fetch(&Vec::from_iter(unread.iter().map(|it| &it.object)), patience);
         let decode = |job: usize| {
-            let (object, bytes) = &fetched[job];
-            self.decoded.get_or_decode(object, || self.decode(object, bytes.clone()))
+            let Wanted { object, tenants } = unread[job];
+            let decode = || self.decode(object, fetched[job].clone(), tenants.as_ref());
+            if tenants.is_some() { decode() } else { self.decoded.get_or_decode(object, decode) }
         };
         let prepare = |job: usize, _: &dyn Fn() -> bool| Some((decode(job), 0));
         if fetched.len() == 1 {
-            read.push((fetched[0].0, decode(0)));
+            read.push((unread[0], decode(0)));
         } else if !fetched.is_empty() {
             let Ok(()) = scan_threads::in_order::<_, Infallible>(
                 fetched.len(),
                 &|| false,
                 &prepare,
                 &mut |job, decoded| {
-                    read.push((fetched[job].0, decoded.unwrap_or_else(|| decode(job))));
+                    read.push((unread[job], decoded.unwrap_or_else(|| decode(job))));
                     Ok(())
                 },
             );
@@ -95,36 +102,43 @@ impl Node {
         read
     }
 
-    pub(super) fn decode(&self, object: &LogObject, bytes: Result<Bytes, String>) -> Batches {
-        self.decoders.decode(bytes?, object).map(log_object::join)
+    /// The records of some tenants in an object, or of all.
+    pub(super) fn decode(
+        &self,
+        object: &LogObject,
+        bytes: Result<Bytes, String>,
+        tenants: Option<&BTreeSet<Tenant>>,
+    ) -> Batches {
+        let is_wanted = |tenant: &Tenant| tenants.is_none_or(|wanted| wanted.contains(tenant));
+        self.decoders.decode(bytes?, object, is_wanted).map(log_object::join)
     }
 
-    /// The bytes of log objects. It leaves out the remaining ones when none has arrived for
-    /// `patience`.
-    pub(super) fn fetch<'a>(
+    /// The bytes of log objects, in their order. The remaining objects fail when none has arrived
+    /// for `patience`.
+    pub(super) fn fetch(
         &self,
-        objects: &[&'a LogObject],
+        objects: &[&LogObject],
         patience: Duration,
-    ) -> Vec<(&'a LogObject, Result<Bytes, String>)> {
-        let mut fetched = Vec::new();
+    ) -> Vec<Result<Bytes, String>> {
+        let mut fetched = vec![None; objects.len()];
         if objects.is_empty() {
-            return fetched;
+            return Vec::new();
         }
-        let reads = objects.iter().map(async |one| {
-            (*one, self.fetch_one(one.session, one.number).await.map_err(|it| it.to_string()))
+        let reads = objects.iter().enumerate().map(async |(place, one)| {
+            (place, self.fetch_one(one.session, one.number).await.map_err(|it| it.to_string()))
         });
         let mut reads = stream::iter(reads).buffer_unordered(READS_AT_ONCE);
         scan_threads::while_waiting(|| {
             self.network.wait(async {
-                while let Ok(Some(next)) = tokio::time::timeout(patience, reads.next()).await {
-                    fetched.push(next);
+                while let Ok(Some((place, bytes))) = timeout(patience, reads.next()).await {
+                    fetched[place] = Some(bytes);
                 }
             });
         });
-        if fetched.len() < objects.len() {
+        if fetched.contains(&None) {
             self.is_store_slow.store(true, Ordering::Release);
         }
-        fetched
+        fetched.into_iter().map(|it| it.unwrap_or_else(|| Err(SILENT_STORE.to_owned()))).collect()
     }
 
     async fn fetch_one(&self, session: u64, number: u64) -> Result<Bytes, object_store::Error> {
@@ -133,4 +147,17 @@ impl Node {
             None => self.objects.get(&log_object::path(session, number)).await?.bytes().await,
         }
     }
+}
+
+/// Divides reads into groups whose objects take at most some memory, or are one object. The parts
+/// that a node keeps may lie in far more objects than fit its memory.
+pub(super) fn in_groups(mut wanted: &[Wanted], memory_max: u64) -> impl Iterator<Item = &[Wanted]> {
+    std::iter::from_fn(move || {
+        let mut memory = 0;
+        let fitting = wanted.iter().take_while(|one| {
+            memory += one.object.memory;
+            memory <= memory_max
+        });
+        wanted.split_off(..fitting.count().max(1))
+    })
 }
