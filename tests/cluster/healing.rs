@@ -193,6 +193,38 @@ fn a_catalog_that_was_moved_by_a_dump_finds_every_id_also_beyond_32_bits() {
     cluster.succeeds(&["check"]);
 }
 
+/// 608b8a4 gave flush ids out again after a move by logical replication.
+#[test]
+fn a_repair_makes_the_ids_of_shards_with_the_same_flush_id_findable() {
+    for is_merged in [false, true] {
+        let cluster = Cluster::on_files();
+        let mut node = cluster.node("all");
+        for order in 0..8 {
+            if order == 4 {
+                drop(node);
+                let sql = "update needle.counters set issued = 0 where name = 'flush_ids'";
+                cluster.postgres.sql(sql);
+                node = cluster.node("all");
+            }
+            node.send(&lines(order * 6..(order + 1) * 6));
+            node.flush(is_merged && order == 7);
+        }
+        let check = cluster.run(&["check"]);
+        assert!(
+            String::from_utf8_lossy(&check.stdout).contains("the id index misses"),
+            "{check:?}"
+        );
+        assert!(cluster.succeeds(&["repair"]).contains("removed the id index"));
+        let runs = "select count(*) from needle.id_runs where removed is null";
+        poll("the new id index", || (cluster.postgres.sql(runs) != "0\n").then_some(()));
+        for order in 0..8 {
+            let journey = node.get(&format!("/api/v1/journey/order-{order}"), &[]);
+            assert_eq!(journey.status, 200, "order {order}");
+        }
+        cluster.succeeds(&["check"]);
+    }
+}
+
 #[test]
 fn a_repair_keeps_no_copy_that_a_deletion_would_miss() {
     let cluster = Cluster::on_files();

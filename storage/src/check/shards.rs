@@ -194,15 +194,9 @@ impl Check<'_> {
         id_index: Option<&VerifiedRuns>,
         examined: &VerifiedShard,
     ) {
-        let Some(id_index) = id_index.filter(|_| known.flush_ids != FlushIdSet::default()) else {
-            return;
-        };
+        let Some(id_index) = id_index else { return };
         let fix = "run `needle repair`, which rebuilds the id index";
-        let missed = examined.keys.iter().map(|(own, keys)| {
-            let flush_ids = if known.is_compound() { own } else { &known.flush_ids };
-            id_index.missed(&flush_ids.iter().collect(), keys)
-        });
-        match missed.sum::<Result<usize, _>>() {
+        match id_index.missed_in(known, examined) {
             Ok(0) => {}
             Ok(missed) => self.report.damage(
                 &known.path,

@@ -14,6 +14,7 @@ use super::run_store::RunStore;
 use super::runs::Runs;
 use super::{FlushId, IdIndexError};
 use crate::model::IdHash;
+use crate::shard::{ShardMeta, VerifiedShard};
 
 /// Keys that are looked up together.
 const KEYS_AT_ONCE: usize = 4_096;
@@ -103,6 +104,22 @@ impl VerifiedRuns {
     /// The highest flush id that any run covers.
     pub(crate) fn highest_flush_id(&self) -> Option<u64> {
         self.runs.covered.last()
+    }
+
+    /// How many of the ids in a listed shard a lookup would miss.
+    pub(crate) fn missed_in(
+        &self,
+        listed: &ShardMeta,
+        found: &VerifiedShard,
+    ) -> Result<usize, IdIndexError> {
+        if listed.flush_ids.is_empty() {
+            return Ok(0);
+        }
+        let missed = found.keys.iter().map(|(own, keys)| {
+            let flush_ids = if listed.is_compound() { own } else { &listed.flush_ids };
+            self.missed(&flush_ids.iter().collect(), keys)
+        });
+        missed.sum()
     }
 
     /// How many of the sorted keys of a shard with these flush ids a lookup would miss. If one of

@@ -366,8 +366,8 @@ impl IdIndex {
         }
     }
 
-    /// Writes the run for [`IdIndex::add_run`]; none if there is nothing to add. No flush id is in
-    /// two shards. Flush ids that are already covered are left out. The others of the same shard
+    /// Writes the run for [`IdIndex::add_run`]; none if there is nothing to add. Shards with a
+    /// common flush id become one group. Flush ids that are already covered are left out. The others of the same shard
     /// may then have more than their own keys, which is harmless, because a flush id only leads to
     /// its shard.
     fn write(
@@ -384,11 +384,13 @@ impl IdIndex {
         if added.is_empty() {
             return Ok(None);
         }
-        let of_group = |(group, (flush_ids, _)): (u32, &(crate::shard::FlushIdSet, _))| {
-            flush_ids.iter().map(move |flush_id| (FlushId(flush_id), group)).collect::<Vec<_>>()
+        let own_table = |(flush_ids, _): &(crate::shard::FlushIdSet, _)| {
+            FlushGroups::of(&flush_ids.iter().map(|flush_id| (FlushId(flush_id), 0)).collect())
         };
-        let table = FlushGroups::of(&(0..).zip(&added).flat_map(of_group).collect());
-        let entries = (0..).zip(&added).flat_map(|(group, (_, keys))| {
+        let table = FlushGroups::join(&Vec::from_iter(added.iter().map(own_table)), Some);
+        let entries = added.iter().flat_map(|(flush_ids, keys)| {
+            let group = flush_ids.last().and_then(|last| table.group_of(FlushId(last)));
+            let group = group.expect("the table has every flush id");
             keys.iter().map(move |key| Entry { key: key.key(KEY_BITS), group })
         });
         let mut entries: Vec<Entry> = entries.collect();

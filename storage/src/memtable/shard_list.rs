@@ -38,6 +38,9 @@ struct PieceContent {
     shards: Vec<Arc<ShardMeta>>,
     /// Which flushes are in which of them, sorted by flush id.
     places: Vec<(RangeInclusive<u64>, u32)>,
+    /// Whether a flush id is in two of them. 608b8a4 gave flush ids out again in a catalog that was
+    /// moved without its sequences.
+    has_repeated_flush: bool,
     /// Those whose flush ids are unknown.
     unnumbered: Vec<usize>,
     /// The fields of their records, once a query has read them.
@@ -125,6 +128,7 @@ impl Piece {
             flush_span: first..=last,
             content: Arc::new(PieceContent {
                 shards: shards.to_vec(),
+                has_repeated_flush: !places.is_sorted_by(|one, next| one.0.end() < next.0.start()),
                 places,
                 unnumbered,
                 fields: OnceLock::new(),
@@ -265,13 +269,15 @@ impl ShardList {
         self.firsts.iter().copied().zip(&self.pieces)
     }
 
-    /// The shard that has the records of a flush.
-    pub(crate) fn of_flush(&self, flush_id: u64) -> Option<usize> {
-        let mut pieces = self.numbered().filter(|(_, piece)| piece.flush_span.contains(&flush_id));
-        pieces.find_map(|(first, piece)| {
-            let places = &piece.content.places;
-            let (range, at) = places.get(places.partition_point(|it| *it.0.end() < flush_id))?;
-            range.contains(&flush_id).then_some(first + *at as usize)
+    /// The shards that have records of a flush. See [`PieceContent::has_repeated_flush`].
+    pub(crate) fn of_flush(&self, flush_id: u64) -> impl Iterator<Item = usize> {
+        let pieces = self.numbered().filter(move |(_, it)| it.flush_span.contains(&flush_id));
+        pieces.flat_map(move |(first, Piece { content, .. })| {
+            let places = &content.places;
+            let end = places.partition_point(|(range, _)| *range.start() <= flush_id);
+            let start = if content.has_repeated_flush { 0 } else { end.saturating_sub(1) };
+            let found = places[start..end].iter().filter(move |it| it.0.contains(&flush_id));
+            found.map(move |(_, at)| first + *at as usize)
         })
     }
 
@@ -292,7 +298,7 @@ impl ShardList {
     /// lookup did not cover; by latest time.
     pub(crate) fn not_ruled_out(&self, hits: &LookupResult) -> Vec<usize> {
         let mut shards = self.not_covered(hits.covered());
-        shards.extend(hits.flush_ids.iter().filter_map(|flush_id| self.of_flush(flush_id.0)));
+        shards.extend(hits.flush_ids.iter().flat_map(|flush_id| self.of_flush(flush_id.0)));
         shards.into_iter().collect()
     }
 }
@@ -331,7 +337,8 @@ mod tests {
             flush_ids: if number.is_multiple_of(9) {
                 FlushIdSet::default()
             } else {
-                FlushIdSet::one(number.into())
+                // Some shards have the same flush id.
+                FlushIdSet::one(u64::from(if number.is_multiple_of(7) { 5 } else { number }))
             },
             footer: FooterRegion::default(),
         })
@@ -378,7 +385,7 @@ mod tests {
                 prop_assert!(list.not_covered(&covered).into_iter().eq(numbers_of(&is_open)));
                 for flush_id in 0..60 {
                     let holding = numbers_of(&|it| it.flush_ids.contains(flush_id));
-                    prop_assert_eq!(list.of_flush(flush_id), holding.first().copied());
+                    prop_assert!(BTreeSet::from_iter(list.of_flush(flush_id)).iter().eq(&holding));
                 }
             }
         }

@@ -138,11 +138,18 @@ impl ClusterRepair<'_> {
         let ClusterAdmin { catalog, objects, .. } = self.cluster;
         let changes = !self.report.dry_run;
         let examiner = self.examiner;
+        let (runs, damaged_runs) =
+            VerifiedRuns::read_listed(objects.clone(), ID_INDEX_DIR.into(), &state.runs)?;
+        let mut missed_ids = 0;
         let examining = |shard: &ShardMeta| examiner.shard(&shard.path);
         for (shard, examined) in side_by_side::read(&state.shards, |shard| shard.bytes, examining) {
             let damage = match examined? {
                 Ok(found) if found.meta.footer != shard.footer => {
                     Some("its footer is not the one in the catalog".to_owned())
+                }
+                Ok(found) if found.faults.is_empty() => {
+                    missed_ids += runs.missed_in(shard, &found)?;
+                    None
                 }
                 Ok(found) => found.faults.into_iter().next(),
                 Err(damage) => Some(damage),
@@ -162,7 +169,14 @@ impl ClusterRepair<'_> {
                 self.cluster.remove_log_object(object.version)?;
             }
         }
-        for run in VerifiedRuns::read_listed(objects.clone(), ID_INDEX_DIR.into(), &state.runs)?.1 {
+        if missed_ids > 0 {
+            let step =
+                format!("removed the id index, which misses {missed_ids} ids and is rebuilt");
+            self.report.steps.push(step);
+            changes.then(|| self.cluster.remove_id_index()).transpose()?;
+            return Ok(());
+        }
+        for run in damaged_runs {
             self.report.steps.push(format!("removed run {run} of the id index, which is rebuilt"));
             if changes {
                 RunRegistry::replace(catalog.as_ref(), &[run], None).map_err(OpenError::Catalog)?;

@@ -170,6 +170,15 @@ impl ClusterAdmin {
         })
     }
 
+    /// Takes all runs out of the id index. The index nodes add the shards again.
+    pub(crate) fn remove_id_index(&self) -> Result<(), CatalogError> {
+        self.catalog.transaction(async |connection| {
+            let now: i64 = connection.one(NEXT_VERSION, &[]).await?.get(0);
+            let removing = "update id_runs set removed = $1 where removed is null";
+            connection.query(removing, &[&now]).await.map(drop)
+        })
+    }
+
     /// Fills a catalog that is empty or takes no writes, in one transaction. Running nodes then
     /// read all of it again, and the index nodes complete the id index.
     pub(crate) fn install(&self, contents: &NewContents) -> Result<(), OpenError> {

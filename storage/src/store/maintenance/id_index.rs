@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use super::MaintenanceState;
@@ -40,9 +39,9 @@ impl StoreInner {
         }
         let Some(work) = self.claim_in_index(maintenance, &[ADDING])? else { return Ok(false) };
         let claim = work.claim.as_ref();
-        let mut keys = Vec::new();
-        let read = maintenance.run_step(|it| self.read_uncovered(it, claim, &mut keys));
-        self.shard_writer.id_index.add(&keys, &|| next_run(claim))?;
+        let mut addition = Addition::default();
+        let read = maintenance.run_step(|it| self.read_uncovered(it, claim, &mut addition));
+        self.shard_writer.id_index.add(&addition.keys, &|| next_run(claim))?;
         read.map_err(|error| IdIndexError::Shard(error.to_string()))
     }
 
@@ -84,7 +83,7 @@ impl StoreInner {
         // before the shards are listed can belong to a deleted shard.
         let known = self.shard_writer.id_index.covered();
         let shards = self.state.read().shards.clone();
-        move |origin| match shards.of_flush(origin.0) {
+        move |origin| match shards.of_flush(origin.0).next() {
             // Its segments stay apart, so that a lookup opens only one of them.
             Some(shard) if shards[shard].is_compound() => Some(origin),
             Some(shard) => shards[shard].flush_ids.iter().next().map(FlushId),
@@ -106,54 +105,84 @@ impl StoreInner {
         &self,
         maintenance: &mut MaintenanceState,
         claim: &dyn Claim,
-        added: &mut Vec<ShardKeys>,
+        addition: &mut Addition,
     ) -> Result<bool, FlushError> {
         let _kept = self.keep_shards();
-        let (shards, covered) = (self.uncovered(), self.shard_writer.id_index.covered());
-        let mut count = 0;
+        let shards = self.uncovered();
+        addition.covered = self.shard_writer.id_index.covered();
+        let (mut unread, mut outcome) = (Vec::new(), Ok(()));
         for shard in &shards {
-            if self.closing.load(Ordering::Relaxed) || count >= ADDED_KEYS_MAX {
-                break;
-            }
-            if maintenance.skipped.contains(&shard.path) {
+            if addition.wanted_of(&shard.flush_ids).is_empty() {
                 continue;
             }
-            claim.note_progress()?;
-            let began = Instant::now();
-            match self.keys_of(shard, &shard.flush_ids.without(&covered), ADDED_KEYS_MAX - count) {
-                Ok(keys) => {
-                    count += keys.iter().map(|(_, keys)| keys.len()).sum::<usize>();
-                    added.extend(keys);
-                }
-                Err(error) => self.skip(maintenance, &shard.path, error, began)?,
+            let may_read = outcome.is_ok() && !self.is_closing();
+            if may_read && !maintenance.skipped.contains(&shard.path) {
+                let began = Instant::now();
+                let renewed = claim.note_progress().map_err(FlushError::from);
+                let Err(error) = renewed.and_then(|()| self.add_keys_of(shard, addition)) else {
+                    continue;
+                };
+                outcome = self.skip(maintenance, &shard.path, error, began);
             }
+            unread.push(&shard.flush_ids);
         }
-        Ok(!added.is_empty())
+        addition.leave_out(&FlushIdSet::union(unread));
+        outcome.map(|()| !addition.keys.is_empty())
     }
 
-    /// The hashes of the segments with uncovered flushes, until there are `keys_max` of them.
-    fn keys_of(
-        &self,
-        shard: &ShardMeta,
-        uncovered: &FlushIdSet,
-        keys_max: usize,
-    ) -> Result<Vec<ShardKeys>, FlushError> {
+    fn add_keys_of(&self, shard: &ShardMeta, addition: &mut Addition) -> Result<(), FlushError> {
         reading(shard, || {
             let mut segments = self.shard_writer.segments_of(shard)?;
             // The flushes of segments that a purge has dropped are covered with the first one.
-            let others = FlushIdSet::union(segments[1..].iter().map(|it| &it.flush_ids));
-            segments[0].flush_ids = shard.flush_ids.without(&others);
-            let (mut all, mut count) = (Vec::new(), 0);
+            let own = FlushIdSet::union(segments.iter().map(|it| &it.flush_ids));
+            let dropped = shard.flush_ids.without(&own);
+            segments[0].flush_ids = FlushIdSet::union([&segments[0].flush_ids, &dropped]);
             for segment in segments {
-                if count < keys_max && segment.flush_ids.iter().any(|it| uncovered.contains(it)) {
+                let wanted = addition.wanted_of(&segment.flush_ids);
+                if !wanted.is_empty() {
                     let reader = ShardReader::open(self.shard_writer.objects.clone(), segment)?;
-                    let keys = id_keys(&reader)?;
-                    count += keys.len();
-                    all.push((reader.meta.flush_ids, keys));
+                    addition.push(wanted, id_keys(&reader)?);
                 }
             }
-            Ok(all)
+            Ok(())
         })
+    }
+}
+
+/// The hashes for one new run.
+///
+/// A flush id is covered with the hashes of all segments that have it. There may be several: 608b8a4
+/// gave flush ids out again in a catalog that was moved without its sequences.
+#[derive(Default)]
+struct Addition {
+    covered: FlushIdSet,
+    keys: Vec<ShardKeys>,
+    count: usize,
+    /// The flush ids of `keys`, once the run is full.
+    taken: Option<FlushIdSet>,
+}
+
+impl Addition {
+    /// The flush ids of a segment under which its hashes belong into this run.
+    fn wanted_of(&self, flush_ids: &FlushIdSet) -> FlushIdSet {
+        match &self.taken {
+            None => flush_ids.without(&self.covered),
+            Some(taken) => flush_ids.without(&flush_ids.without(taken)),
+        }
+    }
+
+    fn push(&mut self, flush_ids: FlushIdSet, keys: Vec<IdHash>) {
+        self.count += keys.len();
+        self.keys.push((flush_ids, keys));
+        if self.count >= ADDED_KEYS_MAX && self.taken.is_none() {
+            self.taken = Some(FlushIdSet::union(self.keys.iter().map(|(flush_ids, _)| flush_ids)));
+        }
+    }
+
+    /// Leaves the flush ids of unread shards uncovered.
+    fn leave_out(&mut self, unread: &FlushIdSet) {
+        self.keys.iter_mut().for_each(|(flush_ids, _)| *flush_ids = flush_ids.without(unread));
+        self.keys.retain(|(flush_ids, _)| !flush_ids.is_empty());
     }
 }
 
@@ -169,4 +198,20 @@ fn id_keys(shard: &ShardReader) -> Result<Vec<IdHash>, ShardError> {
         Ok(true)
     })?;
     Ok(keys.into_iter().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_run_takes_only_the_flush_ids_that_it_has_already() {
+        let ids = |text: &str| text.parse::<FlushIdSet>().unwrap();
+        let mut addition = Addition { covered: ids("1"), ..Addition::default() };
+        assert_eq!(addition.wanted_of(&ids("1-3")), ids("2-3"));
+        addition.push(ids("2-3"), vec![IdHash(7); ADDED_KEYS_MAX]);
+        assert_eq!(addition.wanted_of(&ids("3-5")), ids("3"));
+        addition.leave_out(&ids("3-5"));
+        assert_eq!(addition.keys[0].0, ids("2"));
+    }
 }
