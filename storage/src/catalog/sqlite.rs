@@ -25,6 +25,9 @@ const JOURNAL_PAGES: u32 = 64;
 /// SQLite's default.
 const PAGE_BYTES: u32 = 4 << 10;
 
+/// The key of a shard is its path: in a cluster that 608b8a4 ran after a move of its catalog,
+/// shards of different days may have one id. Older catalogs have the id as key, and the same
+/// statements.
 const TABLES: &str = "
 create table shards (
     id text not null, tenant text not null, signal text not null, path text not null,
@@ -32,7 +35,7 @@ create table shards (
     record_min integer not null, record_max integer not null,
     rows integer not null, bytes integer not null, format integer not null,
     tail_offset integer not null, tail_crc32 integer not null, origins text not null,
-    primary key (tenant, signal, id)
+    primary key (path)
 ) strict, without rowid;
 create table position (
     one integer primary key check (one = 1), sealed integer not null, next_record integer not null, next_origin integer not null
@@ -530,6 +533,16 @@ mod tests {
             .publish(&FlushCommit { seen: Vec::new(), seen_since: UnixNanos(101), ..publication })
             .unwrap();
         assert_eq!(catalog.recent_requests().unwrap(), []);
+    }
+
+    #[test]
+    fn shards_of_two_days_may_have_one_id() {
+        let folder = tempfile::tempdir().unwrap();
+        let catalog = SqliteCatalog::open(&folder.path().join("catalog.db")).unwrap();
+        let path = "default/spans/2026-01-02/a.parquet".to_owned();
+        let shards = vec![shard("a"), ShardMeta { path, ..shard("a") }];
+        catalog.publish(&FlushCommit { shards: shards.clone(), ..FlushCommit::default() }).unwrap();
+        assert_eq!(catalog.shards().unwrap(), shards);
     }
 
     /// A catalog as the first version wrote it, with two flushes and a merge.

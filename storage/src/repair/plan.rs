@@ -148,8 +148,11 @@ impl IntactShard {
     fn is_copy_of(&self, other: &IntactShard) -> bool {
         let same_kind =
             self.meta.tenant == other.meta.tenant && self.meta.signal == other.meta.signal;
-        let frames_within =
-            self.name.first >= other.name.first && self.name.last <= other.name.last;
+        // 608b8a4 gave names and flush ids out again after a move of a cluster's catalog.
+        let may_be_source = self.name != other.name && !(self.listed && other.listed);
+        let frames_within = may_be_source
+            && self.name.first >= other.name.first
+            && self.name.last <= other.name.last;
         let seals_within = self.meta.flush_ids != FlushIdSet::default()
             && self.meta.flush_ids.are_within(&other.meta.flush_ids);
         let others: BTreeMap<u64, u64> = other.records.iter().copied().collect();
@@ -157,5 +160,44 @@ impl IntactShard {
             others.range(..=*first).next_back().is_some_and(|(_, end)| end >= last)
         };
         same_kind && ((frames_within && seals_within) || self.records.iter().all(within))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{RecordId, Signal, Tenant, UnixNanos};
+    use crate::shard::FooterRegion;
+    use crate::wal::SeqNo;
+
+    /// A shard with these frames and flush ids, and with one record.
+    fn shard(first: u64, last: u64, record: u64, listed: bool) -> IntactShard {
+        let name = ShardName { first: SeqNo(first), last: SeqNo(last), rewrite: None };
+        let meta = ShardMeta {
+            id: name.id(),
+            tenant: Tenant::default(),
+            signal: Signal::Logs,
+            path: format!("default/logs/2026-01-{record:02}/{}.parquet", name.id()),
+            offset: 0,
+            time_min: UnixNanos(0),
+            time_max: UnixNanos(0),
+            record_min: RecordId(record),
+            record_max: RecordId(record),
+            rows: 1,
+            bytes: 1,
+            format: 1,
+            footer: FooterRegion::default(),
+            flush_ids: FlushIdSet::of_ranges(vec![first..=last]),
+        };
+        IntactShard { meta, name, records: vec![(record, record)], listed, is_saved: false }
+    }
+
+    #[test]
+    fn a_repeated_name_or_flush_id_makes_no_shard_a_copy() {
+        let kept = |shards| without_copies(shards, &RecoveredCatalog::default()).0.len();
+        assert_eq!(kept(vec![shard(2, 2, 1, true), shard(2, 2, 9, false)]), 2);
+        assert_eq!(kept(vec![shard(1, 3, 1, true), shard(2, 2, 9, true)]), 2);
+        let deleted_source = shard(2, 2, 9, false);
+        assert_eq!(kept(vec![shard(1, 3, 1, true), deleted_source]), 1);
     }
 }

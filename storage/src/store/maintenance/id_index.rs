@@ -151,8 +151,8 @@ impl StoreInner {
 
 /// The hashes for one new run.
 ///
-/// A flush id is covered with the hashes of all segments that have it. There may be several: 608b8a4
-/// gave flush ids out again in a catalog that was moved without its sequences.
+/// A flush id is covered with the hashes of all segments that have it. There may be several:
+/// 608b8a4 gave flush ids out again in a catalog that was moved without its sequences.
 #[derive(Default)]
 struct Addition {
     covered: FlushIdSet,
