@@ -54,6 +54,26 @@ fn one_machine_grows_to_three_nodes_of_each_role_and_back() {
 }
 
 #[test]
+fn a_restore_refuses_a_backup_whose_catalog_lacks_one_of_two_shards_with_one_name() {
+    let cluster = Cluster::on_files();
+    let node = cluster.node("all");
+    node.send(&lines(0..30));
+    node.flush(false);
+    let backup = cluster.path("backup");
+    cluster.succeeds(&["backup", &backup]);
+    let shard = cluster.objects("2026-01-05/").pop().unwrap();
+    let other_day = std::path::Path::new(&backup).join("default/logs/2026-01-06");
+    std::fs::create_dir(&other_day).unwrap();
+    std::fs::copy(&shard, other_day.join(shard.file_name().unwrap())).unwrap();
+
+    let restore = || run(&mut needle(&["restore", "--data", &cluster.path("restored"), &backup]));
+    let refusal = String::from_utf8(restore().stderr).unwrap();
+    assert!(refusal.contains("2026-01-06") && refusal.contains("needle repair"), "{refusal}");
+    run(&mut needle(&["repair", "--data", &backup]));
+    assert!(stdout_of(&restore()).contains("with 30 records"));
+}
+
+#[test]
 fn a_backup_in_the_object_store_becomes_a_new_cluster() {
     let cluster = Cluster::start();
     let node = cluster.node("all");

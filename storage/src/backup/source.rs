@@ -1,13 +1,13 @@
 //! Reads what a data folder, a backup or a cluster has at one moment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
-use futures::executor::block_on;
+use futures::executor::{block_on, block_on_stream};
 use object_store::{ObjectStore, ObjectStoreExt as _};
 
 use super::{Contents, unusable};
@@ -20,6 +20,7 @@ use crate::memtable::LogObject;
 use crate::metadata::{
     Document, DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy,
 };
+use crate::shard::ShardMeta;
 use crate::side_by_side;
 use crate::store::cluster::log_object::{self, Decoders};
 use crate::store::cluster::{Changes, ClusterAdmin};
@@ -78,6 +79,7 @@ pub(super) fn of_backup(objects: &dyn ObjectStore, address: &str) -> Result<Cont
             "a server has used {address}, so it has a log: give it as a folder"
         )));
     }
+    refuse_dropped_shard(objects, &contents.shards, &[])?;
     Ok(contents)
 }
 
@@ -111,6 +113,7 @@ pub(super) fn of_folder(
         if is_live { SqliteCatalog::open(&own.join(CATALOG_FILE))? } else { copy.open()? };
     catalog.begin_reading()?;
     let mut contents = of_catalog(&catalog, documents)?;
+    refuse_dropped_shard(&objects_in(folder), &contents.shards, &catalog.replaced()?)?;
     let first = catalog.checkpoint()?.flushed.next();
     frames = frames.split_off(&first);
     let path = own.join(POSTPONED_DIR);
@@ -127,6 +130,33 @@ pub(super) fn of_folder(
     }
     contents.unflushed = frames.into_values().map(|frame| (frame, decoder.clone())).collect();
     Ok(contents)
+}
+
+/// Fails if the catalog lacks a shard that has the name of a listed one. Of two such shards, a
+/// backup by 608b8a4 has both files, and lists only one.
+fn refuse_dropped_shard(
+    objects: &dyn ObjectStore,
+    listed: &[ShardMeta],
+    replaced: &[String],
+) -> Result<(), OpenError> {
+    let without_day = |path: &str| {
+        let (day, file) = path.rsplit_once('/')?;
+        Some(format!("{}/{file}", day.rsplit_once('/')?.0))
+    };
+    let paths = || listed.iter().map(|shard| shard.path.as_str());
+    let names: HashSet<String> = paths().filter_map(without_day).collect();
+    let known: HashSet<&str> = paths().chain(replaced.iter().map(String::as_str)).collect();
+    // The copy itself reports a listed shard that cannot be read.
+    for object in block_on_stream(objects.list(None)).flatten() {
+        let path = object.location.as_ref();
+        if !known.contains(path) && without_day(path).is_some_and(|name| names.contains(&name)) {
+            return Err(OpenError::Shards(format!(
+                "{path} is not in the catalog, so the copy would lack its records: run `needle \
+                 repair --data FOLDER` on the source, or on a copy of its files in a folder"
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn frames_in(folder: &Path) -> Result<BTreeMap<SeqNo, Frame>, OpenError> {
