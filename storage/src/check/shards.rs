@@ -55,9 +55,15 @@ impl Check<'_> {
 
     /// Reports a quarantined file.
     fn quarantined(&mut self, path: &str) {
-        let folders = ["undecodable", "damaged", "copies", DEAD_LETTER_FOLDER]
-            .map(|folder| format!("{SYSTEM_DIR}/{folder}/"));
-        if path.ends_with(".damaged") || folders.iter().any(|folder| path.starts_with(folder)) {
+        let is_in = |folder: &str| path.starts_with(&format!("{SYSTEM_DIR}/{folder}/"));
+        let of_damage = ["undecodable", "damaged", DEAD_LETTER_FOLDER];
+        if is_in("copies") {
+            self.report.note(
+                path,
+                "was quarantined because other shards have its records",
+                "remove this file: deletions do not reach it",
+            );
+        } else if path.ends_with(".damaged") || of_damage.into_iter().any(is_in) {
             self.report.note(
                 path,
                 "was quarantined because it is damaged",

@@ -145,21 +145,16 @@ impl IntactShard {
         !self.meta.path.ends_with(&format!("/{}.parquet", self.meta.id))
     }
 
+    /// Whether the other shard has all its records. Names and flush ids prove nothing: 608b8a4 gave
+    /// them out again after a move of a cluster's catalog.
     fn is_copy_of(&self, other: &IntactShard) -> bool {
         let same_kind =
             self.meta.tenant == other.meta.tenant && self.meta.signal == other.meta.signal;
-        // 608b8a4 gave names and flush ids out again after a move of a cluster's catalog.
-        let may_be_source = self.name != other.name && !(self.listed && other.listed);
-        let frames_within = may_be_source
-            && self.name.first >= other.name.first
-            && self.name.last <= other.name.last;
-        let seals_within = self.meta.flush_ids != FlushIdSet::default()
-            && self.meta.flush_ids.are_within(&other.meta.flush_ids);
         let others: BTreeMap<u64, u64> = other.records.iter().copied().collect();
         let within = |(first, last): &(u64, u64)| {
             others.range(..=*first).next_back().is_some_and(|(_, end)| end >= last)
         };
-        same_kind && ((frames_within && seals_within) || self.records.iter().all(within))
+        same_kind && self.records.iter().all(within)
     }
 }
 
@@ -171,7 +166,7 @@ mod tests {
     use crate::wal::SeqNo;
 
     /// A shard with these frames and flush ids, and with one record.
-    fn shard(first: u64, last: u64, record: u64, listed: bool) -> IntactShard {
+    fn shard(first: u64, last: u64, record: u64) -> IntactShard {
         let name = ShardName { first: SeqNo(first), last: SeqNo(last), rewrite: None };
         let meta = ShardMeta {
             id: name.id(),
@@ -189,15 +184,14 @@ mod tests {
             footer: FooterRegion::default(),
             flush_ids: FlushIdSet::of_ranges(vec![first..=last]),
         };
-        IntactShard { meta, name, records: vec![(record, record)], listed, is_saved: false }
+        IntactShard { meta, name, records: vec![(record, record)], listed: false, is_saved: false }
     }
 
     #[test]
     fn a_repeated_name_or_flush_id_makes_no_shard_a_copy() {
         let kept = |shards| without_copies(shards, &RecoveredCatalog::default()).0.len();
-        assert_eq!(kept(vec![shard(2, 2, 1, true), shard(2, 2, 9, false)]), 2);
-        assert_eq!(kept(vec![shard(1, 3, 1, true), shard(2, 2, 9, true)]), 2);
-        let deleted_source = shard(2, 2, 9, false);
-        assert_eq!(kept(vec![shard(1, 3, 1, true), deleted_source]), 1);
+        assert_eq!(kept(vec![shard(2, 2, 1), shard(2, 2, 9)]), 2);
+        assert_eq!(kept(vec![shard(1, 3, 1), shard(2, 2, 9)]), 2);
+        assert_eq!(kept(vec![shard(1, 3, 1), shard(2, 2, 1)]), 1);
     }
 }
