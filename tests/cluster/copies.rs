@@ -74,6 +74,26 @@ fn a_restore_refuses_a_backup_whose_catalog_lacks_one_of_two_shards_with_one_nam
 }
 
 #[test]
+fn a_backup_refuses_a_folder_whose_catalog_lacks_a_flushed_shard() {
+    let (mut one, other) = (Server::start(), Server::start());
+    for server in [&one, &other] {
+        server.send_lines(&lines(0..10));
+    }
+    one.send_lines(&lines(10..20));
+    for server in [&one, &other] {
+        server.flush();
+    }
+    one.stop();
+    let day = "default/logs/2026-01-05";
+    let stray = std::fs::read_dir(other.data().join(day)).unwrap().next().unwrap().unwrap();
+    std::fs::copy(stray.path(), one.data().join(day).join(stray.file_name())).unwrap();
+    let backup = tempfile::tempdir().unwrap();
+    let refused = run(needle(&["backup", "--data"]).args([one.data(), backup.path()]));
+    let refusal = String::from_utf8(refused.stderr).unwrap();
+    assert!(refusal.contains("is not in the catalog"), "{refusal}");
+}
+
+#[test]
 fn a_backup_in_the_object_store_becomes_a_new_cluster() {
     let cluster = Cluster::start();
     let node = cluster.node("all");

@@ -20,6 +20,7 @@ use crate::memtable::LogObject;
 use crate::metadata::{
     Document, DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy,
 };
+use crate::ownership::{ShardName, shard_name};
 use crate::shard::ShardMeta;
 use crate::side_by_side;
 use crate::store::cluster::log_object::{self, Decoders};
@@ -79,7 +80,7 @@ pub(super) fn of_backup(objects: &dyn ObjectStore, address: &str) -> Result<Cont
             "a server has used {address}, so it has a log: give it as a folder"
         )));
     }
-    refuse_dropped_shard(objects, &contents.shards, &[])?;
+    refuse_unlisted_shard(objects, &contents.shards, &[], &|_| false)?;
     Ok(contents)
 }
 
@@ -113,7 +114,6 @@ pub(super) fn of_folder(
         if is_live { SqliteCatalog::open(&own.join(CATALOG_FILE))? } else { copy.open()? };
     catalog.begin_reading()?;
     let mut contents = of_catalog(&catalog, documents)?;
-    refuse_dropped_shard(&objects_in(folder), &contents.shards, &catalog.replaced()?)?;
     let first = catalog.checkpoint()?.flushed.next();
     frames = frames.split_off(&first);
     let path = own.join(POSTPONED_DIR);
@@ -128,16 +128,28 @@ pub(super) fn of_folder(
         let frame = file.read(&LocalDisk).map_err(unusable("read", &file.path))?;
         frames.insert(frame.sequence, frame);
     }
+    // The records of an unfinished flush are in the log, and those of a merge in its sources.
+    let was_served = own.join(WAL_DIR).exists();
+    let was_published = |name: ShardName| {
+        was_served
+            && name.rewrite.is_none()
+            && name.last < first
+            && !frames.contains_key(&name.last)
+    };
+    let replaced = catalog.replaced()?;
+    refuse_unlisted_shard(&objects_in(folder), &contents.shards, &replaced, &was_published)?;
     contents.unflushed = frames.into_values().map(|frame| (frame, decoder.clone())).collect();
     Ok(contents)
 }
 
-/// Fails if the catalog lacks a shard that has the name of a listed one. Of two such shards, a
-/// backup by 608b8a4 has both files, and lists only one.
-fn refuse_dropped_shard(
+/// Fails if the catalog lacks a shard that was published, or that has the name of a listed one. Of
+/// two shards with one name, a backup by 608b8a4 has both files, and lists only one. Other unlisted
+/// shards of a backup are those of an interrupted update.
+fn refuse_unlisted_shard(
     objects: &dyn ObjectStore,
     listed: &[ShardMeta],
     replaced: &[String],
+    was_published: &dyn Fn(ShardName) -> bool,
 ) -> Result<(), OpenError> {
     let without_day = |path: &str| {
         let (day, file) = path.rsplit_once('/')?;
@@ -149,7 +161,8 @@ fn refuse_dropped_shard(
     // The copy itself reports a listed shard that cannot be read.
     for object in block_on_stream(objects.list(None)).flatten() {
         let path = object.location.as_ref();
-        if !known.contains(path) && without_day(path).is_some_and(|name| names.contains(&name)) {
+        let Some(name) = shard_name(path).filter(|_| !known.contains(path)) else { continue };
+        if was_published(name) || without_day(path).is_some_and(|name| names.contains(&name)) {
             return Err(OpenError::Shards(format!(
                 "{path} is not in the catalog, so the copy would lack its records: run `needle \
                  repair --data FOLDER` on the source, or on a copy of its files in a folder"

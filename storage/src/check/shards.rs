@@ -60,8 +60,8 @@ impl Check<'_> {
         if is_in("copies") {
             self.report.note(
                 path,
-                "was quarantined because other shards have its records",
-                "remove this file: deletions do not reach it",
+                "was quarantined as a copy of other shards",
+                "remove this file if no records are missing: deletions do not reach it",
             );
         } else if path.ends_with(".damaged") || of_damage.into_iter().any(is_in) {
             self.report.note(

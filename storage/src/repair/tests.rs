@@ -225,6 +225,25 @@ async fn shards_missing_from_an_old_catalog_are_reported_until_it_is_repaired() 
 }
 
 #[tokio::test]
+async fn a_deletion_waits_for_the_repair_of_a_shard_that_the_catalog_lacks() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    store.append(incoming("1 gone first\n2 kept second")).await.unwrap();
+    store.flush().await.unwrap();
+    drop(store);
+    let catalog = rusqlite::Connection::open(folder.path().join(CATALOG)).unwrap();
+    catalog.execute("delete from shards", []).unwrap();
+    drop(catalog);
+    let store = open(folder.path());
+    let test = crate::predicate::IdTest::of(crate::predicate::IdKind::Any, "gone").unwrap();
+    store.delete(&crate::model::Tenant::default(), test.terms()).await.unwrap();
+    store.merge().await.unwrap();
+    drop(store);
+    repair(folder.path(), false, None).unwrap();
+    assert_eq!(everything(&open(folder.path())).len(), 1);
+}
+
+#[tokio::test]
 async fn deleted_records_are_not_restored_from_the_log() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());

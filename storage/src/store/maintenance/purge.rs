@@ -102,7 +102,10 @@ impl StoreInner {
         let of_tenant = |(tenant, tombstones): (&Tenant, &Arc<Tombstones>)| {
             let live = state.batches().filter(|batch| batch.tenant == *tenant);
             let firsts = live.map(|batch| batch.record_first()).chain(state.first_unread);
-            let first_unflushed = firsts.chain(is_replaying.then_some(RecordId(0))).min();
+            // Or in a shard that a repair will list.
+            let has_unlisted = state.unreadable.iter().any(|it| it.tenant.as_ref() == Some(tenant));
+            let any_record = (is_replaying || has_unlisted).then_some(RecordId(0));
+            let first_unflushed = firsts.chain(any_record).min();
             (tenant.clone(), tombstones.clone(), first_unflushed, state.shards_of(tenant))
         };
         let tenants: Vec<_> = state.tombstones.iter().map(of_tenant).collect();
