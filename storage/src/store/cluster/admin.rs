@@ -87,6 +87,8 @@ impl ClusterAdmin {
                     .then(|| self.catalog.database.stop_reason()))
             }
             Some(_) if self.catalog.is_new()? => Ok(Some(WRONG_CATALOG)),
+            // Another process has repaired the empty catalog between the two reads.
+            Some(_) if self.catalog.marker()?.0.lineage != own.lineage => self.catalog_loss(),
             Some(_) => refused(WRONG_CATALOG),
         }
     }
