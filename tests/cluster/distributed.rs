@@ -139,7 +139,9 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
             let expected = one.get("/api/v1/histogram", parameters).expect(200);
             assert_eq!(scan(&asked, SCANS[3])["groups"], expected["groups"]);
         }
-        assert_eq!([PARTS, FAILED_PARTS].map(|name| asked.metric(name)), [1, 1], "{signal:?}");
+        // No part is sent if the failure of the plan has marked the other node first.
+        let parts = [PARTS, FAILED_PARTS].map(|name| asked.metric(name));
+        assert!(matches!(parts, [0, 0] | [1, 1]), "{signal:?}: {parts:?}");
         // The statement names no attribute, so its plan is the first to reach the other node.
         assert_eq!(asked.metric(REPEATED), 1, "{signal:?}");
         asked.process.signal(Signal::TERM);

@@ -367,9 +367,9 @@ impl IdIndex {
     }
 
     /// Writes the run for [`IdIndex::add_run`]; none if there is nothing to add. Shards with a
-    /// common flush id become one group. Flush ids that are already covered are left out. The others of the same shard
-    /// may then have more than their own keys, which is harmless, because a flush id only leads to
-    /// its shard.
+    /// common flush id become one group. Flush ids that are already covered are left out. The
+    /// others of the same shard may then have more than their own keys, which is harmless, because
+    /// a flush id only leads to its shard.
     fn write(
         &self,
         shards: &[(impl Into<crate::shard::FlushIdSet> + Clone, Vec<IdHash>)],

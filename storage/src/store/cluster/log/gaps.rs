@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use super::unflushed::Part;
 use crate::memtable::{BatchSummary, DataGap, LogBatch, StoreState};
 use crate::model::{Signal, Tenant};
 
@@ -50,17 +49,17 @@ impl Records {
 }
 
 impl Gaps {
-    pub(super) fn add_unreadable(&mut self, part: &Part, reason: String) {
+    pub(super) fn add_unreadable(&mut self, listed: &[Arc<LogBatch>], reason: String) {
         let failing = |it: &Arc<LogBatch>| LogBatch { gap: Some(reason.clone()), ..(**it).clone() };
-        self.unreadable.extend(part.listed.iter().map(failing));
-        self.unknown.extend(part.listed.is_empty().then_some(reason));
+        self.unreadable.extend(listed.iter().map(failing));
+        self.unknown.extend(listed.is_empty().then_some(reason));
     }
 
-    pub(super) fn add_waiting(&mut self, part: &Part, records: Records) {
+    pub(super) fn add_waiting(&mut self, listed: &[Arc<LogBatch>], records: Records) {
         const MINUTE_NS: u64 = 60_000_000_000;
-        let sum = self.waiting_records.entry(part.tenant().cloned());
+        let sum = self.waiting_records.entry(listed.first().map(|it| it.summary.tenant.clone()));
         sum.and_modify(|sum| *sum = sum.plus(records)).or_insert(records);
-        for batch in &part.listed {
+        for batch in listed {
             let BatchSummary { tenant, signal, time_min, time_max, .. } = &batch.summary;
             let minutes = [time_min, time_max].map(|time| time.0 / MINUTE_NS);
             let joined = self.waiting.entry((tenant.clone(), *signal, minutes));

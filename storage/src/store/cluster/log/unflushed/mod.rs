@@ -41,10 +41,10 @@ struct Entry {
 
 /// The records of one tenant in a log object.
 #[derive(Debug)]
-pub(super) struct Part {
+struct Part {
     /// One for each signal. Empty if the catalog does not know what is in the object: then the
     /// object is one part.
-    pub(super) listed: Vec<Arc<LogBatch>>,
+    listed: Vec<Arc<LogBatch>>,
     memory: u64,
     state: PartState,
 }
@@ -87,7 +87,7 @@ pub(super) struct FlushRule {
 }
 
 impl Part {
-    pub(super) fn tenant(&self) -> Option<&Tenant> {
+    fn tenant(&self) -> Option<&Tenant> {
         self.listed.first().map(|batch| &batch.summary.tenant)
     }
 
@@ -305,15 +305,18 @@ impl UnflushedLog {
                     PartState::Held => continue,
                     PartState::Unread(reason) => {
                         let path = log_object::path(object.session, object.number);
-                        gaps.add_unreadable(part, format!("{path} cannot be read: {reason}"));
+                        gaps.add_unreadable(
+                            &part.listed,
+                            format!("{path} cannot be read: {reason}"),
+                        );
                     }
                     PartState::HeldByOther => state.held_by_others.extend(part.listed.clone()),
                     PartState::Waiting if parts.len() == 1 => {
-                        gaps.add_waiting(part, Records::Exactly(object.records));
+                        gaps.add_waiting(&part.listed, Records::Exactly(object.records));
                     }
                     PartState::Waiting => {
                         let records = (object.records * part.memory).div_ceil(memory.max(1));
-                        gaps.add_waiting(part, Records::About(records));
+                        gaps.add_waiting(&part.listed, Records::About(records));
                     }
                 }
                 state.first_unread.get_or_insert(object.record_first);
