@@ -125,7 +125,15 @@ fn shared_scans_have_the_answers_of_one_node() {
 #[test]
 fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
     let (cluster, one) = filled();
-    let other = query_node(&cluster);
+    let other = cluster.node_with("ingest,query", &["--peer-token-file", &cluster.path("secret")]);
+    // Random ports decide who holds a log object, unless a query node wrote it. So the only one
+    // has to be that of `other`.
+    let mut index = cluster.node("index");
+    other.flush(false);
+    index.process.signal(Signal::TERM);
+    index.process.wait();
+    other.send(&lines(1000..1050));
+    one.send_lines(&lines(1000..1050));
     for signal in [None, Some(Signal::STOP), Some(Signal::KILL)] {
         // The first does not know the secret.
         let mut asked = signal.map_or_else(|| cluster.node("query"), |_| query_node(&cluster));
@@ -139,9 +147,7 @@ fn a_node_that_refuses_hangs_or_dies_changes_no_answer() {
             let expected = one.get("/api/v1/histogram", parameters).expect(200);
             assert_eq!(scan(&asked, SCANS[3])["groups"], expected["groups"]);
         }
-        // No part is sent if the failure of the plan has marked the other node first.
-        let parts = [PARTS, FAILED_PARTS].map(|name| asked.metric(name));
-        assert!(matches!(parts, [0, 0] | [1, 1]), "{signal:?}: {parts:?}");
+        assert_eq!([PARTS, FAILED_PARTS].map(|name| asked.metric(name)), [1, 1], "{signal:?}");
         // The statement names no attribute, so its plan is the first to reach the other node.
         assert_eq!(asked.metric(REPEATED), 1, "{signal:?}");
         asked.process.signal(Signal::TERM);
