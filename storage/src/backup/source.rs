@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use futures::StreamExt as _;
 use futures::executor::{block_on, block_on_stream};
-use object_store::{ObjectStore, ObjectStoreExt as _};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
 use super::{Contents, unusable};
 use crate::catalog::{Catalog as _, CatalogCopy, SqliteCatalog};
 use crate::check::{read_log_object, read_whole};
 use crate::disk::LocalDisk;
 use crate::layout::{CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
-use crate::local_object_store::DurableLocalStore;
+use crate::local_object_store::{DurableLocalStore, spell_as_known};
 use crate::memtable::LogObject;
 use crate::metadata::{
     Document, DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy,
@@ -158,8 +158,10 @@ fn refuse_unlisted_shard(
     let paths = || listed.iter().map(|shard| shard.path.as_str());
     let names: HashSet<String> = paths().filter_map(without_day).collect();
     let known: HashSet<&str> = paths().chain(replaced.iter().map(String::as_str)).collect();
-    // The copy itself reports a listed shard that cannot be read.
-    for object in block_on_stream(objects.list(None)).flatten() {
+    // A folder that cannot be listed does not stop the copy of the shards that can be read.
+    let mut present: Vec<ObjectMeta> = block_on_stream(objects.list(None)).flatten().collect();
+    spell_as_known(&mut present, known.iter().copied());
+    for object in present {
         let path = object.location.as_ref();
         let Some(name) = shard_name(path).filter(|_| !known.contains(path)) else { continue };
         if was_published(name) || without_day(path).is_some_and(|name| names.contains(&name)) {
