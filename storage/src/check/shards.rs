@@ -11,7 +11,7 @@ use super::rollups::wrong_rollups;
 use super::{CatalogContents, Check, Finding, FindingKind, REPAIR, RESTORE};
 use crate::compaction::ShardName;
 use crate::id_index::VerifiedRuns;
-use crate::layout::SYSTEM_DIR;
+use crate::layout::{COPIES_FOLDER, DAMAGED_FOLDER, SYSTEM_DIR};
 use crate::local_object_store::{TEMPORARY_SUFFIX, is_lost};
 use crate::ownership::{NestedPlaces, shard_file_name, shard_name, system_name};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, VerifiedShard, verify_shard};
@@ -56,8 +56,8 @@ impl Check<'_> {
     /// Reports a quarantined file.
     fn quarantined(&mut self, path: &str) {
         let is_in = |folder: &str| path.starts_with(&format!("{SYSTEM_DIR}/{folder}/"));
-        let of_damage = ["undecodable", "damaged", DEAD_LETTER_FOLDER];
-        if is_in("copies") {
+        let of_damage = ["undecodable", DAMAGED_FOLDER, DEAD_LETTER_FOLDER];
+        if is_in(COPIES_FOLDER) {
             self.report.note(
                 path,
                 "was quarantined as a copy of other shards",

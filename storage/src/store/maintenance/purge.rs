@@ -102,7 +102,7 @@ impl StoreInner {
         let of_tenant = |(tenant, tombstones): (&Tenant, &Arc<Tombstones>)| {
             let live = state.batches().filter(|batch| batch.tenant == *tenant);
             let firsts = live.map(|batch| batch.record_first()).chain(state.first_unread);
-            // Or in a shard that a repair will list.
+            // An unlisted shard may have deleted records, which would return with its repair.
             let has_unlisted = state.unreadable.iter().any(|it| it.tenant.as_ref() == Some(tenant));
             let any_record = (is_replaying || has_unlisted).then_some(RecordId(0));
             let first_unflushed = firsts.chain(any_record).min();

@@ -23,7 +23,8 @@ use crate::shard::{Projection, RowRanges, ShardError, ShardReader};
 
 /// Reading the ids of this many rows costs about as much as looking up one id in an index.
 const ROWS_PER_LOOKUP: u64 = 32;
-/// Opening a shard costs about as much as reading the ids of this many rows.
+/// An estimate of the rows whose ids cost as much to read as opening a shard. Without it, a search
+/// for a few ids would open all shards of a small store.
 const ROWS_PER_OPEN: u64 = 32_768;
 /// Looking up more ids in a batch of some thousand rows costs more than reading all rows.
 const BATCH_LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 1_024 };

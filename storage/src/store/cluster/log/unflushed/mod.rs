@@ -106,8 +106,8 @@ impl Entry {
     }
 
     /// The parts that have to be read, if there are any.
-    fn wanted(&self, is_wanted: impl Fn(&Part) -> bool) -> Option<Wanted> {
-        let parts = Vec::from_iter(self.parts.iter().filter(|part| is_wanted(part)));
+    fn wanted(&self) -> Option<Wanted> {
+        let parts = Vec::from_iter(self.parts.iter().filter(|part| part.is_unread()));
         let tenants = || parts.iter().filter_map(|part| part.tenant().cloned()).collect();
         let tenants = (parts.len() < self.parts.len()).then(tenants);
         (!parts.is_empty()).then(|| Wanted { object: self.object.clone(), tenants })
@@ -192,7 +192,7 @@ impl UnflushedLog {
                 }
                 has_new |= part.is_unread();
             }
-            wanted.extend(has_new.then(|| entry.wanted(Part::is_unread)).flatten());
+            wanted.extend(has_new.then(|| entry.wanted()).flatten());
         }
         wanted
     }
@@ -232,7 +232,7 @@ impl UnflushedLog {
 
     /// The kept records that are not read, the newest first.
     pub(super) fn unread(&self) -> Vec<Wanted> {
-        self.0.values().rev().filter_map(|entry| entry.wanted(Part::is_unread)).collect()
+        self.0.values().rev().filter_map(Entry::wanted).collect()
     }
 
     /// Keeps what was read of those parts that are still unread.
