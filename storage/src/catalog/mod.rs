@@ -69,6 +69,11 @@ pub(crate) trait Catalog: Send + Sync + Debug {
         written: Option<&ShardMeta>,
         replaced: &[&ShardMeta],
     ) -> Result<(), CatalogError>;
+    /// Makes sure that a failed [`Catalog::replace`] never publishes the shard with this path.
+    /// Returns false if it was published. A cluster does that by its claims.
+    fn abandon(&self, _path: &str) -> Result<bool, CatalogError> {
+        Ok(false)
+    }
     /// Removes these replaced shards from the list, because their files are deleted.
     fn forget_replaced(&self, paths: &[&str]) -> Result<(), CatalogError>;
     /// Deletions whose records may still be on disk or in memory.

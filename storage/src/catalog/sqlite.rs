@@ -247,6 +247,23 @@ impl Catalog for SqliteCatalog {
         })
     }
 
+    /// A commit whose sync has failed may still be in SQLite's journal, where the recovery after a
+    /// crash would find it. The next commit that changes a page takes its place
+    /// (<https://www.sqlite.org/walformat.html>, "The mxFrame field" and "Recovery").
+    fn abandon(&self, path: &str) -> Result<bool, CatalogError> {
+        self.with(|connection| {
+            let transaction = connection.transaction()?;
+            let known = "select exists (select 1 from shards where path = ?1)
+                or exists (select 1 from replaced where path = ?1)";
+            if transaction.query_row(known, params![path], |row| row.get(0))? {
+                return Ok(false);
+            }
+            transaction.execute("insert into replaced values (?1, checksum(?1))", params![path])?;
+            transaction.execute("delete from replaced where path = ?1", params![path])?;
+            transaction.commit().map(|()| true)
+        })
+    }
+
     fn forget_replaced(&self, paths: &[&str]) -> Result<(), CatalogError> {
         self.with(|connection| {
             let transaction = connection.transaction()?;

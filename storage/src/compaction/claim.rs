@@ -6,8 +6,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
+
 use crate::catalog::CatalogError;
-use crate::ownership::{Rewrite, ShardName};
+use crate::ownership::{Rewrite, ShardName, shard_name};
 use crate::shard::ShardMeta;
 
 /// The outcome of an attempt to claim work.
@@ -31,10 +33,7 @@ pub(crate) trait Claim: Send + Sync + Debug {
     }
 
     /// Notes shards before they are written, so that they are deleted unless they are published.
-    /// On one machine the next start finds such files.
-    fn announce(&self, _paths: &[&str]) -> Result<(), CatalogError> {
-        Ok(())
-    }
+    fn announce(&self, paths: &[&str]) -> Result<(), CatalogError>;
 
     /// Extends the claim after a step of the work. A timer would also extend that of hung work.
     /// Fails if another process has taken the work over.
@@ -53,11 +52,13 @@ pub(crate) trait Claim: Send + Sync + Debug {
 #[derive(Debug, Default)]
 pub(crate) struct LocalClaim {
     next_flush_id: AtomicU64,
+    /// The paths of the latest rewritten shards, which may not be published.
+    pub(super) drafts: Mutex<Vec<String>>,
 }
 
 impl LocalClaim {
     pub(crate) fn new(next_flush_id: u64) -> LocalClaim {
-        LocalClaim { next_flush_id: AtomicU64::new(next_flush_id) }
+        LocalClaim { next_flush_id: AtomicU64::new(next_flush_id), drafts: Mutex::default() }
     }
 
     /// The flush id that the next start continues with.
@@ -80,5 +81,12 @@ impl Claim for LocalClaim {
         let rewrites = names().filter_map(|name| name.rewrite);
         let times = rewrites.map(|rewrite| rewrite.times).max().unwrap_or(0) + 1;
         Ok(ShardName { first, last, rewrite: Some(Rewrite { rows, times }) }.id())
+    }
+
+    /// A failed flush needs no note, because its repetition has the same name.
+    fn announce(&self, paths: &[&str]) -> Result<(), CatalogError> {
+        let is_rewritten = |path: &&&str| shard_name(path).is_some_and(|it| it.rewrite.is_some());
+        self.drafts.lock().extend(paths.iter().filter(is_rewritten).map(|path| (*path).to_owned()));
+        Ok(())
     }
 }

@@ -69,6 +69,19 @@ impl ShardWriter {
         Ok(RewriteOutcome::Shard(written))
     }
 
+    /// On one machine, deletes the files of rewrites that have failed. That must precede each
+    /// replacement of shards: a start knows such a file only by its listed sources.
+    pub(crate) fn delete_drafts(&self) -> Result<(), FlushError> {
+        let drafts = self.local_claim.drafts.lock().clone();
+        for path in drafts {
+            if self.catalog.abandon(&path)? {
+                self.collect(&[&path])?;
+            }
+            self.local_claim.drafts.lock().retain(|other| *other != path);
+        }
+        Ok(())
+    }
+
     /// Deletes the files of replaced shards that no query reads.
     pub(crate) fn collect(&self, replaced: &[&str]) -> Result<(), FlushError> {
         for path in replaced {

@@ -218,6 +218,7 @@ impl StoreInner {
         let paths: Vec<&str> = chosen.iter().map(|shard| shard.path.as_str()).collect();
         let Some(work) = self.claim(maintenance, &paths)? else { return Ok(false) };
         let claim = work.claim.as_ref();
+        self.shard_writer.delete_drafts()?;
         let metas: Vec<&ShardMeta> = chosen.iter().map(Arc::as_ref).collect();
         let began = Instant::now();
         let outcome = match method {

@@ -184,6 +184,7 @@ impl StoreInner {
         maintenance: &mut MaintenanceState,
         whole: Vec<Arc<ShardMeta>>,
     ) -> Result<(), FlushError> {
+        self.shard_writer.delete_drafts()?;
         self.shard_writer
             .catalog
             .replace(None, &whole.iter().map(Arc::as_ref).collect::<Vec<_>>())?;

@@ -338,6 +338,32 @@ async fn a_deletion_is_completed_after_a_crash_at_any_point() {
 }
 
 #[tokio::test]
+async fn a_rewrite_that_the_catalog_refused_leaves_no_file() {
+    for (later, left) in [("b", &["third"][..]), ("b c", &[])] {
+        let mut test_store = TestStore::new(|settings| settings.merge_rows_max = 1);
+        test_store.flush("1 shop a first\n2 shop b second\n3 shop c third").await;
+        test_store.flush("4 shop d fourth").await;
+        let catalog = test_store.folder.path().join("_needle/catalog.db");
+        let change =
+            |sql| rusqlite::Connection::open(&catalog).unwrap().execute_batch(sql).unwrap();
+        let first = test_store.folder.path().join(&test_store.shards()[0].path);
+        let files = || std::fs::read_dir(first.parent().unwrap()).unwrap().count();
+        test_store.delete("a").await;
+        change("create trigger fault before insert on shards begin select raise(fail, 'x'); end");
+        assert!(test_store.store().tick_purge().is_err());
+        assert_eq!(files(), 3);
+        change("drop trigger fault");
+        for id in later.split(' ') {
+            test_store.delete(id).await;
+        }
+        test_store.run_maintenance();
+        assert_eq!(files(), 1 + left.len());
+        test_store.crash();
+        assert_eq!(test_store.bodies(), [left, &["fourth"]].concat());
+    }
+}
+
+#[tokio::test]
 async fn a_shard_that_is_rewritten_twice_gets_a_new_name_each_time() {
     let test_store = TestStore::new(|settings| settings.merge_rows_max = 1);
     test_store.flush("1 shop a first\n2 shop b second\n3 shop c third").await;
