@@ -128,5 +128,7 @@ fn an_idle_node_makes_few_statements() {
     let seconds = began.elapsed().as_secs_f64();
     let rates = [0, 1, 2, 3].map(|at| (nodes[at].0, (after[at] - before[at]) as f64 / seconds));
     say(&format!("statements a second of idle nodes: {rates:.1?}"));
-    assert!(rates.iter().all(|(_, rate)| *rate <= 5.0), "{rates:.1?}");
+    // Index nodes add an entry to the journal every five seconds, with about 15 statements.
+    let rate_max = |role| if matches!(role, "all" | "index") { 10.0 } else { 5.0 };
+    assert!(rates.iter().all(|(role, rate)| *rate <= rate_max(*role)), "{rates:.1?}");
 }
