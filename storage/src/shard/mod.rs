@@ -45,6 +45,7 @@ pub(crate) use compound::{
 pub(crate) use file::ReadAhead;
 pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
+pub(crate) use index::FrequentWords;
 pub use inspect::{ColumnReport, ShardReport};
 pub(crate) use line_templates::LineColumns;
 pub(crate) use meta::{CacheKey, ShardMeta};
@@ -100,4 +101,4 @@ pub(crate) enum ShardError {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

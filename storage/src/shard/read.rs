@@ -17,7 +17,7 @@ use parquet::arrow::{FieldLevels, ProjectionMask, parquet_to_arrow_field_levels}
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
-use super::index::{Candidates, ShardIndex, Words};
+use super::index::{Candidates, FrequentWords, ShardIndex, Words};
 use super::line_templates::{APP_TEMPLATE_COLUMN, LineDescription, TEMPLATE_COLUMN};
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
@@ -302,6 +302,18 @@ impl ShardReader {
             summary.words.clear();
         }
         Ok(Some(summary))
+    }
+
+    /// Whether a search for words has to put lines together.
+    pub(crate) fn has_line_templates(&self) -> bool {
+        self.lines.bytes > 0 || self.app_lines.bytes > 0
+    }
+
+    /// Frequent words of which the matches of a test have one, if the summary counts their rows.
+    pub(crate) fn frequent_words(&self, test: &TextTest) -> Option<FrequentWords> {
+        let Index::Open(index) = &self.index else { return None };
+        let words = index.frequent_words(test, &self.summary().ok()??.words);
+        words.inspect_err(|error| self.warn_of_index(error)).ok()?
     }
 
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the

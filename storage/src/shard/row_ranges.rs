@@ -21,6 +21,7 @@ impl RowRanges {
     }
 
     /// Adds rows that do not begin before the previous ones.
+    #[inline]
     pub(crate) fn push(&mut self, range: Range<u32>) {
         match self.0.last_mut() {
             Some(last) if range.start <= last.end => last.end = last.end.max(range.end),
@@ -75,11 +76,18 @@ impl RowRanges {
             return self.clone();
         }
         let mut left = RowRanges::default();
+        let mut others = other.0.as_slice();
         for own in &self.0 {
             let mut start = own.start;
-            for gone in other.within(own.clone()).0 {
-                left.push(start..gone.start);
-                start = gone.end;
+            while let Some((gone, later)) = others.split_first()
+                && gone.start < own.end
+            {
+                left.push(start..gone.start.max(start));
+                start = gone.end.clamp(start, own.end);
+                if gone.end > own.end {
+                    break;
+                }
+                others = later;
             }
             left.push(start..own.end);
         }
@@ -94,6 +102,9 @@ impl RowRanges {
 
     /// The rows in either.
     pub(crate) fn or(&self, other: &RowRanges) -> RowRanges {
+        if other.is_empty() {
+            return self.clone();
+        }
         RowRanges::of_ranges(self.0.iter().chain(&other.0).cloned().collect())
     }
 

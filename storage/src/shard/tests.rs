@@ -62,7 +62,7 @@ pub(super) fn stored(signal: Signal, records: RecordBatch) -> (ShardMeta, Vec<u8
 }
 
 /// An open shard of these records.
-pub(super) fn opened(signal: Signal, records: RecordBatch) -> ShardReader {
+pub(crate) fn opened(signal: Signal, records: RecordBatch) -> ShardReader {
     let (meta, bytes) = stored(signal, records);
     let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
     block_on(objects.put(&Path::from(meta.path.as_str()), bytes.into())).unwrap();

@@ -3,6 +3,7 @@
 //! predicate to candidate rows and never misses a match; the columns decide.
 
 mod build;
+mod frequent_words;
 mod regex;
 mod words;
 
@@ -33,6 +34,7 @@ use crate::predicate::{
 };
 
 pub(super) use build::{BuiltIndex, IndexBuilder};
+pub(crate) use frequent_words::FrequentWords;
 use regex::RequiredLiteral;
 
 const META_FILE: &str = "meta.json";
@@ -301,7 +303,7 @@ impl ShardIndex {
                 .try_fold(Candidates::All, |narrowed, required| {
                     Ok(narrowed.and(match required {
                         RequiredLiteral::Word(word) => self.word(word)?,
-                        RequiredLiteral::Within(part) => self.words_with(part)?,
+                        RequiredLiteral::Within(part) => self.words_with(part, &[])?,
                     }))
                 }),
         }
@@ -467,8 +469,8 @@ impl ShardIndex {
         Ok(Candidates::Rows(RowRanges::of_rows(rows)))
     }
 
-    /// Rows with a word that contains this text.
-    fn words_with(&self, part: &str) -> Result<Candidates, ShardError> {
+    /// Rows with a word that contains this text, other than some frequent words.
+    fn words_with(&self, part: &str, except: &[(String, u32)]) -> Result<Candidates, ShardError> {
         let in_numbers = self.numbers_with(part)?;
         if in_numbers == Candidates::All {
             return Ok(in_numbers);
@@ -481,7 +483,8 @@ impl ShardIndex {
             // The end of a long word is not in the dictionary.
             let may_hold = finder.find(stream.key()).is_some()
                 || std::str::from_utf8(stream.key()).is_ok_and(may_be_cut);
-            if may_hold && !collect(&inverted, &stream.value().clone(), &mut rows)? {
+            let is_excepted = || except.iter().any(|(word, _)| word.as_bytes() == stream.key());
+            if may_hold && !collect(&inverted, stream.value(), &mut rows)? && !is_excepted() {
                 return Ok(Candidates::All);
             }
         }

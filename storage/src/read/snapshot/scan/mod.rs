@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod coverage;
+mod frequent_words;
 pub(crate) mod hidden;
 pub(crate) mod recording;
 pub(crate) mod segments;

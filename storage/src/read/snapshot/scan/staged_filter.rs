@@ -9,6 +9,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
+use super::frequent_words::{BodyMatches, by_bodies};
 use crate::model::{RecordsView, Within};
 use crate::predicate::{
     Comparison, Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_rows,
@@ -97,6 +98,15 @@ impl<'a> FilterSteps<'a> {
         for (_, FilterStep { predicate, is_unselective }) in undecided {
             if rows.is_empty() {
                 return Ok(true);
+            }
+            if let Some(BodyMatches { matching, undecided }) =
+                by_bodies(reader, predicate, &rows, cancelled)?
+            {
+                let Some(others) = left_by(predicate, reader, read, &undecided, cancelled)? else {
+                    return Ok(false);
+                };
+                rows = matching.or(&others);
+                continue;
             }
             if is_unselective.load(Relaxed) {
                 together.push(predicate);
