@@ -47,6 +47,8 @@ pub(crate) const BUCKET_ROWS_AT_ONCE: usize = 1 << 16;
 pub(crate) const SUMMARY_BUCKETS_MAX: usize = 10_000;
 /// Values that a percentile or `distinct` in a relation reads for one journey.
 pub(crate) const RELATION_WORK_BYTES_MAX: usize = 1 << 30;
+/// After a `limit` of up to so many records, `fields` reads its columns of these records only.
+pub(crate) const SELECTED_RECORDS_MAX: usize = 1_000;
 /// Up to this many values of a field, `same` asks the indexes for the records with them.
 pub(crate) const SAME_KEYS_FEW: usize = 1_000;
 /// The bounds up to which the two sides of a relation are counted, one after the other.

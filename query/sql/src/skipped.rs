@@ -69,8 +69,8 @@ pub fn note_on_list(name: &str, known: &FieldCounts) -> Option<String> {
 /// The counts of one operation in one run of a plan.
 #[derive(Debug, Default)]
 pub(crate) struct SkipCounts {
-    /// The rows in which all its operands have a value.
-    pub(crate) rows: u64,
+    /// Whether a row had values for all its operands, and none was skipped.
+    pub(crate) has_counted: bool,
     /// By the place of the operand, and by the reason.
     pub(crate) skipped: BTreeMap<(usize, Reason), u64>,
 }
@@ -103,10 +103,9 @@ impl Skips {
     pub(crate) fn end_run(&mut self) -> &Skipped {
         for (names, counter) in &self.counters {
             let counts = std::mem::take(&mut *counter.lock());
-            let has_no_number = counts.rows == counts.skipped.values().sum::<u64>();
             for ((place, reason), count) in counts.skipped {
                 let key = (names[place].clone(), reason);
-                if has_no_number && [DURATION_TEXT, TIME_TEXT].contains(&reason) {
+                if !counts.has_counted && [DURATION_TEXT, TIME_TEXT].contains(&reason) {
                     self.only_texts.insert(key.clone());
                 }
                 let known = self.skipped.entry(key).or_default();

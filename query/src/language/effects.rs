@@ -2,9 +2,7 @@
 //! client how to show them.
 
 use jiff::tz::TimeZone;
-use needle_sql::steps::{
-    AggregateFunction, Expression, Function, Output, Part, Relation, Step, TextFormat,
-};
+use needle_sql::steps::{AggregateFunction, Expression, Function, Output, Part, Relation, Step};
 use needle_storage::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
@@ -112,7 +110,7 @@ impl Query {
     /// The names of the fields that the steps set; `None` if the text of a record decides them.
     pub fn set_names(&self) -> Option<Vec<&str>> {
         let takes_any_name = |step: &Step| match step {
-            Step::Parse { format, .. } => !matches!(format, TextFormat::Regex(..)),
+            Step::Parse { format, .. } => format.names().is_none(),
             _ => false,
         };
         (!self.steps.iter().any(takes_any_name)).then(|| self.written_names())
@@ -124,9 +122,7 @@ impl Query {
         for step in &self.steps {
             match step {
                 Step::Set(output) | Step::Expand(output) => names.push(output.name.as_str()),
-                Step::Parse { format: TextFormat::Regex(_, groups), .. } => {
-                    names.extend(groups.iter().flatten().map(String::as_str));
-                }
+                Step::Parse { format, .. } => names.extend(format.names().into_iter().flatten()),
                 _ => {}
             }
         }

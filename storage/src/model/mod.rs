@@ -7,6 +7,7 @@ pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;
 mod letter_variants;
+mod number_column;
 mod record;
 mod record_batches;
 mod record_fields;
@@ -34,11 +35,12 @@ pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
 pub(crate) use letter_variants::has_letter_variants;
 pub use letter_variants::with_usual_letters;
+pub use number_column::{NumberColumn, Numbers};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
 };
 pub use record_batches::record_batches;
-pub use scalar::{Number, Scalar, ScalarBuilder};
+pub use scalar::{Number, Scalar, ScalarBuilder, Unit};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub(crate) use set_field::column_of_set_field;
 pub use severity::Severity;

@@ -47,6 +47,7 @@ impl Number {
     }
 
     /// The nearest double.
+    #[inline]
     pub fn as_f64(self) -> f64 {
         match self {
             Number::Int(number) => number as f64,
@@ -55,6 +56,7 @@ impl Number {
     }
 
     /// An integer if it has no fraction and fits into one.
+    #[inline]
     pub fn narrowed(self) -> Number {
         match self {
             Number::Double(number) if number.fract() == 0.0 && number.abs() < i64::MAX as f64 => {
@@ -65,6 +67,7 @@ impl Number {
     }
 
     /// The exact order of two numbers.
+    #[inline]
     pub fn order(self, other: Number) -> Ordering {
         match (self.narrowed(), other.narrowed()) {
             (Number::Int(one), Number::Int(other)) => one.cmp(&other),
@@ -73,13 +76,55 @@ impl Number {
     }
 }
 
+/// What a number measures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unit {
+    /// Nothing: it is a plain number.
+    #[default]
+    None,
+    /// Nanoseconds.
+    Duration,
+    /// Nanoseconds since the epoch.
+    Time,
+}
+
+impl Unit {
+    /// The value of a number with this unit.
+    #[inline]
+    pub fn of(self, number: Number) -> Scalar<'static> {
+        match (self, number) {
+            (_, Number::Double(number)) if !number.is_finite() => Scalar::Null,
+            (Unit::None, _) => Scalar::Number(number),
+            (Unit::Duration, _) => Scalar::Duration(number),
+            (Unit::Time, Number::Int(nanos)) => Scalar::Time(nanos),
+            (Unit::Time, Number::Double(nanos)) => match Number::Double(nanos.round()).narrowed() {
+                Number::Int(nanos) => Scalar::Time(nanos),
+                Number::Double(_) => Scalar::Null,
+            },
+        }
+    }
+
+    /// The unit and the number of a value; none for a text.
+    #[inline]
+    pub fn split(value: &Scalar<'_>) -> Option<(Unit, Number)> {
+        match value {
+            Scalar::Number(number) => Some((Unit::None, *number)),
+            Scalar::Duration(nanos) => Some((Unit::Duration, *nanos)),
+            Scalar::Time(nanos) => Some((Unit::Time, Number::Int(*nanos))),
+            _ => None,
+        }
+    }
+}
+
 impl<'a> Scalar<'a> {
     /// An integer.
+    #[inline]
     pub fn int(number: i64) -> Scalar<'a> {
         Scalar::Number(Number::Int(number))
     }
 
     /// A double; null for NaN.
+    #[inline]
     pub fn double(number: f64) -> Scalar<'a> {
         if number.is_nan() { Scalar::Null } else { Scalar::Number(Number::Double(number)) }
     }
@@ -132,6 +177,7 @@ impl<'a> Scalar<'a> {
     }
 
     /// The number, also if it is written as text.
+    #[inline]
     pub fn number(&self) -> Option<Number> {
         match self {
             Scalar::Number(number) => Some(*number),
@@ -173,6 +219,7 @@ impl<'a> Scalar<'a> {
     }
 
     /// The value that [`Scalar::encode`] wrote; null for other bytes.
+    #[inline]
     pub fn decode(bytes: &'a [u8]) -> Scalar<'a> {
         let Some((letter, rest)) = bytes.split_first() else { return Scalar::Null };
         let int = || rest.try_into().ok().map(i64::from_le_bytes);

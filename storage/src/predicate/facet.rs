@@ -188,6 +188,9 @@ impl FacetValues<'_, '_> {
         number_of: &mut dyn FnMut(&str) -> u32,
     ) -> Vec<u32> {
         let rows = rows.iter().map(|row| *row as usize);
+        if let Some(texts) = self.as_texts() {
+            return rows.map(|row| number_of(texts.value(row))).collect();
+        }
         let Some((texts, codes)) = self.as_dictionary() else {
             return rows.map(|row| self.number(row, number_of).unwrap_or(absent)).collect();
         };
@@ -206,6 +209,14 @@ impl FacetValues<'_, '_> {
             return None;
         };
         (further.is_empty() || column.present().1 == rows).then_some(column.key)
+    }
+
+    /// The column without a dictionary that has the value of every row.
+    pub(crate) fn as_texts(&self) -> Option<&StringArray> {
+        let (FacetColumn::Attribute(column), _) = self.places.first()? else { return None };
+        let AttributeValues::Text(texts) = column.values else { return None };
+        let is_null = |row| ColumnValue::Text(ValueKind::String, texts.value(row)).is_null();
+        (texts.null_count() == 0 && !(0..texts.len()).any(is_null)).then_some(texts)
     }
 
     /// The dictionary that has the value of every row, and the code of each row.

@@ -10,6 +10,7 @@ mod every_value;
 mod facet;
 mod id_values;
 mod literal;
+mod number_test;
 mod ranges;
 mod reader;
 mod record_filter;
@@ -501,6 +502,7 @@ pub enum Comparison {
 
 impl Comparison {
     /// Whether the operator accepts this order of the field's value and the literal.
+    #[inline]
     pub fn matches(self, order: std::cmp::Ordering) -> bool {
         match self {
             Comparison::Equal => order.is_eq(),

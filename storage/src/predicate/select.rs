@@ -1,9 +1,12 @@
 //! Selects the matching rows of a batch.
 
+use arrow::array::Array as _;
+
 use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_lines};
 use super::evaluate::{CachedIdTest, duration_holds, field_holds, holds, resource_test_holds};
 use super::every_value::ValueSearch;
+use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
 use super::texts::some_text;
 use super::value_set::ValueSet;
@@ -11,7 +14,9 @@ use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
 use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
-use crate::model::{ColumnValue, DictionaryView, RecordsView, ValueKind};
+use crate::model::{
+    ColumnValue, DictionaryView, NumberColumn, RecordsView, ValueKind, attribute_column,
+};
 
 /// The number of rows between two checks whether the query was cancelled.
 const ROWS_BETWEEN_CHECKS: usize = 256;
@@ -82,6 +87,15 @@ impl Selection<'_, '_> {
                 self.retain(rows, |row| {
                     durations.get(row).is_some_and(|ns| duration_holds(test, ns))
                 })
+            }
+            Predicate::Field {
+                field: Field::Body,
+                test: FieldTest::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word))),
+            } if rows.len() > view.len() / 4 => {
+                match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
+                    Some(found) => self.keep(rows, |row| found[row]),
+                    None => self.retain(rows, |row| holds(predicate, view, row)),
+                }
             }
             Predicate::Field { field, test } => {
                 let passes = dictionary_of(field, view).map(|texts| (texts, passing(texts, test)));
@@ -193,6 +207,12 @@ impl Selection<'_, '_> {
             }
             _ => {}
         }
+        if let [test] = tests
+            && let Some(column) = numbers_of(field, view)
+            && let Some(passing) = passing_numbers(test, &column)
+        {
+            return self.keep(rows, |row| passing.value(row));
+        }
         let wanted = ValueSet::of(tests);
         let passes = dictionary_of(field, view).map(|texts| {
             let holds = |text| wanted.holds(ColumnValue::Text(ValueKind::String, text));
@@ -237,13 +257,38 @@ impl Selection<'_, '_> {
         mut rows: Vec<u32>,
     ) -> Vec<u32> {
         let mut found = Vec::new();
-        for place in places_of(keys) {
+        let may_hold = |place: &Field| match place {
+            Field::Within(within, _) => WithinReader::new(*within, keys, self.view).is_some(),
+            _ => true,
+        };
+        let places: Vec<Field> = places_of(keys).filter(may_hold).collect();
+        if let [place] = places.as_slice() {
+            return self.select_attribute(place, tests, rows);
+        }
+        for place in places {
             let hits = self.select_attribute(&place, tests, rows.clone());
             rows = without(rows, &hits);
             found.extend(hits);
         }
         found.sort_unstable();
         found
+    }
+
+    /// The same as `retain` for results that are known. The loop has no branch, because they are
+    /// not predictable.
+    fn keep(&self, mut rows: Vec<u32>, holds: impl Fn(usize) -> bool) -> Vec<u32> {
+        // Callers bound their work by the number of checks.
+        if (0..rows.len()).step_by(ROWS_BETWEEN_CHECKS).any(|_| (self.cancelled)()) {
+            return Vec::new();
+        }
+        let mut count = 0;
+        for at in 0..rows.len() {
+            let row = rows[at];
+            rows[count] = row;
+            count += usize::from(holds(row as usize));
+        }
+        rows.truncate(count);
+        rows
     }
 
     fn retain(&self, mut rows: Vec<u32>, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
@@ -261,6 +306,9 @@ impl Selection<'_, '_> {
 
 /// Removes the rows in `removed` from `rows`.
 pub(crate) fn without(rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
+    if removed.is_empty() {
+        return rows;
+    }
     let mut removed = removed.iter().copied().peekable();
     let mut stays = |row: &u32| {
         while removed.next_if(|other| other < row).is_some() {}
@@ -292,6 +340,16 @@ fn dictionary_of<'a>(field: &Field, view: &RecordsView<'a>) -> Option<Dictionary
         }
         _ => None,
     }
+}
+
+/// The column of numbers that has the value of a field for every row with one.
+fn numbers_of(field: &Field, view: &RecordsView<'_>) -> Option<NumberColumn> {
+    let (Field::Attribute(keys) | Field::Any(keys)) = field else { return None };
+    let array = view.array(&attribute_column(keys.first()?))?;
+    let has_other_places = keys.len() > 1
+        || view.may_have_other_attributes()
+        || matches!(field, Field::Any(_)) && view.resource().is_some();
+    (array.null_count() == 0 || !has_other_places).then(|| NumberColumn::of(array))?
 }
 
 /// For each text of a dictionary, whether it passes the test.

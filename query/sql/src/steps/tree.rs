@@ -253,9 +253,22 @@ pub enum TextFormat {
     Logfmt,
     /// A regular expression, and for each of its groups the name of a field.
     Regex(String, Vec<Option<String>>),
+    /// Some texts, and for each part between two of them the name of a field. Each part is as short
+    /// as possible. An empty last text is the end.
+    Pattern(Vec<String>, Vec<Option<String>>),
     /// The step `extract`. Its context is the resource, and then a level if the record came as a
     /// JSON object of which the text is only the message.
     Labels(Box<LabelParser>),
+}
+
+impl TextFormat {
+    /// The names of the fields that it reads; none if the text decides them.
+    pub fn names(&self) -> Option<impl Iterator<Item = &str>> {
+        let (TextFormat::Regex(_, names) | TextFormat::Pattern(_, names)) = self else {
+            return None;
+        };
+        Some(names.iter().flatten().map(String::as_str))
+    }
 }
 
 /// The label that says why a line could not be read.

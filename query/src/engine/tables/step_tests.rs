@@ -95,6 +95,28 @@ fn check(records: &[Record], range: Option<(i64, i64)>, cases: &str) {
 }
 
 #[test]
+fn fields_after_a_limit_are_those_of_the_rows_that_it_left() {
+    check(
+        &[
+            log(1, "a", r#"{"n":3,"g":"x","l":[1,9]}"#),
+            log(2, "b", r#"{"n":1,"g":"x","l":[2,3]}"#),
+            log(3, "c", r#"{"n":2,"g":"y","l":[4]}"#),
+            log(4, "d", r#"{"n":2.5,"g":"y"}"#),
+        ],
+        None,
+        r#"
+        | sort -n | limit 2 | fields body, n => 'a' 3.0; 'd' 2.5
+        | limit 2 | fields body => 'd'; 'c'
+        | sort n | limit 3 | sort -n | limit 1 | fields body => 'd'
+        | sort n | limit 1 by g | limit 5 | where g:y | fields body => 'c'
+        | sort n | limit 2 | set share = n / total(n) | fields body, share => 'b' 0.333; 'c' 0.667
+        | expand l | sort l | limit 2 | sort -l | limit 1 | fields body, l => 'b' 2
+        nothing | sort n | limit 2 | fields body =>
+        "#,
+    );
+}
+
+#[test]
 fn expressions_keep_their_types_and_are_null_for_wrong_ones() {
     let attributes = r#"{"a":7,"b":2,"n":"12","w":"x","content-length":3,"my key":1,"big":9000000000000000000,"at":"2026-10-24T00:00:04Z"}"#;
     check(

@@ -225,10 +225,7 @@ impl StepParser<'_> {
             true => self.field_or_call("parse json from payload")?.1,
             false => self.scope.value("body", position)?,
         };
-        let names: Option<Vec<String>> = match &format {
-            TextFormat::Regex(_, names) => Some(names.iter().flatten().cloned().collect()),
-            _ => None,
-        };
+        let names: Option<Vec<String>> = format.names().map(|all| all.map(Into::into).collect());
         if names.as_ref().is_some_and(Vec::is_empty) {
             let message = "this pattern names no field: write 'took <ms> ms' or /took (?<ms>\\d+)/";
             return Err(LanguageError::new(position, message));
@@ -253,10 +250,10 @@ impl StepParser<'_> {
             let names = regex.capture_names().skip(1).map(|name| name.map(str::to_owned));
             Ok(TextFormat::Regex(regex.as_str().to_owned(), names.collect()))
         } else if let Some(pattern) = self.scanner.any_text()? {
-            let (regex, names) = pattern::translate(&pattern)
+            let (texts, names) = pattern::split(&pattern)
                 .map_err(|problem| LanguageError::new(position, problem))?;
-            self.compiled(&regex, false, position)?;
-            Ok(TextFormat::Regex(regex, names))
+            self.scanner.progress.count_pattern(position)?;
+            Ok(TextFormat::Pattern(texts, names))
         } else {
             Err(self.scanner.error(
                 "`parse` needs json, logfmt, a pattern such as 'took <ms> ms', or a regular \

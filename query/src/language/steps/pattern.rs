@@ -1,9 +1,10 @@
-//! Turns the pattern of `parse 'took <ms> ms'` into a regular expression.
+//! Splits the pattern of `parse 'took <ms> ms'` into its texts and its names.
 
-/// The regular expression of a pattern, and the name of each of its groups. The error says what is
-/// wrong with the pattern.
-pub(super) fn translate(pattern: &str) -> Result<(String, Vec<Option<String>>), String> {
-    let (mut regex, mut names) = ("(?s)".to_owned(), Vec::new());
+/// The texts around the names of a pattern, and these names. The error says what is wrong with the
+/// pattern.
+pub(super) fn split(pattern: &str) -> Result<(Vec<String>, Vec<Option<String>>), String> {
+    let mut texts = Vec::new();
+    let mut names = Vec::new();
     let mut rest = pattern;
     while let Some((before, name, after)) = next_name(rest) {
         if before.is_empty() && !names.is_empty() {
@@ -13,12 +14,12 @@ pub(super) fn translate(pattern: &str) -> Result<(String, Vec<Option<String>>), 
         if let Some(twice) = name.as_ref().filter(|_| names.contains(&name)) {
             return Err(format!("<{twice}> stands twice: give one of them another name"));
         }
-        regex += &regex::escape(before);
-        regex += if after.is_empty() { "(.*)" } else { "(.*?)" };
+        texts.push(before.to_owned());
         names.push(name);
         rest = after;
     }
-    Ok((regex + &regex::escape(rest), names))
+    texts.push(rest.to_owned());
+    Ok((texts, names))
 }
 
 /// The first `<name>`, with the text around it. Other angle brackets are text.

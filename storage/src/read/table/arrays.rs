@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, BooleanBuilder, Float64Builder, Int32Array, Int64Array,
-    Int64Builder, ListBuilder, RecordBatch, RecordBatchOptions, StringViewArray, StringViewBuilder,
-    TimestampNanosecondArray, UInt8Array, UInt32Array, new_null_array,
+    Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, BooleanBuilder, Float64Builder,
+    Int32Array, Int64Array, Int64Builder, ListBuilder, RecordBatch, RecordBatchOptions,
+    StringViewArray, StringViewBuilder, TimestampNanosecondArray, UInt8Array, UInt32Array,
+    new_null_array,
 };
 use arrow::compute::{cast, take};
 use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, SchemaRef};
 
 use super::{RecordColumn, TableColumn, ValueType};
 use crate::model::{
-    RecordsView, Scalar, ScalarBuilder, Signal, ValueKind, attribute_column, column, write_json_map,
+    NumberColumn, RecordsView, Scalar, ScalarBuilder, Signal, ValueKind, attribute_column, column,
+    write_json_map,
 };
 use crate::predicate::{
     Facet, FacetValues, Field, FieldReader, IdKind, Predicate, identity, matching_among,
@@ -69,6 +71,11 @@ impl Rows<'_, '_> {
     }
 
     fn scalars(&self, fields: &[Field]) -> ArrayRef {
+        let numbers = [ValueType::Int, ValueType::Double].into_iter();
+        let mut numbers = numbers.filter_map(|value_type| self.stored_numbers(fields, value_type));
+        if let Some(column) = numbers.find_map(|array| NumberColumn::of(&array)) {
+            return column.scalars();
+        }
         let (mut reader, mut values) =
             (FieldReader::new(fields, self.view), ScalarBuilder::default());
         for row in self.numbers() {
@@ -105,9 +112,10 @@ impl Rows<'_, '_> {
 
     fn matches(&self, predicate: &Predicate) -> ArrayRef {
         let matching = matching_among(predicate, self.view, self.rows.to_vec(), &|| false);
-        let mut matching = matching.into_iter().flatten().peekable();
-        let truths = self.rows.iter().map(|row| matching.next_if_eq(row).is_some());
-        Arc::new(BooleanArray::from(truths.collect::<Vec<_>>()))
+        let mut truths = BooleanBufferBuilder::new(self.view.len());
+        truths.append_n(self.view.len(), false);
+        matching.into_iter().flatten().for_each(|row| truths.set_bit(row as usize, true));
+        self.pick(&(Arc::new(BooleanArray::new(truths.finish(), None)) as ArrayRef))
     }
 
     /// These rows of a column of numbers, if no row has its value elsewhere.
@@ -191,8 +199,7 @@ impl Rows<'_, '_> {
         array.unwrap_or_else(|| new_null_array(&record.data_type(), self.rows.len()))
     }
 
-    /// These rows of a text column. They are copied only if few of its rows are needed, because a
-    /// view keeps all of its text in memory.
+    /// These rows of a text column.
     fn text(&self, name: &str) -> ArrayRef {
         let Some(array) = self.view.array(name) else {
             return new_null_array(&DataType::Utf8View, self.rows.len());
@@ -201,6 +208,12 @@ impl Rows<'_, '_> {
             let keys = self.pick(&dictionary.keys().slice(0, array.len()));
             return coded(&views(dictionary.values()), keys.as_primitive::<Int32Type>());
         }
+        self.viewed(array)
+    }
+
+    /// These rows of some texts. They are copied only if few are needed, because a view keeps all
+    /// of its texts in memory.
+    fn viewed(&self, array: &ArrayRef) -> ArrayRef {
         if self.rows.len() < array.len() / 2 {
             views(&self.pick(array))
         } else {
@@ -216,6 +229,9 @@ impl Rows<'_, '_> {
         {
             let codes = Int32Array::from_iter_values(self.numbers().map(|row| codes[row]));
             return coded(&(Arc::new(StringViewArray::from(texts)) as ArrayRef), &codes);
+        }
+        if let Some(texts) = values.as_texts() {
+            return self.viewed(&(Arc::new(texts.clone()) as ArrayRef));
         }
         let mut number_of = |text: &str| {
             texts.append_value(text);

@@ -3,9 +3,8 @@
 //! Each period of `ago` has a plan for the steps before the aggregation. These plans compute the
 //! same *inputs*, and their union is grouped.
 
-use arrow::datatypes::DataType;
 use datafusion::functions_aggregate::expr_fn::{avg, count, count_distinct, max, min, sum};
-use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident, lit};
 
 use super::buckets::{BUCKET, Grouping, UNTIL};
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
@@ -287,10 +286,8 @@ fn built_in(function: AggregateFunction, argument: Expr, numbers: Option<Kind>) 
     Some(match (function, numbers) {
         (AggregateFunction::Count | AggregateFunction::Rate, _) => count(argument),
         (AggregateFunction::Distinct, _) => count_distinct(argument),
-        // A sum of 64-bit integers wraps around.
-        (AggregateFunction::Sum, Some(Kind::Int)) => {
-            sum(cast(argument, DataType::Decimal128(20, 0)))
-        }
+        // Arrow's `cast` would check the digits of each value.
+        (AggregateFunction::Sum, Some(Kind::Int)) => sum(Operation::Widen.of(vec![argument])),
         (AggregateFunction::Sum, Some(_)) => sum(argument),
         (AggregateFunction::Average, Some(_)) => avg(argument),
         (AggregateFunction::Least, Some(_)) => min(argument),

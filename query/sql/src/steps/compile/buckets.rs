@@ -169,7 +169,7 @@ impl Planner<'_> {
                     .aggregate(Vec::<Expr>::new(), numbered(bounds.to_vec()))?;
                 let found = self.collect(plan, rows.is_local)?;
                 let batch = found.batches().iter().find(|batch| batch.num_rows() > 0);
-                let bound = |column| Values(batch?.column(column)).integer(0);
+                let bound = |column| Values::of(batch?.column(column)).integer(0);
                 return Ok(bound(0).zip(bound(1)));
             }
         };

@@ -173,7 +173,7 @@ impl Planner<'_> {
         let summed = plan.build(self.inputs.source)?.aggregate(Vec::<Expr>::new(), [sum])?;
         let rows = self.collect(summed, plan.is_local)?;
         let batch = rows.batches().iter().find(|batch| batch.num_rows() > 0);
-        let total = batch.map(|batch| Values(batch.column(0)).get(0)).unwrap_or_default();
+        let total = batch.map(|batch| Values::of(batch.column(0)).get(0)).unwrap_or_default();
         Ok(Value::of(literal(&total), value.kind))
     }
 

@@ -146,7 +146,7 @@ fn computed(
 }
 
 fn sorted_by(column: &ArrayRef, direction: Direction) -> SortColumn {
-    let keys = (0..column.len()).map(|row| sort_key(&Values(column).get(row)));
+    let keys = (0..column.len()).map(|row| sort_key(&Values::of(column).get(row)));
     SortColumn {
         values: Arc::new(BinaryViewArray::from_iter(keys)),
         options: Some(SortOptions::new(direction == Direction::Descending, false)),

@@ -171,6 +171,15 @@ impl Plan {
         }
     }
 
+    /// The number to which `limit` has cut the rows, if it has and each row is a record.
+    pub(super) fn records_max(&self) -> Option<usize> {
+        let counts = self.operators.iter().filter_map(|operator| match operator {
+            Operator::First { count, .. } => Some(*count),
+            _ => None,
+        });
+        counts.min().filter(|_| self.has_records() && self.member_order.is_empty())
+    }
+
     /// The scan, if the present rows are exactly its records.
     pub(super) fn whole_scan(&self) -> Option<&Seeds> {
         let keeps_rows = |operator: &Operator| matches!(operator, Operator::Extend(_));

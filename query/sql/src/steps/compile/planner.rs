@@ -170,7 +170,7 @@ pub(super) fn numbered(columns: Vec<Expr>) -> Vec<Expr> {
 
 /// The record id and the time in the first two columns of a row.
 pub(super) fn position(batch: &RecordBatch, row: usize) -> (RecordId, UnixNanos) {
-    let number = |column| Values(batch.column(column)).integer(row).unwrap_or(0).unsigned_abs();
+    let number = |column| Values::of(batch.column(column)).integer(row).unwrap_or(0).unsigned_abs();
     (RecordId(number(0)), UnixNanos(number(1)))
 }
 

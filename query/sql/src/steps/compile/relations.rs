@@ -180,11 +180,12 @@ impl Planner<'_> {
         self.scan(&plan, columns, &mut |batch| {
             let mut bytes = 0;
             for row in 0..batch.num_rows() {
-                let record_id = Values(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
+                let record_id =
+                    Values::of(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
                 let value = batch
                     .columns()
                     .get(1)
-                    .map_or(Scalar::Bool(true), |values| Values(values).get(row));
+                    .map_or(Scalar::Bool(true), |values| Values::of(values).get(row));
                 bytes += entry_bytes(&value);
                 matches.insert(RecordId(record_id), value.into_owned());
             }
@@ -208,8 +209,9 @@ impl Planner<'_> {
         let columns = vec![plan.record_id(), plan.read(TableColumn::Record(RecordColumn::TraceId))];
         self.scan(&plan, columns, &mut |batch| {
             for row in 0..batch.num_rows() {
-                let Scalar::Text(id) = Values(batch.column(1)).get(row) else { continue };
-                let record_id = Values(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
+                let Scalar::Text(id) = Values::of(batch.column(1)).get(row) else { continue };
+                let record_id =
+                    Values::of(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
                 let next = numbers.len();
                 traces.insert(RecordId(record_id), *numbers.entry(id.into_owned()).or_insert(next));
             }

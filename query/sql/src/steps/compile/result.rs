@@ -112,9 +112,10 @@ fn record_row(batch: &RecordBatch, names: &[Option<&str>], row: usize) -> Record
     let (record_id, time) = position(batch, row);
     let mut fields: Vec<(String, Value)> = Vec::new();
     for (name, column) in names.iter().zip(&batch.columns()[2..]) {
+        let values = Values::of(column);
         match name {
-            Some(name) => fields.push(((*name).to_owned(), Values(column).get(row).to_value())),
-            None => fields.extend(parsed_fields(Values(column).bytes(row)).map(|(name, value)| {
+            Some(name) => fields.push(((*name).to_owned(), values.get(row).to_value())),
+            None => fields.extend(parsed_fields(values.bytes(row)).map(|(name, value)| {
                 (String::from_utf8_lossy(name).into_owned(), value.to_value())
             })),
         }
@@ -236,7 +237,7 @@ fn json(value: &Scalar<'_>) -> Option<String> {
 /// Names the columns of a result, and gives each the Arrow type of its values.
 fn typed(rows: Rows, columns: &[(String, Kind)]) -> Rows {
     let values = |batch: &'_ RecordBatch, place| -> Vec<ResultType> {
-        let column = Values(batch.column(place));
+        let column = Values::of(batch.column(place));
         (0..batch.num_rows())
             .filter_map(|row| ResultType::of(&column.get(row)))
             .reduce(ResultType::with)
@@ -254,7 +255,7 @@ fn typed(rows: Rows, columns: &[(String, Kind)]) -> Rows {
         let arrays = batch.columns().iter().zip(&types).map(|(array, result_type)| {
             match (array.data_type(), result_type) {
                 (DataType::Utf8, ResultType::Text) => array.clone(),
-                _ => result_type.array((0..array.len()).map(|row| Values(array).get(row))),
+                _ => result_type.array((0..array.len()).map(|row| Values::of(array).get(row))),
             }
         });
         RecordBatch::try_new(schema.clone(), arrays.collect())

@@ -64,8 +64,8 @@ impl Planner<'_> {
         let mut values = self.related_values(value_of_none(related));
         self.stream(groups, &mut |batch| {
             for row in 0..batch.num_rows() {
-                let Scalar::Text(key) = Values(batch.column(0)).get(row) else { continue };
-                let value = Values(batch.column(1)).get(row).into_owned();
+                let Scalar::Text(key) = Values::of(batch.column(0)).get(row) else { continue };
+                let value = Values::of(batch.column(1)).get(row).into_owned();
                 let value =
                     if related.call.is_some() { value } else { Scalar::Bool(holds(&value)) };
                 values.memory.try_grow(key.len() + entry_bytes(&value))?;
@@ -81,7 +81,7 @@ impl Planner<'_> {
         let mut keys = BTreeSet::new();
         self.scan(plan, vec![key], &mut |batch| {
             for row in 0..batch.num_rows() {
-                match Values(batch.column(0)).get(row) {
+                match Values::of(batch.column(0)).get(row) {
                     Scalar::Text(key) if !keys.contains(key.as_ref()) => {
                         _ = keys.insert(key.into_owned());
                     }

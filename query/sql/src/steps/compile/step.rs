@@ -9,7 +9,8 @@ use needle_storage::model::{Scalar, ScalarBuilder};
 use needle_storage::predicate::Predicate;
 
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
-use super::planner::{Planned, Planner};
+use super::planner::{Planned, Planner, numbered, position};
+use crate::limits::SELECTED_RECORDS_MAX;
 use crate::steps::compute::Operation;
 use crate::steps::journeys::JourneyDetail;
 use crate::steps::tree::{
@@ -71,6 +72,7 @@ impl Planner<'_> {
                 plan.limit(order, *count, keys);
             }
             Step::Fields(outputs) => {
+                self.select_first_records(plan)?;
                 let shown = outputs
                     .iter()
                     .map(|output| Ok((Some(output.name.clone()), self.output(plan, output)?)));
@@ -82,6 +84,24 @@ impl Planner<'_> {
                 unreachable!("they are planned above")
             }
         }
+        Ok(())
+    }
+
+    /// Restricts the scan to the few records that `limit` leaves. Only the columns that choose them
+    /// are then read of all records.
+    fn select_first_records(&self, plan: &mut Plan) -> Planned<()> {
+        if plan.records_max().is_none_or(|count| count > SELECTED_RECORDS_MAX) {
+            return Ok(());
+        }
+        let columns = numbered(vec![plan.record_id(), plan.record_time()]);
+        let rows =
+            self.collect(plan.build(self.inputs.source)?.project(columns)?, plan.is_local)?;
+        let batches = rows.batches().iter();
+        let records = batches.flat_map(|it| (0..it.num_rows()).map(move |row| position(it, row)));
+        if let Input::Records(seeds, _) = &mut plan.input {
+            seeds.predicate = Predicate::Among(Arc::new(records.collect()));
+        }
+        plan.is_local = true;
         Ok(())
     }
 

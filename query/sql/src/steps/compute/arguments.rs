@@ -3,11 +3,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
+use arrow::array::{ArrayRef, Float64Array, Int64Array};
 use arrow::datatypes::DataType;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::memory_pool::MemoryReservation;
-use needle_storage::model::Scalar;
+use needle_storage::model::{Number, NumberColumn, Numbers, Scalar};
 
 use super::column::Values;
 use crate::copied_bytes::copied_bytes;
@@ -16,28 +16,37 @@ use crate::limits::COMPUTED_BYTES_MAX;
 use crate::live_values::CHARGED_BYTES_MIN;
 
 /// The arguments of a call.
-pub(super) struct Arguments {
-    pub(super) columns: Vec<Argument>,
+pub(super) struct Arguments<'a> {
+    pub(super) columns: Vec<Argument<'a>>,
     /// The memory for what the call makes of them.
     pub(super) memory: Option<Arc<MemoryReservation>>,
 }
 
 /// The values of one argument.
-#[derive(Clone)]
-pub(super) struct Argument {
-    pub(super) array: ArrayRef,
+#[derive(Clone, Copy)]
+pub(super) struct Argument<'a> {
+    pub(super) array: &'a ArrayRef,
+    pub(super) values: Values<'a>,
     /// Whether the array has one value for all rows.
     pub(super) is_constant: bool,
 }
 
-impl Argument {
+impl<'a> Argument<'a> {
+    pub(super) fn of(array: &'a ArrayRef, is_constant: bool) -> Argument<'a> {
+        Argument { array, values: Values::of(array), is_constant }
+    }
+
+    pub(super) fn are_scalars(&self) -> bool {
+        *self.array.data_type() == DataType::BinaryView
+    }
+
     /// The index of the value of a row.
     pub(super) fn index(&self, row: usize) -> usize {
         if self.is_constant { 0 } else { row }
     }
 }
 
-impl Arguments {
+impl<'a> Arguments<'a> {
     /// Makes sure that so many bytes are reserved, unless they are few.
     pub(super) fn reserve(&self, bytes: usize) -> Result<()> {
         match &self.memory {
@@ -50,32 +59,43 @@ impl Arguments {
 
     /// The size of the values of some rows.
     pub(super) fn bytes(&self, rows: Range<usize>) -> usize {
-        let of = |Argument { array, is_constant }: &Argument| match is_constant {
+        let of = |Argument { array, is_constant, .. }: &Argument<'_>| match is_constant {
             true => copied_bytes(array, 0..1) * rows.len(),
             false => copied_bytes(array, rows.clone()),
         };
         self.columns.iter().map(of).sum()
     }
 
-    pub(super) fn get(&self, argument: usize, row: usize) -> Scalar<'_> {
+    #[inline]
+    pub(super) fn get(&self, argument: usize, row: usize) -> Scalar<'a> {
         let argument = &self.columns[argument];
-        Values(&argument.array).get(argument.index(row))
+        argument.values.get(argument.index(row))
     }
 
     pub(super) fn time(&self, argument: usize, row: usize) -> Option<i64> {
         if let Scalar::Time(time) = self.get(argument, row) { Some(time) } else { None }
     }
 
-    pub(super) fn are_scalars(&self, argument: usize) -> bool {
-        *self.columns[argument].array.data_type() == DataType::BinaryView
+    /// The numbers of an argument for all rows, if they have one type.
+    pub(super) fn numbers(&self, argument: usize, rows: usize) -> Option<NumberColumn> {
+        let Argument { array, is_constant, .. } = self.columns.get(argument)?;
+        let mut column = NumberColumn::of(array)?;
+        if *is_constant {
+            column.numbers = match column.numbers.get(0) {
+                _ if array.is_null(0) => Numbers::Ints(Int64Array::new_null(rows)),
+                Number::Int(number) => Numbers::Ints(Int64Array::from_value(number, rows)),
+                Number::Double(number) => Numbers::Doubles(Float64Array::from_value(number, rows)),
+            };
+        }
+        Some(column)
     }
 
     /// Whether none of them is null in a row.
     pub(super) fn are_valid(&self, row: usize) -> bool {
-        self.columns.iter().all(|argument| argument.array.is_valid(argument.index(row)))
+        self.columns.iter().all(|argument| !argument.values.is_null(argument.index(row)))
     }
 
-    pub(super) fn all(&self, row: usize) -> impl Iterator<Item = Scalar<'_>> {
+    pub(super) fn all(&self, row: usize) -> impl Iterator<Item = Scalar<'a>> {
         (0..self.columns.len()).map(move |argument| self.get(argument, row))
     }
 }
@@ -83,11 +103,11 @@ impl Arguments {
 /// Counts and reserves the bytes that a function makes of one batch.
 pub(super) struct MadeBytes<'a> {
     bytes: usize,
-    arguments: &'a Arguments,
+    arguments: &'a Arguments<'a>,
 }
 
-impl MadeBytes<'_> {
-    pub(super) fn new(arguments: &Arguments) -> MadeBytes<'_> {
+impl<'a> MadeBytes<'a> {
+    pub(super) fn new(arguments: &'a Arguments<'a>) -> MadeBytes<'a> {
         MadeBytes { bytes: 0, arguments }
     }
 

@@ -3,44 +3,15 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
-use needle_storage::model::{Number, Scalar};
+use needle_storage::model::{Number, Scalar, Unit};
 use needle_storage::predicate::{Comparison, quantity_in};
 
 use super::column::wide;
 use crate::steps::tree::Function;
 
-/// What a number measures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Unit {
-    #[default]
-    None,
-    Duration,
-    Time,
-}
-
-impl Unit {
-    /// The value of a number with this unit.
-    pub(super) fn of(self, number: Number) -> Scalar<'static> {
-        match (self, number) {
-            (_, Number::Double(number)) if !number.is_finite() => Scalar::Null,
-            (Unit::None, _) => Scalar::Number(number),
-            (Unit::Duration, _) => Scalar::Duration(number),
-            (Unit::Time, Number::Int(nanos)) => Scalar::Time(nanos),
-            (Unit::Time, Number::Double(nanos)) => match Number::Double(nanos.round()).narrowed() {
-                Number::Int(nanos) => Scalar::Time(nanos),
-                Number::Double(_) => Scalar::Null,
-            },
-        }
-    }
-}
-
 /// The number of a value, also of one that is written as text.
 pub(super) fn quantity(value: &Scalar<'_>) -> Option<(Unit, Number)> {
-    match value {
-        Scalar::Time(nanos) => Some((Unit::Time, Number::Int(*nanos))),
-        Scalar::Duration(nanos) => Some((Unit::Duration, *nanos)),
-        other => Some((Unit::None, other.number()?)),
-    }
+    Unit::split(value).or_else(|| Some((Unit::None, value.number()?)))
 }
 
 /// The number of a value, also of a duration or a time that is written as text.
@@ -189,20 +160,30 @@ pub(crate) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
     let Some((unit, number)) = quantity_with_unit(value) else {
         return Some([&[u8::MAX], value.text()?.as_bytes()].concat());
     };
+    Some(match value {
+        Scalar::Text(text) => [&number_key(unit as u8, number), text.as_bytes()].concat(),
+        _ => number_key(0, number).to_vec(),
+    })
+}
+
+/// Bytes in the order of a class, and then of a number.
+#[inline]
+pub(super) fn number_key(class: u8, number: Number) -> [u8; 11] {
     // With these bits flipped, doubles are ordered as unsigned integers (IEEE 754, totalOrder).
     let nearest = number.as_f64() + 0.0;
     let bits = if nearest < 0.0 { !nearest.to_bits() } else { nearest.to_bits() | 1 << 63 };
     // An integer is at most 512 from its nearest double.
     let rest = match number {
-        Number::Int(exact) => i128::from(exact) - nearest as i128,
-        Number::Double(_) => 0,
+        Number::Int(exact) if exact.unsigned_abs() > 1 << f64::MANTISSA_DIGITS => {
+            i128::from(exact) - nearest as i128
+        }
+        _ => 0,
     };
     let rest = u16::try_from(rest + 1_024).expect("a double has 53 of 63 bits");
-    let (class, text) = match value {
-        Scalar::Text(text) => (unit as u8, text.as_bytes()),
-        _ => (0, &[][..]),
-    };
-    Some([&[class][..], &bits.to_be_bytes(), &rest.to_be_bytes(), text].concat())
+    let mut key = [class; 11];
+    key[1..9].copy_from_slice(&bits.to_be_bytes());
+    key[9..].copy_from_slice(&rest.to_be_bytes());
+    key
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Reads the values of any column of a plan as scalars.
 
-use arrow::array::{Array, AsArray};
+use arrow::array::{
+    Array, AsArray, BinaryArray, BinaryViewArray, BooleanArray, StringArray, StringViewArray,
+};
+use arrow::buffer::NullBuffer;
 use arrow::datatypes::{
     DataType, Decimal128Type, Float64Type, Int64Type, TimestampNanosecondType, UInt64Type,
 };
@@ -8,35 +11,78 @@ use needle_storage::model::Scalar;
 
 /// The values of a column. A binary column holds encoded scalars.
 #[derive(Clone, Copy)]
-pub(crate) struct Values<'a>(pub(crate) &'a dyn Array);
+pub(crate) struct Values<'a> {
+    nulls: Option<&'a NullBuffer>,
+    typed: Typed<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Typed<'a> {
+    Bool(&'a BooleanArray),
+    Int(&'a [i64]),
+    Unsigned(&'a [u64]),
+    Wide(&'a [i128]),
+    Double(&'a [f64]),
+    Text(&'a StringArray),
+    TextView(&'a StringViewArray),
+    Time(&'a [i64]),
+    Binary(&'a BinaryArray),
+    BinaryView(&'a BinaryViewArray),
+    Other,
+}
 
 impl<'a> Values<'a> {
-    pub(crate) fn get(self, row: usize) -> Scalar<'a> {
-        let array = self.0;
-        if array.is_null(row) {
-            return Scalar::Null;
-        }
-        match array.data_type() {
-            DataType::Boolean => Scalar::Bool(array.as_boolean().value(row)),
-            DataType::Int64 => Scalar::int(array.as_primitive::<Int64Type>().value(row)),
-            DataType::UInt64 => wide(array.as_primitive::<UInt64Type>().value(row).into()),
-            DataType::Decimal128(..) => wide(array.as_primitive::<Decimal128Type>().value(row)),
-            DataType::Float64 => Scalar::double(array.as_primitive::<Float64Type>().value(row)),
-            DataType::Utf8 => Scalar::Text(array.as_string::<i32>().value(row).into()),
-            DataType::Utf8View => Scalar::Text(array.as_string_view().value(row).into()),
-            DataType::Timestamp(..) => {
-                Scalar::Time(array.as_primitive::<TimestampNanosecondType>().value(row))
+    pub(crate) fn of(array: &'a dyn Array) -> Values<'a> {
+        let typed = match array.data_type() {
+            DataType::Boolean => Typed::Bool(array.as_boolean()),
+            DataType::Int64 => Typed::Int(array.as_primitive::<Int64Type>().values()),
+            DataType::UInt64 => Typed::Unsigned(array.as_primitive::<UInt64Type>().values()),
+            DataType::Decimal128(..) => {
+                Typed::Wide(array.as_primitive::<Decimal128Type>().values())
             }
-            _ => Scalar::decode(self.bytes(row)),
+            DataType::Float64 => Typed::Double(array.as_primitive::<Float64Type>().values()),
+            DataType::Utf8 => Typed::Text(array.as_string()),
+            DataType::Utf8View => Typed::TextView(array.as_string_view()),
+            DataType::Timestamp(..) => {
+                Typed::Time(array.as_primitive::<TimestampNanosecondType>().values())
+            }
+            DataType::Binary => Typed::Binary(array.as_binary()),
+            DataType::BinaryView => Typed::BinaryView(array.as_binary_view()),
+            _ => Typed::Other,
+        };
+        Values { nulls: array.nulls(), typed }
+    }
+
+    #[inline]
+    pub(super) fn is_null(self, row: usize) -> bool {
+        self.nulls.is_some_and(|nulls| nulls.is_null(row))
+    }
+
+    #[inline]
+    pub(crate) fn get(self, row: usize) -> Scalar<'a> {
+        match self.typed {
+            _ if self.is_null(row) => Scalar::Null,
+            Typed::Bool(truths) => Scalar::Bool(truths.value(row)),
+            Typed::Int(numbers) => Scalar::int(numbers[row]),
+            Typed::Unsigned(numbers) => wide(numbers[row].into()),
+            Typed::Wide(numbers) => wide(numbers[row]),
+            Typed::Double(numbers) => Scalar::double(numbers[row]),
+            Typed::Text(texts) => Scalar::Text(texts.value(row).into()),
+            Typed::TextView(texts) => Scalar::Text(texts.value(row).into()),
+            Typed::Time(times) => Scalar::Time(times[row]),
+            Typed::Binary(_) | Typed::BinaryView(_) | Typed::Other => {
+                Scalar::decode(self.bytes(row))
+            }
         }
     }
 
     /// The bytes of a row of a binary column; none for null.
+    #[inline]
     pub(crate) fn bytes(self, row: usize) -> &'a [u8] {
-        match self.0.data_type() {
-            _ if self.0.is_null(row) => &[],
-            DataType::BinaryView => self.0.as_binary_view().value(row),
-            DataType::Binary => self.0.as_binary::<i32>().value(row),
+        match self.typed {
+            _ if self.is_null(row) => &[],
+            Typed::BinaryView(values) => values.value(row),
+            Typed::Binary(values) => values.value(row),
             _ => &[],
         }
     }

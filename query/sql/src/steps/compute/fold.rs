@@ -4,9 +4,9 @@
 use std::cmp::Ordering;
 use std::collections::HashSet;
 
-use needle_storage::model::{Number, Scalar};
+use needle_storage::model::{Number, Scalar, Unit};
 
-use super::arithmetic::{Unit, identity, quantity};
+use super::arithmetic::{identity, quantity};
 use super::column::{parts, wide, write_part};
 use super::packed_values::PackedValues;
 use crate::steps::tree::AggregateFunction;

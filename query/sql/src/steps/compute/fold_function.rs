@@ -12,9 +12,8 @@ use datafusion::logical_expr::{
     Volatility, lit,
 };
 use datafusion::physical_expr::expressions::Literal;
-use needle_storage::model::{Number, ScalarBuilder};
+use needle_storage::model::{Number, ScalarBuilder, Unit};
 
-use super::arithmetic::Unit;
 use super::column::Values;
 use super::fold::{Fold, Sample};
 use crate::steps::tree::AggregateFunction;
@@ -173,8 +172,9 @@ impl Groups {
 
     fn add(&mut self, arguments: &[ArrayRef], rows: impl Iterator<Item = (usize, usize)>) {
         let (values, one) = (&arguments[0], Number::Int(1));
-        let rows = rows.filter(|(row, _)| values.is_valid(*row));
-        let get = |argument: usize, row| Values(&arguments[argument]).get(row);
+        let columns = Vec::from_iter(arguments.iter().map(|array| Values::of(array)));
+        let rows = rows.filter(|(row, _)| !columns[0].is_null(*row));
+        let get = |argument: usize, row| columns[argument].get(row);
         let is_percentile = matches!(self.of.function, AggregateFunction::Percentile(_));
         match (arguments.len() - usize::from(is_percentile), values.data_type()) {
             _ if self.of.takes_states => self.merge(values, rows),
@@ -196,8 +196,8 @@ impl Groups {
                 fold.add(&Sample { weight, ..Sample::of(get(0, row)) });
             }),
             _ => self.change(rows, |fold, row| {
-                if let Some(time) = Values(&arguments[1]).integer(row) {
-                    let place = Values(&arguments[2]).integer(row).unwrap_or(0);
+                if let Some(time) = columns[1].integer(row) {
+                    let place = columns[2].integer(row).unwrap_or(0);
                     fold.add(&Sample { position: (time, place), ..Sample::of(get(0, row)) });
                 }
             }),
@@ -205,7 +205,7 @@ impl Groups {
     }
 
     fn merge(&mut self, states: &ArrayRef, rows: impl Iterator<Item = (usize, usize)>) {
-        self.change(rows, |fold, row| _ = fold.merge_encoded(Values(states).bytes(row)));
+        self.change(rows, |fold, row| _ = fold.merge_encoded(Values::of(states).bytes(row)));
     }
 
     fn take(&mut self, emit_to: EmitTo) -> Vec<Fold> {

@@ -5,13 +5,12 @@ use std::sync::OnceLock;
 
 use arrow::array::ArrayRef;
 use datafusion::common::{DataFusionError, Result};
-use needle_storage::model::{Number, Scalar, ScalarBuilder, Value, Within};
+use needle_storage::model::{Number, Scalar, ScalarBuilder, Unit, Value, Within};
 use regex::Regex;
 use serde_json::value::RawValue;
 
 use super::arguments::{Arguments, MadeBytes};
-use super::arithmetic::{Unit, calculate, of_number};
-use super::column::Values;
+use super::arithmetic::{calculate, of_number};
 use super::text_format::member;
 use super::{labels, text_functions};
 use crate::error_group::ErrorText;
@@ -36,14 +35,14 @@ impl LazyRegex {
 pub(super) fn call<'a>(
     function: &Function,
     regex: &LazyRegex,
-    arguments: &'a Arguments,
+    arguments: &'a Arguments<'a>,
     row: usize,
     made: &mut MadeBytes<'_>,
 ) -> Result<Option<Scalar<'a>>> {
     use Function::*;
     if let Member(name) = function {
         let fields = &arguments.columns[0];
-        let bytes = Values(&fields.array).bytes(fields.index(row));
+        let bytes = fields.values.bytes(fields.index(row));
         return Ok(Some(member(bytes, name, COMPUTED_BYTES_MAX)));
     }
     let (first, second) = (arguments.get(0, row), arguments.all(row).nth(1));
@@ -101,7 +100,7 @@ pub(super) fn call<'a>(
 /// The functions for the languages of other tools.
 fn of_labels<'a>(
     function: &Function,
-    arguments: &'a Arguments,
+    arguments: &'a Arguments<'a>,
     row: usize,
     made: &mut MadeBytes<'_>,
 ) -> Result<Option<Scalar<'a>>> {
@@ -157,7 +156,7 @@ fn values_within(within: Within, json: &str, key: &str) -> Vec<Value> {
 
 /// Computes the labels of the stream of each row. The rows of a batch have few streams.
 pub(super) fn stream_labels(
-    arguments: &Arguments,
+    arguments: &Arguments<'_>,
     rows: std::ops::Range<usize>,
 ) -> Result<ArrayRef> {
     let mut values = ScalarBuilder::default();

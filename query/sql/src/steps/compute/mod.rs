@@ -2,6 +2,7 @@
 
 mod arguments;
 mod arithmetic;
+mod by_columns;
 mod calendar;
 mod column;
 mod fold;

@@ -9,24 +9,28 @@ use arrow::array::{
     TimestampNanosecondBuilder,
 };
 use arrow::buffer::OffsetBuffer;
-use arrow::datatypes::{DataType, Field, TimeUnit};
+use arrow::datatypes::{DataType, Decimal128Type, Field, Int64Type, TimeUnit};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{Expr, lit};
-use needle_storage::model::{Number, Scalar, ScalarBuilder};
+use memchr::memmem::Finder;
+use needle_storage::model::{Number, Scalar, ScalarBuilder, Unit};
 use needle_storage::predicate::{Comparison, Predicate};
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{Argument, Arguments, MadeBytes};
-use super::arithmetic::{Unit, holds, identity, order, quantity_with_unit, sort_key};
+use super::arithmetic::{holds, identity, order, quantity_with_unit, sort_key};
 use super::calendar::{Calendar, Windows};
 use super::functions::{self, LazyRegex, stream_labels};
 use super::label_parser::LabelWriter;
 use super::text_format::{FieldWriter, members};
-use super::{labels, text_functions};
+use super::{by_columns, labels, text_functions};
 use crate::limits::COMPUTED_BYTES_MAX;
 use crate::skipped::{ON_OTHER_NODE, SkipCounter, SkipCounts};
 use crate::steps::tree::{Function, LabelFormat, TextFormat};
+
+/// The decimal type that holds each integer.
+const WIDE_INTEGER: DataType = DataType::Decimal128(20, 0);
 
 /// A function of the values of one row. Unless it says otherwise, it returns scalars.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,6 +40,8 @@ pub(crate) enum Operation {
     If,
     /// A number as a duration.
     AsDuration,
+    /// Decimals: integers of Arrow, for a sum that does not wrap around.
+    Widen,
     /// The weight of a trace state.
     SampleWeight,
     /// The fields of a text, for [`Function::Member`].
@@ -119,6 +125,7 @@ impl Compiled {
             Operation::Quantity(Reading::Doubles) => DataType::Float64,
             Operation::Test(_) | Operation::Compare(_) | Operation::Holds => DataType::Boolean,
             Operation::Identity => DataType::Utf8View,
+            Operation::Widen => WIDE_INTEGER,
             Operation::Members => DataType::new_list(DataType::BinaryView, true),
             Operation::Places => DataType::new_list(DataType::Int64, true),
             Operation::Bucket(..) => time,
@@ -152,9 +159,15 @@ impl Operation {
 }
 
 impl Compiled {
-    pub(super) fn apply(
+    pub(super) fn apply(&self, arguments: &Arguments<'_>, rows: usize) -> Result<ArrayRef> {
+        let result = by_columns::apply(&self.operation, arguments, rows);
+        result.map_or_else(|| self.by_rows(arguments, 0..rows), Ok)
+    }
+
+    /// Computes it for values of any types.
+    pub(super) fn by_rows(
         &self,
-        arguments: &Arguments,
+        arguments: &Arguments<'_>,
         rows: std::ops::Range<usize>,
     ) -> Result<ArrayRef> {
         if self.operation.copies() {
@@ -171,17 +184,22 @@ impl Compiled {
                     .is_some_and(|it| wanted.matches(it))
             }),
             Operation::Counted(inner, counter) => {
-                counted(inner, counter.as_ref(), arguments, rows)?
+                counted(inner, counter.as_ref(), arguments, rows.len())?
             }
-            Operation::Quantity(Reading::Numbers) if arguments.are_scalars(0) => {
-                let Argument { array, is_constant } = &arguments.columns[0];
+            Operation::Quantity(Reading::Numbers) if arguments.columns[0].are_scalars() => {
+                let Argument { array, is_constant, .. } = arguments.columns[0];
                 let constant =
                     || ScalarValue::try_from_array(array, 0)?.to_array_of_size(rows.len());
-                if *is_constant { constant()? } else { array.clone() }
+                if is_constant { constant()? } else { array.clone() }
             }
             Operation::Quantity(Reading::Doubles) => {
                 let numbers = rows.map(|row| first(row).number().map(Number::as_f64));
                 Arc::new(numbers.collect::<Float64Array>())
+            }
+            Operation::Widen => {
+                let integers = arguments.columns[0].array.as_primitive::<Int64Type>();
+                let wide = integers.unary::<_, Decimal128Type>(i128::from);
+                Arc::new(wide.with_data_type(WIDE_INTEGER))
             }
             Operation::Holds => truths(&|row| holds(&first(row))),
             Operation::Identity => {
@@ -195,7 +213,7 @@ impl Compiled {
             Operation::Parse(format) => self.parse(format, arguments, rows)?,
             Operation::Call(Function::StreamLabels) => stream_labels(arguments, rows)?,
             Operation::Members => member_lists(arguments, rows)?,
-            Operation::Places => places(&arguments.columns[0].array),
+            Operation::Places => places(arguments.columns[0].array),
             Operation::Bucket(calendar, shift_ns) => {
                 let times = rows.map(|row| Some(arguments.time(0, row)?.saturating_add(*shift_ns)));
                 buckets(calendar, times)
@@ -227,7 +245,7 @@ impl Compiled {
     fn scalar<'a>(
         &'a self,
         operation: &'a Operation,
-        arguments: &'a Arguments,
+        arguments: &'a Arguments<'a>,
         row: usize,
         made: &mut MadeBytes<'_>,
     ) -> Result<Option<Scalar<'a>>> {
@@ -278,14 +296,17 @@ impl Compiled {
     fn parse(
         &self,
         format: &TextFormat,
-        arguments: &Arguments,
+        arguments: &Arguments<'_>,
         all: std::ops::Range<usize>,
     ) -> Result<ArrayRef> {
         let mut rows = BinaryViewBuilder::new();
         let mut made = MadeBytes::new(arguments);
         let mut streams: HashMap<String, labels::Labels, ahash::RandomState> = HashMap::default();
+        let mut fields = FieldWriter::new(COMPUTED_BYTES_MAX);
+        let texts = if let TextFormat::Pattern(texts, _) = format { &texts[..] } else { &[] };
+        let finders = Vec::from_iter(texts.iter().map(Finder::new));
         for row in all {
-            let mut fields = FieldWriter::new(COMPUTED_BYTES_MAX);
+            fields.clear();
             match (format, arguments.get(0, row).text()) {
                 (TextFormat::Labels(parser), line) => {
                     let (resource, level) = (arguments.get(1, row), arguments.get(2, row));
@@ -305,6 +326,9 @@ impl Compiled {
                 (_, None) => {}
                 (TextFormat::Json, Some(text)) => fields.json(&text),
                 (TextFormat::Logfmt, Some(text)) => fields.logfmt(&text),
+                (TextFormat::Pattern(_, names), Some(text)) => {
+                    fields.between(&finders, names, &text);
+                }
                 (TextFormat::Regex(pattern, names), Some(text)) => {
                     fields.groups(self.regex.get(pattern)?, names, &text);
                 }
@@ -320,17 +344,23 @@ impl Compiled {
 fn counted(
     operation: &Operation,
     counter: Option<&SkipCounter>,
-    arguments: &Arguments,
-    rows: std::ops::Range<usize>,
+    arguments: &Arguments<'_>,
+    rows: usize,
 ) -> Result<ArrayRef> {
     let last = arguments.columns.len() - 1;
     let columns = arguments.columns[..last].to_vec();
     let operands = Arguments { columns, memory: arguments.memory.clone() };
-    let result = Compiled::of(operation.clone()).apply(&operands, rows)?;
     let guard = &arguments.columns[last];
     let counts_row = guard.array.as_boolean();
+    let is_wanted = |row| counts_row.value(guard.index(row));
+    if let Some(result) = by_columns::apply(operation, &operands, rows) {
+        let has_row = (0..rows).any(|row| operands.are_valid(row) && is_wanted(row));
+        counter.inspect(|counter| counter.lock().has_counted |= has_row);
+        return Ok(result);
+    }
+    let result = Compiled::of(operation.clone()).by_rows(&operands, 0..rows)?;
     let count = |counts: &mut SkipCounts| {
-        operation.count_skips(&operands, &result, |row| counts_row.value(guard.index(row)), counts);
+        operation.count_skips(&operands, &result, is_wanted, counts);
         counts.skipped.is_empty()
     };
     match counter {
@@ -341,7 +371,7 @@ fn counted(
     Ok(result)
 }
 
-fn member_lists(arguments: &Arguments, rows: std::ops::Range<usize>) -> Result<ArrayRef> {
+fn member_lists(arguments: &Arguments<'_>, rows: std::ops::Range<usize>) -> Result<ArrayRef> {
     /// Each member becomes a row, with a view of 16 bytes in each of about four columns.
     const ROW_BYTES: usize = 64;
     let mut all = ScalarBuilder::default();

@@ -30,9 +30,9 @@ impl Operation {
 
     /// Applies it to some columns without a plan.
     pub(crate) fn apply(self, columns: Vec<ArrayRef>, rows: usize) -> Result<ArrayRef> {
-        let columns = columns.into_iter().map(|array| Argument { array, is_constant: false });
+        let columns = columns.iter().map(|array| Argument::of(array, false));
         let arguments = Arguments { columns: columns.collect(), memory: None };
-        Compiled::of(self).apply(&arguments, 0..rows)
+        Compiled::of(self).apply(&arguments, rows)
     }
 }
 
@@ -105,17 +105,17 @@ impl ScalarUDFImpl for OperationFunction {
 
     fn invoke_with_args(&self, mut call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let compiled = self.compiled(call.args.pop())?;
-        let column = |argument: ColumnarValue| match argument {
-            ColumnarValue::Array(array) => Ok(Argument { array, is_constant: false }),
-            ColumnarValue::Scalar(constant) => {
-                Ok(Argument { array: constant.to_array()?, is_constant: true })
-            }
+        let array = |argument: ColumnarValue| match argument {
+            ColumnarValue::Array(array) => Ok((array, false)),
+            ColumnarValue::Scalar(constant) => Ok((constant.to_array()?, true)),
         };
-        let columns = call.args.into_iter().map(column).collect::<Result<_>>()?;
+        let arrays = call.args.into_iter().map(array).collect::<Result<Vec<_>>>()?;
+        let columns = arrays.iter().map(|(array, is_one)| Argument::of(array, *is_one)).collect();
         let arguments =
             Arguments { columns, memory: LiveValues::reservation(&call.config_options) };
-        let made = compiled.apply(&arguments, 0..call.number_rows)?;
+        let made = compiled.apply(&arguments, call.number_rows)?;
         drop(arguments);
+        drop(arrays);
         LiveValues::charge(&call.config_options, &made)?;
         Ok(ColumnarValue::Array(made))
     }

@@ -1,11 +1,11 @@
 //! Finds the values that an operation has skipped because of their type.
 
 use arrow::array::{Array as _, ArrayRef, AsArray as _};
-use needle_storage::model::Scalar;
+use needle_storage::model::{Scalar, Unit};
 use needle_storage::predicate::{Comparison, FieldTest, Literal, Predicate};
 
 use super::arguments::Arguments;
-use super::arithmetic::{Unit, is_unclear_duration, order, quantity, quantity_with_unit, unit_of};
+use super::arithmetic::{is_unclear_duration, order, quantity, quantity_with_unit, unit_of};
 use super::operation::{Operation, Reading};
 use crate::skipped::{self, Reason, SkipCounts, why_not_compared};
 use crate::steps::tree::Function;
@@ -41,7 +41,7 @@ impl Operation {
     /// Adds the rows that are `wanted`, for which it has computed `result`.
     pub(super) fn count_skips(
         &self,
-        operands: &Arguments,
+        operands: &Arguments<'_>,
         result: &ArrayRef,
         wanted: impl Fn(usize) -> bool,
         counts: &mut SkipCounts,
@@ -54,13 +54,12 @@ impl Operation {
         let has_result = |row| truths.map_or_else(|| result.is_valid(row), |it| it.value(row));
         let comparable = if let Operation::Test(test) = self { comparable(test) } else { None };
         for row in (0..result.len()).filter(|row| operands.are_valid(*row) && wanted(*row)) {
-            counts.rows += 1;
             if shows_skips && has_result(row) {
+                counts.has_counted = true;
                 continue;
             }
             // As in conditions, an empty text is no value.
             if operands.all(row).any(|it| matches!(it, Scalar::Text(text) if text.is_empty())) {
-                counts.rows -= 1;
                 continue;
             }
             let first = operands.get(0, row);
@@ -71,6 +70,7 @@ impl Operation {
                 }
                 None => self.why_skipped(&first, operands.all(row).nth(1).as_ref()),
             };
+            counts.has_counted |= skip.is_none();
             skip.into_iter().for_each(|skip| *counts.skipped.entry(skip).or_default() += 1);
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! The fields of a row are one binary value: [`FIELDS`], and then each name and its scalar.
 
+use memchr::memmem::Finder;
 use needle_storage::model::{Number, Scalar, Value};
 use regex::Regex;
 use serde_json::Value as Json;
@@ -25,6 +26,11 @@ pub(super) struct FieldWriter {
 impl FieldWriter {
     pub(super) fn new(bytes_max: usize) -> FieldWriter {
         FieldWriter { bytes: vec![FIELDS], bytes_max }
+    }
+
+    /// Begins the next text.
+    pub(super) fn clear(&mut self) {
+        self.bytes.truncate(1);
     }
 
     fn add(&mut self, name: &str, value: &Scalar<'_>) {
@@ -81,6 +87,24 @@ impl FieldWriter {
                 Some((value, _)) => self.add(key, &Scalar::Text(value.into())),
                 None => self.add_word(key, word),
             }
+        }
+    }
+
+    /// Reads the parts between the texts of a [pattern](crate::steps::TextFormat::Pattern). If the
+    /// earliest place of each text gives no match, no other place does.
+    pub(super) fn between(&mut self, texts: &[Finder<'_>], names: &[Option<String>], text: &str) {
+        let mut from = 0;
+        for (at, finder) in texts.iter().enumerate() {
+            let rest = &text[from..];
+            let length = match finder.find(rest.as_bytes()) {
+                _ if at == names.len() && finder.needle().is_empty() => rest.len(),
+                Some(length) => length,
+                None => return self.clear(),
+            };
+            if let Some(name) = at.checked_sub(1).and_then(|before| names.get(before)?.as_ref()) {
+                self.add_word(name, &rest[..length]);
+            }
+            from += length + finder.needle().len();
         }
     }
 
@@ -187,4 +211,32 @@ fn quoted(text: &str) -> Option<(String, usize)> {
     }
     // A line that was cut off has no closing quote.
     Some((value, text.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_pattern_reads_what_its_regular_expression_reads(
+            first in "[aü]{0,2}",
+            middle in prop::collection::vec("[aü]{1,2}", 0..3),
+            last in "[aü]{0,2}",
+            text in "[aü1\n]{0,12}",
+        ) {
+            let mut expression = format!("(?s){first}");
+            middle.iter().for_each(|text| expression.extend(["(.*?)", text]));
+            expression.extend([if last.is_empty() { "(.*)" } else { "(.*?)" }, &last]);
+            let name = |at: usize| (at != 1).then(|| at.to_string());
+            let names = Vec::from_iter((0..=middle.len()).map(name));
+            let texts = [vec![first], middle, vec![last]].concat();
+            let [mut found, mut expected] = [usize::MAX; 2].map(FieldWriter::new);
+            found.between(&Vec::from_iter(texts.iter().map(Finder::new)), &names, &text);
+            expected.groups(&Regex::new(&expression).unwrap(), &names, &text);
+            prop_assert_eq!(found.bytes, expected.bytes);
+        }
+    }
 }

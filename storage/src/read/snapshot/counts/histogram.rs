@@ -1,6 +1,7 @@
 //! Counts records by time and by the values of a facet, without converting rows to records.
 
 use std::collections::HashMap;
+use std::iter::repeat_n;
 
 use serde::{Deserialize, Serialize};
 
@@ -150,8 +151,9 @@ pub(crate) struct HistogramCollector<'h> {
 struct Groups {
     numbers: HashMap<String, u32, ahash::RandomState>,
     /// By number, then by bucket.
-    counts: Vec<Vec<u64>>,
-    integers: Vec<Vec<IntegerStats>>,
+    counts: Vec<u64>,
+    /// The same; empty if the histogram only counts.
+    integers: Vec<IntegerStats>,
     buckets: usize,
     bytes: usize,
 }
@@ -162,48 +164,74 @@ const BEYOND: u32 = 1;
 
 impl Groups {
     fn new(buckets: usize, has_integers: bool) -> Groups {
-        let integers = vec![IntegerStats::EMPTY; if has_integers { buckets } else { 0 }];
         Groups {
             numbers: HashMap::default(),
-            counts: vec![vec![0; buckets]; 2],
-            integers: vec![integers; 2],
+            counts: vec![0; 2 * buckets],
+            integers: vec![IntegerStats::EMPTY; if has_integers { 2 * buckets } else { 0 }],
             buckets,
             bytes: 0,
         }
     }
 
     /// The number of the group of a value.
+    #[inline]
     fn number(&mut self, value: &str) -> u32 {
-        if let Some(number) = self.numbers.get(value) {
-            return *number;
-        }
-        let cells = size_of_val(&*self.counts[0]) + size_of_val(&*self.integers[0]);
+        self.numbers.get(value).copied().unwrap_or_else(|| self.add_group(value))
+    }
+
+    fn add_group(&mut self, value: &str) -> u32 {
+        let (counts, integers) = self.cells(WITHOUT);
+        let more_integers = integers.len();
+        let cells = size_of_val(counts) + size_of_val(integers);
         let bytes = self.bytes + GROUP_BYTES + value.len() + cells;
         if bytes > GROUPS_BYTES_MAX {
             return BEYOND;
         }
         self.bytes = bytes;
-        let number = self.counts.len() as u32;
+        let number = (self.counts.len() / self.buckets) as u32;
         self.numbers.insert(value.to_owned(), number);
-        self.counts.push(vec![0; self.buckets]);
-        self.integers.push(vec![IntegerStats::EMPTY; self.integers[0].len()]);
+        self.counts.extend(repeat_n(0, self.buckets));
+        self.integers.extend(repeat_n(IntegerStats::EMPTY, more_integers));
         number
     }
 
-    /// Adds other groups in the order of their first rows, which decides who is above the limit.
-    fn add_all(&mut self, other: &Groups) {
-        let mut named: Vec<_> =
-            other.numbers.iter().map(|(value, at)| (*at, Some(value))).collect();
-        named.sort_unstable_by_key(|(at, _)| *at);
-        for (at, value) in [(WITHOUT, None)].into_iter().chain(named) {
-            self.add(value, &other.counts[at as usize], &other.integers[at as usize]);
-        }
+    /// The counts and the integers of a group, by bucket.
+    fn cells(&self, number: u32) -> (&[u64], &[IntegerStats]) {
+        let cells = self.cell(number, 0)..self.cell(number + 1, 0);
+        (&self.counts[cells.clone()], self.integers.get(cells).unwrap_or_default())
     }
 
-    fn add(&mut self, value: Option<&String>, counts: &[u64], integers: &[IntegerStats]) {
-        let own = value.map_or(WITHOUT, |it| self.number(it)) as usize;
-        self.counts[own].iter_mut().zip(counts).for_each(|(sum, it)| *sum += it);
-        self.integers[own].iter_mut().zip(integers).for_each(|(sum, it)| sum.add_all(it));
+    /// The place of a bucket of a group among the counts and the integers.
+    #[inline]
+    fn cell(&self, number: u32, bucket: usize) -> usize {
+        number as usize * self.buckets + bucket
+    }
+
+    #[inline]
+    fn count(&mut self, number: u32, bucket: usize, rows: u64) {
+        let cell = self.cell(number, bucket);
+        self.counts[cell] += rows;
+    }
+
+    /// The numbers and the values of the groups, in the order of their first rows.
+    fn values(&self) -> impl Iterator<Item = (u32, Option<&str>)> {
+        let named = self.numbers.iter().map(|(value, number)| (*number, Some(value.as_str())));
+        let mut named = Vec::from_iter(named);
+        named.sort_unstable_by_key(|(number, _)| *number);
+        [(WITHOUT, None)].into_iter().chain(named)
+    }
+
+    /// Adds other groups. Their order decides who is above the limit.
+    fn add_all(&mut self, other: &Groups) {
+        other.values().for_each(|(number, value)| self.add(value, other.cells(number)));
+    }
+
+    fn add(&mut self, value: Option<&str>, (counts, integers): (&[u64], &[IntegerStats])) {
+        let number = value.map_or(WITHOUT, |it| self.number(it));
+        let cells = self.cell(number, 0)..self.cell(number + 1, 0);
+        self.counts[cells.clone()].iter_mut().zip(counts).for_each(|(sum, it)| *sum += it);
+        let own = self.integers.get_mut(cells).unwrap_or_default();
+        own.iter_mut().zip(integers).for_each(|(sum, it)| sum.add_all(it));
     }
 }
 
@@ -219,23 +247,26 @@ impl<'h> HistogramCollector<'h> {
 
     /// Adds the groups of another node.
     pub(crate) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
-        groups.iter().for_each(|it| self.groups.add(it.value.as_ref(), &it.counts, &it.integers));
+        groups
+            .iter()
+            .for_each(|it| self.groups.add(it.value.as_deref(), (&it.counts, &it.integers)));
     }
 
     pub(crate) fn finish(self, coverage: Coverage) -> HistogramCounts {
-        let Groups { numbers, mut counts, mut integers, .. } = self.groups;
-        let counted = |counts: &Vec<u64>| counts.iter().any(|count| *count > 0);
-        let beyond = std::mem::take(&mut counts[BEYOND as usize]);
-        let named = numbers.into_iter().map(|(value, number)| (Some(value), number));
-        let groups = [(None, WITHOUT)].into_iter().chain(named).map(|(value, number)| Group {
-            value,
-            counts: std::mem::take(&mut counts[number as usize]),
-            integers: std::mem::take(&mut integers[number as usize]),
+        let counted = |counts: &[u64]| counts.iter().any(|count| *count > 0);
+        let (beyond, _) = self.groups.cells(BEYOND);
+        let groups = self.groups.values().filter_map(|(number, value)| {
+            let (counts, integers) = self.groups.cells(number);
+            // A value that occurred only outside of the time range gets no group.
+            counted(counts).then(|| Group {
+                value: value.map(str::to_owned),
+                counts: counts.to_vec(),
+                integers: integers.to_vec(),
+            })
         });
         HistogramCounts {
-            // A value that occurred only outside of the time range gets no group.
-            groups: groups.filter(|group| counted(&group.counts)).collect(),
-            overflow: if counted(&beyond) { beyond } else { Vec::new() },
+            groups: groups.collect(),
+            overflow: if counted(beyond) { beyond.to_vec() } else { Vec::new() },
             coverage,
         }
     }
@@ -244,14 +275,12 @@ impl<'h> HistogramCollector<'h> {
     fn add_rows(&mut self, view: &RecordsView<'_>, rows: &[u32], bucket_of: impl Fn(u32) -> usize) {
         let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
         let groups = values.numbers(rows, WITHOUT, &mut |value| self.groups.number(value));
-        for (row, group) in rows.iter().zip(&groups) {
-            self.groups.counts[*group as usize][bucket_of(*row)] += 1;
-        }
+        let cells = rows.iter().zip(groups).map(|(row, it)| self.groups.cell(it, bucket_of(*row)));
+        let cells: Vec<usize> = cells.collect();
+        cells.iter().for_each(|cell| self.groups.counts[*cell] += 1);
         let Some(fields) = &self.histogram.integers else { return };
         let (_, numbers, nulls) = table::integers(fields, view, rows).into_parts();
-        let add = |at: usize| {
-            self.groups.integers[groups[at] as usize][bucket_of(rows[at])].add(numbers[at]);
-        };
+        let add = |at: usize| self.groups.integers[cells[at]].add(numbers[at]);
         match nulls {
             Some(nulls) => nulls.valid_indices().for_each(add),
             None => (0..rows.len()).for_each(add),
@@ -288,7 +317,7 @@ impl<'h> HistogramCollector<'h> {
             for (bucket, rows) in buckets[group].iter().zip([first, summary.rows[group] - first]) {
                 let Some(bucket) = bucket.filter(|_| rows > 0) else { continue };
                 let number = values.number(group, &mut |value| self.groups.number(value));
-                self.groups.counts[number.unwrap_or(WITHOUT) as usize][bucket] += u64::from(rows);
+                self.groups.count(number.unwrap_or(WITHOUT), bucket, rows.into());
             }
         }
         Some(())
@@ -298,7 +327,7 @@ impl<'h> HistogramCollector<'h> {
     fn add_word(&mut self, summary: &ShardSummary, word: &str) -> Option<()> {
         let (first, last) = (summary.slots.first()?, summary.slots.last()?);
         let bucket = self.bucket_of_all(first.time_min, last.time_max)?;
-        self.groups.counts[WITHOUT as usize][bucket] += u64::from(*summary.words.get(word)?);
+        self.groups.count(WITHOUT, bucket, u64::from(*summary.words.get(word)?));
         Some(())
     }
 
@@ -323,7 +352,7 @@ impl<'h> Total for HistogramCollector<'h> {
     }
 
     fn bytes_of(part: &Self::Part) -> Option<usize> {
-        let has_all = part.groups.counts[BEYOND as usize].iter().all(|count| *count == 0);
+        let has_all = part.groups.cells(BEYOND).0.iter().all(|count| *count == 0);
         has_all.then_some(part.groups.bytes)
     }
 
@@ -356,7 +385,7 @@ impl RowSink for HistogramCollector<'_> {
         let needs_no_column = self.histogram.by.is_none() && self.histogram.integers.is_none();
         let bucket = self.bucket_of_all(time_min, time_max).filter(|_| needs_no_column);
         if let Some(bucket) = bucket {
-            self.groups.counts[WITHOUT as usize][bucket] += rows;
+            self.groups.count(WITHOUT, bucket, rows);
         }
         bucket.is_some()
     }
@@ -378,16 +407,16 @@ impl RowSink for HistogramCollector<'_> {
         _time_max: UnixNanos,
     ) {
         let bucket = self.histogram.buckets.of(time_min);
-        if self.histogram.integers.is_some() {
+        let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
+        if self.histogram.integers.is_some() || values.as_texts().is_some() {
             return self.add_rows(view, rows, |_| bucket);
         }
         let mut found = Vec::new();
-        let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
         values.count(rows, &mut |value| self.groups.number(value), &mut |number, count| {
             found.push((number, count));
         });
         for (number, count) in found {
-            self.groups.counts[number.unwrap_or(WITHOUT) as usize][bucket] += count;
+            self.groups.count(number.unwrap_or(WITHOUT), bucket, count);
         }
     }
 
