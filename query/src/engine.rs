@@ -233,7 +233,7 @@ impl QueryEngine {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.suggestion());
+                    answer.notes.extend(selection.suggestion(request.suggest));
                 }
             }
             Ok(answer)

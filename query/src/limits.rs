@@ -38,8 +38,8 @@ pub(crate) const SEARCH_LIMIT_MAX: usize = 100_000;
 pub(crate) const ACROSS_TERMS_MAX: usize = 8;
 pub(crate) const ACROSS_RECORDS_MAX: usize = 200;
 pub(crate) const ACROSS_PROBE_CHECKS_MAX: usize = 4_096;
-/// After an empty search for words, all values of at most so many records are searched.
-pub(crate) const VALUES_PROBE_ROWS_MAX: u64 = 10_000;
+/// Up to so many records, an empty search tries other queries by itself, also in all values.
+pub(crate) const PROBED_RECORDS_MAX: u64 = 10_000;
 /// Records that a search for journeys reads at a time.
 pub(crate) const JOURNEYS_SCAN_RECORDS: usize = if cfg!(test) { 16 } else { 512 };
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.

@@ -1,6 +1,7 @@
 //! Suggests another query when a search without steps finds nothing.
 //!
-//! A suggestion is not worth a long wait. So each probe has a bound.
+//! A *probe* is a search for another query. Probes may cost far more than the answer, so the client
+//! has to ask for them, unless there are few records. Each probe also has a bound.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -14,7 +15,7 @@ use needle_storage::predicate::{Predicate, RecordSet};
 use super::selection::Selection;
 use crate::language::{Query, describe, listed};
 use crate::limits::{
-    ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, VALUES_PROBE_ROWS_MAX,
+    ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, PROBED_RECORDS_MAX,
 };
 
 /// The fields that name where a record comes from. Words do not search them. `instance` stands
@@ -34,13 +35,14 @@ const NAME_WORDS_MAX: usize = 2;
 
 impl Selection {
     /// The note with the suggestion.
-    pub(super) fn suggestion(&self) -> Option<String> {
-        let note = self.note_on_name().or_else(|| self.note_across_records());
-        note.or_else(|| self.note_on_values())
+    pub(super) fn suggestion(&self, is_requested: bool) -> Option<String> {
+        let is_few = self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
+        let probe = || self.note_on_name().or_else(|| self.note_across_records());
+        (is_requested || is_few).then(probe).flatten().or_else(|| self.note_on_values(is_few))
     }
 
     /// Suggests `*:a` for the word `a`. Few records are probed, and for more the note has no proof.
-    fn note_on_values(&self) -> Option<String> {
+    fn note_on_values(&self, is_few: bool) -> Option<String> {
         let text = self.query.translated_text();
         let terms = describe(text, None).clauses.into_iter().next()?.terms;
         let words = terms.iter().filter(|term| term.field.is_none() && !term.negated);
@@ -51,7 +53,6 @@ impl Selection {
         if query == text || terms.len() > ACROSS_TERMS_MAX {
             return None;
         }
-        let is_few = self.context.snapshot.has_at_most(VALUES_PROBE_ROWS_MAX);
         let reason = match is_few {
             true => self.is_found(&query).then_some("but another field has this text")?,
             false => "and another field may have this text",
@@ -157,4 +158,44 @@ impl Selection {
 fn without_parentheses(group: &str) -> &str {
     let inner = group.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     inner.filter(|inner| !inner.contains(['(', ')'])).unwrap_or(group)
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::{CommonFields, Log, Record, Tenant, UnixNanos, Value};
+
+    use super::*;
+    use crate::SearchRequest;
+    use crate::tests::test_store::{SECOND, TestStore};
+
+    fn log(number: u64) -> Record {
+        let common = CommonFields {
+            time: UnixNanos(1_792_800_000 * SECOND + number),
+            service: "shop".to_owned(),
+            request_ids: vec![format!("request-{:08}", number / 2)],
+            ..CommonFields::default()
+        };
+        let body = if number.is_multiple_of(2) { "ordered" } else { "declined" };
+        Record::Log(Log { common, body: Some(Value::String(body.to_owned())), ..Log::default() })
+    }
+
+    #[test]
+    fn many_records_are_probed_only_on_request() {
+        for (records, is_probed) in [(10, true), (PROBED_RECORDS_MAX + 2, false)] {
+            let store = TestStore::of_records(&Vec::from_iter((0..records).map(log)));
+            for (text, offer) in [
+                ("ordered declined", "try `ordered | where journey(declined)`"),
+                ("shop", "try `service:shop`"),
+            ] {
+                let has_offer = |suggest| {
+                    let query = Query::parse(text).unwrap();
+                    let request = SearchRequest { query, limit: 1, suggest, ..Default::default() };
+                    let (engine, tenant) = (store.engine(), Tenant::default());
+                    let answer = store.runtime.block_on(engine.search(&tenant, request)).unwrap();
+                    answer.notes.iter().any(|note| note.ends_with(offer))
+                };
+                assert_eq!([false, true].map(has_offer), [is_probed, true], "{text} in {records}");
+            }
+        }
+    }
 }

@@ -29,6 +29,9 @@ pub struct SearchRequest {
     pub cursor: Option<String>,
     /// The order by time, then by record id.
     pub order: Order,
+    /// Whether an empty search tries other queries for its suggestion, however many records there
+    /// are.
+    pub suggest: bool,
 }
 
 /// Parameters for an aggregation.

@@ -442,6 +442,15 @@ impl Client {
         }
     }
 
+    /// The notes on a search without matches, with the query that the server suggests for it.
+    /// `None` if the request fails, as on a server of 0.1.0.
+    pub(crate) fn notes_with_suggestion(&self, search: &Search) -> Option<Vec<String>> {
+        let mut pages = self.search(search, Some(1));
+        pages.parameters.push(("suggest", true.to_string()));
+        let is_empty = pages.next_page().ok()??.is_empty() && !pages.has_more();
+        is_empty.then_some(pages.notes)
+    }
+
     /// How many records match.
     pub(crate) fn count(&self, search: &Search) -> anyhow::Result<Received<CountAnswer>> {
         self.ask_allowing_part("/api/v1/count", &search.parameters())

@@ -239,17 +239,17 @@ fn finish(
             "showing {shown} of {total}{hour}, the newest: --limit 0 shows all, {further}"
         ));
     }
-    printed.notes.iter().for_each(|note| command.output.note(&shown(note)));
+    let is_empty = printed.matches == 0 && !printed.completeness.is_partial();
+    let wants_suggestion = is_empty
+        && !command.output.quiet
+        && needle_query::Query::pipe_position(&search.query).is_none();
+    let suggested = wants_suggestion.then(|| client.notes_with_suggestion(search)).flatten();
+    let notes = suggested.as_ref().unwrap_or(&printed.notes);
+    notes.iter().for_each(|note| command.output.note(&shown(note)));
     if printed.cut_off {
         hints::print_unread_input(command);
     } else if printed.completeness.covered.is_none() {
-        hints::print(
-            command,
-            client,
-            search,
-            printed.matches == 0 && !printed.completeness.is_partial(),
-            &printed.notes,
-        );
+        hints::print(command, client, search, is_empty, notes);
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
 }

@@ -177,7 +177,7 @@ impl Call {
         limit: usize,
         mut take: impl FnMut(Vec<Record>) -> usize,
     ) -> Result<(Vec<String>, bool), ApiError> {
-        let mut request = SearchRequest { query, start, end, limit, cursor: None, order };
+        let mut request = SearchRequest { query, start, end, limit, order, ..Default::default() };
         let mut warnings = Vec::new();
         loop {
             request.limit = request.limit.min(self.web.settings().search_limit_max);

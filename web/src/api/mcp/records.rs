@@ -26,7 +26,8 @@ pub(super) async fn search(call: Call) -> Result<String, ApiError> {
     }
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let limit = call.limit.unwrap_or(RECORDS_DEFAULT);
-    let request = SearchRequest { query, start, end, limit, ..SearchRequest::default() };
+    let request =
+        SearchRequest { query, start, end, limit, suggest: true, ..SearchRequest::default() };
     let answer = call.within(call.engine().search(&call.tenant, request)).await?;
     let mut text = call.answer("/explore?view=records");
     text.line(&format!("{} records", answer.records.len()));

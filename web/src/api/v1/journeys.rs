@@ -68,8 +68,8 @@ pub(crate) async fn journeys(
             return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
         }
     };
-    let request =
-        SearchParameters { q, limit, cursor, order, fields }.request(scope, call.web.settings())?;
+    let request = SearchParameters { q, limit, cursor, order, fields, suggest: None }
+        .request(scope, call.web.settings())?;
     let found = async {
         let answer = match sort {
             JourneysSort::Newest => call.web.engine().journeys(&call.tenant, request).await?,

@@ -120,6 +120,10 @@ pub(crate) struct SearchParameters {
     pub(super) order: Option<String>,
     /// Names of fields, separated by commas. Each entry gets their values in `fields`.
     pub(super) fields: Option<String>,
+    /// Whether an empty search tries other queries, to suggest one in `notes`. That may take much
+    /// longer than the search. False by default, but up to 10,000 records are always tried.
+    #[param(value_type = Option<bool>)]
+    pub(super) suggest: Option<String>,
 }
 
 /// The parameter of a route that takes only a query.
@@ -162,6 +166,7 @@ impl SearchParameters {
             limit,
             cursor: non_empty(self.cursor),
             order: order(self.order)?,
+            suggest: boolean("suggest", self.suggest, false)?,
         })
     }
 }

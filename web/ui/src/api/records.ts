@@ -30,14 +30,16 @@ export interface SearchParameters extends Scoped {
   order?: "asc" | "desc";
   /** Names whose values each record gets in `fields`. */
   fields?: readonly string[];
+  /** Whether the server takes the time to suggest another query if nothing matches. */
+  suggest?: true;
 }
 
 export function search(p: SearchParameters, signal?: AbortSignal): Promise<SearchAnswer> {
-  const { q, start, end, cursor, order = "desc" } = p;
+  const { q, start, end, cursor, suggest, order = "desc" } = p;
   const named = p.fields?.join(",");
   return get(
     "/api/v1/search",
-    { q, start, end, limit: p.limit, cursor, order, fields: named },
+    { q, start, end, limit: p.limit, cursor, order, fields: named, suggest },
     signal,
   );
 }

@@ -31,6 +31,16 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
     queryFn: ({ signal }) => search({ q, ...times, limit: 1 }, signal),
     retry: false,
   });
+  const suggested = useQuery({
+    queryKey: ["suggestion", q, times, asOf],
+    queryFn: ({ signal }) => search({ q, ...times, limit: 1, suggest: true }, signal),
+    enabled:
+      !hasNotes &&
+      q !== "" &&
+      here.data?.records.length === 0 &&
+      !isPartial(here.data.completeness),
+    retry: false,
+  });
   if (here.isPending) return <LoadingRows />;
   const isLimited = times.start !== undefined || times.end !== undefined;
   const place = isLimited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
@@ -46,7 +56,7 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
   const isCut = isPartial(here.data?.completeness);
   return (
     <Empty title={isCut ? `No ${what} in what could be searched` : `No ${what}${place}`}>
-      {!hasNotes && <Notes notes={here.data?.notes} />}
+      {!hasNotes && <Notes notes={(suggested.data ?? here.data)?.notes} />}
       {isCut ? (
         <p>The rest may have matches. Choose a shorter time range, or name a service.</p>
       ) : (
