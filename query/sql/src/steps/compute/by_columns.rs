@@ -124,7 +124,7 @@ mod tests {
 
     use super::super::arguments::Argument;
     use super::super::column::Values;
-    use super::super::operation::Compiled;
+    use super::super::compiled::Compiled;
     use super::*;
     use crate::skipped::SkipCounts;
 

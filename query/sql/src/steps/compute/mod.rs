@@ -5,6 +5,7 @@ mod arithmetic;
 mod by_columns;
 mod calendar;
 mod column;
+mod compiled;
 mod fold;
 mod fold_function;
 mod functions;

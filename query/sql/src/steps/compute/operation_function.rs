@@ -16,7 +16,8 @@ use datafusion::logical_expr::{
 use parking_lot::Mutex;
 
 use super::arguments::{Argument, Arguments};
-use super::operation::{Compiled, Operation};
+use super::compiled::Compiled;
+use super::operation::Operation;
 use crate::live_values::LiveValues;
 
 impl Operation {
