@@ -99,7 +99,7 @@ fn fields_after_a_limit_are_those_of_the_rows_that_it_left() {
     check(
         &[
             log(1, "a", r#"{"n":3,"g":"x","l":[1,9]}"#),
-            log(2, "b", r#"{"n":1,"g":"x","l":[2,3]}"#),
+            log(2, "b", r#"{"n":1,"g":"x","l":[2,3],"e":"unwanted"}"#),
             log(3, "c", r#"{"n":2,"g":"y","l":[4]}"#),
             log(4, "d", r#"{"n":2.5,"g":"y"}"#),
         ],
@@ -111,6 +111,7 @@ fn fields_after_a_limit_are_those_of_the_rows_that_it_left() {
         | sort n | limit 1 by g | limit 5 | where g:y | fields body => 'c'
         | sort n | limit 2 | set share = n / total(n) | fields body, share => 'b' 0.333; 'c' 0.667
         | expand l | sort l | limit 2 | sort -l | limit 1 | fields body, l => 'b' 2
+        | set x = fail(e) | sort -n | limit 1 | fields x => error: unwanted
         nothing | sort n | limit 2 | fields body =>
         "#,
     );

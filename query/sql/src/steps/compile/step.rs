@@ -72,7 +72,7 @@ impl Planner<'_> {
                 plan.limit(order, *count, keys);
             }
             Step::Fields(outputs) => {
-                self.select_first_records(plan)?;
+                self.select_first_records(plan, step)?;
                 let shown = outputs
                     .iter()
                     .map(|output| Ok((Some(output.name.clone()), self.output(plan, output)?)));
@@ -89,11 +89,19 @@ impl Planner<'_> {
 
     /// Restricts the scan to the few records that `limit` leaves. Only the columns that choose them
     /// are then read of all records.
-    fn select_first_records(&self, plan: &mut Plan) -> Planned<()> {
+    fn select_first_records(&self, plan: &mut Plan, fields: &Step) -> Planned<()> {
         if plan.records_max().is_none_or(|count| count > SELECTED_RECORDS_MAX) {
             return Ok(());
         }
-        let columns = numbered(vec![plan.record_id(), plan.record_time()]);
+        let mut columns = vec![plan.record_id(), plan.record_time()];
+        // The steps before the limit count skipped values, and may fail, in all rows.
+        fields.visit(&mut |part| {
+            if let Part::Value(Expression::Column(column)) = part {
+                columns.extend(plan.columns.get(column).map(|value| value.expr.clone()));
+            }
+            true
+        });
+        let columns = numbered(columns);
         let rows =
             self.collect(plan.build(self.inputs.source)?.project(columns)?, plan.is_local)?;
         let batches = rows.batches().iter();
