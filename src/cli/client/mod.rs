@@ -31,7 +31,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const ADDRESS_BYTES_MAX: usize = 65_534;
 
 /// A released server refuses these parameters by their name, and is asked again without them.
-const OPTIONAL_PARAMETERS: [&str; 2] = ["allow_partial", "approximate"];
+const OPTIONAL_PARAMETERS: [&str; 3] = ["allow_partial", "approximate", "suggest"];
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
@@ -153,9 +153,20 @@ impl Client {
         path: &str,
         parameters: &[(&'static str, String)],
     ) -> anyhow::Result<T> {
-        let mut parameters = [parameters, &[("allow_partial", true.to_string())]].concat();
+        self.ask_any_version(
+            path,
+            &mut [parameters, &[("allow_partial", true.to_string())]].concat(),
+        )
+    }
+
+    /// Asks again without each optional parameter that the server does not know.
+    fn ask_any_version<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &mut Parameters,
+    ) -> anyhow::Result<T> {
         loop {
-            let error = match self.ask(path, &parameters) {
+            let error = match self.ask(path, parameters) {
                 Err(error) => error,
                 answer => return answer,
             };
@@ -410,6 +421,7 @@ pub(crate) struct Pages<'a> {
     /// Where a further search can begin, if a timeout has ended this one.
     pub(crate) timeout_cursor: Option<String>,
     started: bool,
+    suggests: bool,
     page_records: usize,
     /// For sorted records: how many are wanted on their only page.
     sorted_records: Option<usize>,
@@ -433,6 +445,7 @@ impl Client {
             resumes: false,
             timeout_cursor: None,
             started: false,
+            suggests: false,
             page_records: expected.map_or(PAGE_RECORDS, |expected| expected.clamp(1, PAGE_RECORDS)),
             sorted_records: search
                 .is_sorted()
@@ -440,15 +453,6 @@ impl Client {
             completeness: Completeness::default(),
             notes: Vec::new(),
         }
-    }
-
-    /// The notes on a search without matches, with the query that the server suggests for it.
-    /// `None` if the request fails, as on a server of 0.1.0.
-    pub(crate) fn notes_with_suggestion(&self, search: &Search) -> Option<Vec<String>> {
-        let mut pages = self.search(search, Some(1));
-        pages.parameters.push(("suggest", true.to_string()));
-        let is_empty = pages.next_page().ok()??.is_empty() && !pages.has_more();
-        is_empty.then_some(pages.notes)
     }
 
     /// How many records match.
@@ -511,6 +515,11 @@ impl Client {
 }
 
 impl Pages<'_> {
+    /// Lets the server suggest another query in the notes, if nothing matches.
+    pub(crate) fn with_suggestion(self) -> Self {
+        Pages { suggests: true, ..self }
+    }
+
     /// Whether there are more records than those read so far.
     pub(crate) fn has_more(&self) -> bool {
         self.page.len() > 0 || self.cursor.is_some()
@@ -537,7 +546,9 @@ impl Pages<'_> {
         let mut parameters = self.parameters.clone();
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-        let mut page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
+        parameters.extend((self.suggests && !self.started).then(|| ("suggest", true.to_string())));
+        let mut page: SearchPage =
+            self.client.ask_any_version("/api/v1/search", &mut parameters)?;
         // A server may allow only small pages, so a large one is requested only if it is needed.
         let wanted = self.sorted_records.filter(|wanted| *wanted > self.page_records);
         if let Some(wanted) = wanted.filter(|_| page.records.len() == self.page_records) {

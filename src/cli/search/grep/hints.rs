@@ -130,13 +130,11 @@ struct Anytime {
 impl Anytime {
     fn search(client: &Client, query: &str) -> anyhow::Result<Anytime> {
         let search = Search { query: query.to_owned(), newest_first: true, ..Search::default() };
-        let mut pages = client.search(&search, Some(1));
+        let mut pages = client.search(&search, Some(1)).with_suggestion();
         let newest = pages.next().transpose()?;
-        let suggested = newest.is_none().then(|| client.notes_with_suggestion(&search)).flatten();
-        let notes = suggested.unwrap_or(pages.notes);
         Ok(Anytime {
             newest: newest.map(|raw| serde_json::from_str(raw.get())).transpose()?,
-            offer: notes.iter().find(|note| is_offer(note)).map(|note| shown(note)),
+            offer: pages.notes.iter().find(|note| is_offer(note)).map(|note| shown(note)),
         })
     }
 }

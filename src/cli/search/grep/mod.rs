@@ -240,11 +240,7 @@ fn finish(
         ));
     }
     let is_empty = printed.matches == 0 && !printed.completeness.is_partial();
-    let wants_suggestion = is_empty
-        && !command.output.quiet
-        && needle_query::Query::pipe_position(&search.query).is_none();
-    let suggested = wants_suggestion.then(|| client.notes_with_suggestion(search)).flatten();
-    let notes = suggested.as_ref().unwrap_or(&printed.notes);
+    let notes = &printed.notes;
     notes.iter().for_each(|note| command.output.note(&shown(note)));
     if printed.cut_off {
         hints::print_unread_input(command);
@@ -286,7 +282,7 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
 /// After `sort`, the first matches in its order.
 fn hits(client: &Client, search: &Search, limit: usize) -> anyhow::Result<Hits> {
     let search = Search { newest_first: limit > 0, ..search.clone() };
-    let mut pages = client.search(&search, (limit > 0).then_some(limit));
+    let mut pages = client.search(&search, (limit > 0).then_some(limit)).with_suggestion();
     let mut records = Vec::new();
     while limit == 0 || records.len() < limit {
         let Some(raw) = pages.next().transpose()? else { break };
@@ -324,7 +320,7 @@ fn print_matches(
         });
     }
     // Without a limit, records are printed page by page.
-    let mut pages = client.search(search, None);
+    let mut pages = client.search(search, None).with_suggestion();
     let mut matches = 0;
     while let Some(page) = pages.next_page()? {
         printer.align(page.iter().map(AsRef::as_ref));
@@ -345,7 +341,7 @@ fn print_ids(
     search: &Search,
     limit: usize,
 ) -> anyhow::Result<PrintSummary> {
-    let mut pages = client.search(search, None);
+    let mut pages = client.search(search, None).with_suggestion();
     let mut seen = BTreeSet::new();
     let (mut matches, mut without) = (0, 0);
     while limit == 0 || seen.len() < limit {
