@@ -56,6 +56,8 @@ pub(crate) const BULK_GRAPH_BYTES_MAX: usize = if cfg!(test) { 48 << 10 } else {
 pub(crate) const BULK_CHUNK_RECORDS: usize = if cfg!(test) { 64 } else { 32_768 };
 /// If at least one of so many records of a period is a seed, the ids of all of them are read.
 pub(crate) const BULK_DENSE_RECORDS_PER_SEED: usize = if cfg!(test) { 3 } else { 128 };
+/// The same if one round finds all records of the seeds' journeys. A journey has about so many.
+pub(crate) const BULK_JOURNEY_RECORDS: usize = if cfg!(test) { 2 } else { 12 };
 /// Appearances of processes that are kept while the neighbors of many journeys are searched.
 pub(crate) const BULK_APPEARANCES_MAX: usize = 1 << 18;
 /// Error records of a journey that are compared to find the first error.

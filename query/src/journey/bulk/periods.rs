@@ -8,7 +8,7 @@ use needle_storage::{ColumnScan, ReadError};
 use super::id_graph::{GraphRecord, IdGraph};
 use super::load::{Loader, Rows};
 use super::reader::{BulkReader, Reading};
-use crate::limits::{BULK_DENSE_RECORDS_PER_SEED, BULK_SEEDS_FEW};
+use crate::limits::{BULK_DENSE_RECORDS_PER_SEED, BULK_JOURNEY_RECORDS, BULK_SEEDS_FEW};
 use crate::stitch::RecordBits;
 
 /// The time of one of so many seeds is kept, to choose the periods.
@@ -92,6 +92,13 @@ impl<'a, R: BulkReader> Periods<'a, R> {
         Ok((count > 0).then_some((start.unwrap_or(UnixNanos::MIN), *end)))
     }
 
+    /// Whether the records of an id may have further ids. Each round reads the ids of all records.
+    fn may_take_rounds(&self) -> Result<bool, ReadError> {
+        let reader = self.read.reader;
+        let (known, _) = reader.snapshot().newest(1).known_fields(&|| reader.is_cancelled())?;
+        Ok([column::TRACE_ID, column::REQUEST_ID].iter().all(|it| known.columns.contains_key(*it)))
+    }
+
     /// The graph of the seeds of a period; `None` if it is too large and the period can be divided.
     fn load(
         &mut self,
@@ -102,7 +109,8 @@ impl<'a, R: BulkReader> Periods<'a, R> {
         let (reader, start) = (self.read.reader, Some(start));
         let (records, _) =
             reader.snapshot().count(&Predicate::All, start, end, &|| reader.is_cancelled())?;
-        let is_dense = records <= (seeds * BULK_DENSE_RECORDS_PER_SEED) as u64;
+        let is_dense = records <= (seeds * BULK_DENSE_RECORDS_PER_SEED) as u64
+            && (records <= (seeds * BULK_JOURNEY_RECORDS) as u64 || self.may_take_rounds()?);
         let fits = records <= (self.read.reader.graph_bytes_max() / RECORD_BYTES) as u64;
         if is_dense && !fits && is_divisible {
             return Ok(None);
