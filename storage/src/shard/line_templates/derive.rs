@@ -31,8 +31,8 @@ pub(super) fn template(line: &str, fields: &mut Fields<'_>, row: usize) -> Templ
     search.finish(line)
 }
 
-/// The template of a value of JSON that no field has as it is written: a time, an id, or the number
-/// in the column `own` with further zeros. None if it is none of these.
+/// The template of a value of JSON that no field has as it is written: a message, a time, an id,
+/// or the number in the column `own` with further zeros. None if it is none of these.
 pub(super) fn value_template(
     value: &str,
     own: Option<usize>,
@@ -40,7 +40,16 @@ pub(super) fn value_template(
     row: usize,
 ) -> Option<Template> {
     let ids = [column::TRACE_ID, column::SPAN_ID].map(|name| fields.number_of(name));
+    let messages = [fields.original_column(), Some(column::BODY)];
+    let messages = messages.map(|name| fields.number_of(name?));
     let mut search = LineSearch { line: value.as_bytes(), fields, row, found: Vec::new() };
+    for number in messages.into_iter().flatten() {
+        let message = Reference::Column { number, spelling: Spelling::Json };
+        // A short message may stand in another value by chance.
+        if 2 * search.fields.text(message, row).len() >= value.len() {
+            search.find(message, stands_alone);
+        }
+    }
     for number in ids.into_iter().chain([own]).flatten() {
         search.find_field(Reference::Column { number, spelling: Spelling::Places(0) });
     }

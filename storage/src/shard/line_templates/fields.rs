@@ -130,12 +130,12 @@ pub(super) struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     pub(super) fn of(lines: Lines, signal: Signal, batch: &'a RecordBatch) -> Fields<'a> {
+        let has_further = lines == Lines::Application;
         let can_be_named = |name: &str| match attribute_key(name) {
-            Some(key) => key != ORIGINAL_KEY && !key.contains('}'),
+            Some(key) => (has_further || key != ORIGINAL_KEY) && !key.contains('}'),
             None => TEXT_COLUMNS.contains(&name) || ID_COLUMNS.contains(&name),
         };
         let named = batch.schema_ref().fields().iter().map(|it| it.name()).zip(batch.columns());
-        let has_further = lines == Lines::Application;
         let is_original = |name: &str| has_further && attribute_key(name) == Some(ORIGINAL_KEY);
         let originals = named.clone().find(|(name, _)| is_original(name));
         let columns = named.clone().filter(|(name, _)| can_be_named(name));

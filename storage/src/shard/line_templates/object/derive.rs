@@ -57,7 +57,11 @@ impl<'a> RowValues<'a> {
             return Some(Source::Attribute);
         }
         let has_it = |name: &&str| value_in(name).is_some_and(&mut is_written);
-        TEXT_COLUMNS.into_iter().find(has_it).map(|name| Source::Column(name.to_owned()))
+        TEXT_COLUMNS
+            .into_iter()
+            .chain(fields.original_column())
+            .find(has_it)
+            .map(|name| Source::Column(name.to_owned()))
     }
 }
 

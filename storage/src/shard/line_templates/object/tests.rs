@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::super::APP_TEMPLATE_COLUMN;
 use super::{LITERALS_COLUMN, PREFIX};
 use crate::model::{
-    DictionaryView, LogRow, LogsBuilder, Signal, UnixNanos, Value, ValueKind, column,
+    DictionaryView, LogRow, LogsBuilder, ORIGINAL_KEY, Signal, UnixNanos, Value, ValueKind, column,
 };
 use crate::predicate::{Predicate, RequiredColumns};
 use crate::shard::Projection;
@@ -46,7 +46,11 @@ fn logs_of(lines: &[String]) -> RecordBatch {
 /// The different templates in a shard of these lines, and the literals of its rows. It checks that
 /// a reader who asks for nothing else gets the lines.
 fn stored_form(lines: &[String]) -> (BTreeSet<String>, Vec<String>) {
-    let shard = opened(Signal::Logs, logs_of(lines));
+    stored_form_of(logs_of(lines), lines)
+}
+
+fn stored_form_of(logs: RecordBatch, lines: &[String]) -> (BTreeSet<String>, Vec<String>) {
+    let shard = opened(Signal::Logs, logs.clone());
     let wanted = RequiredColumns::of(&Predicate::All).with(&[column::APP_LINE]);
     let mut read = Vec::new();
     let visited = shard.read(&shard.all(), Projection::Columns(&wanted), &mut |view, _| {
@@ -56,7 +60,7 @@ fn stored_form(lines: &[String]) -> (BTreeSet<String>, Vec<String>) {
     visited.unwrap();
     assert_eq!(read, lines);
 
-    let file = Bytes::from(stored(Signal::Logs, logs_of(lines)).1);
+    let file = Bytes::from(stored(Signal::Logs, logs).1);
     let mut templates = BTreeSet::new();
     let mut literals = Vec::new();
     for batch in ParquetRecordBatchReaderBuilder::try_new(file).unwrap().build().unwrap() {
@@ -148,5 +152,27 @@ proptest! {
     #[test]
     fn every_object_comes_back_byte_for_byte(lines in prop::collection::vec(any_line(), 1..60)) {
         prop_assert!(!stored_form(&lines).0.is_empty());
+    }
+}
+
+#[test]
+fn a_message_that_was_parsed_or_trimmed_is_not_stored_again() {
+    for end in ["", "\\n"] {
+        let mut builder = LogsBuilder::with_capacity(0);
+        let message = |n: u64| format!("INFO said \"hello\" to guest number {}", n * 7_919);
+        let line = |n| format!(r#"{{"log":"{}{end}"}}"#, message(n).replace('"', "\\\""));
+        for n in 0..300 {
+            builder.attributes().push_str(ORIGINAL_KEY, &message(n));
+            builder.append(&LogRow {
+                timestamp: UnixNanos(n),
+                body: Some((ValueKind::String, &message(n)[5..])),
+                app_line: Some(&line(n)),
+                ..LogRow::default()
+            });
+        }
+        let (templates, literals) =
+            stored_form_of(builder.finish(), &Vec::from_iter((0..300).map(line)));
+        assert_eq!(templates.len(), 1, "{templates:?}");
+        assert!(literals.iter().all(String::is_empty));
     }
 }
