@@ -48,7 +48,7 @@ pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
     DerivedRowVisitor, ExcludedRecords, FieldComparison, FieldProfile, FoundRecords,
     FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram, HistogramCounts, IdScan,
-    IntegerStats, MatchesByPredicate, PageMemory, PlacedRowVisitor, ReadError, ReadFields,
+    IntegerStats, MatchesByPredicate, Measure, PageMemory, PlacedRowVisitor, ReadError, ReadFields,
     RecordSets, RecordsSince, Rollup, RollupContent, ScanProgress, Search, SelectedAndBaseline,
     SkipReason, Snapshot, SnapshotPart, SnapshotVersion, StoredSize, Summarizer, TemplateScan,
     TimeBuckets, ValueCounts,

@@ -48,7 +48,7 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
         })
     };
     let mut fields: Vec<FieldSummary> = RecordField::all().filter_map(of_column).collect();
-    for (key, kinds) in &counts.attributes {
+    for (key, kinds) in counts.attributes.iter() {
         fields.push(summary(attribute_name(key), FieldPlace::Attribute, kinds));
     }
     // The attribute `service.name` of a resource is the field `service`.
@@ -62,7 +62,7 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
         (FieldPlace::Link, "link.", &counts.links),
     ];
     for (place, prefix, known) in parts {
-        for (key, kinds) in known {
+        for (key, kinds) in known.iter() {
             let is_free = |name: &str| fields.iter().all(|field| field.name != name);
             let own = key.starts_with(prefix) || (language::is_attribute(key) && is_free(key));
             let name = if own { key.clone() } else { format!("{prefix}{key}") };
@@ -159,7 +159,7 @@ impl ValuesPlan {
         let by = Some(facet(&request.of.query, &request.name)?);
         let limit = at_most("limit", request.limit.unwrap_or(VALUES), VALUES_MAX)?;
         let histogram =
-            Histogram { predicate, start, end, buckets: TimeBuckets::ONE, integers: None, by };
+            Histogram { predicate, start, end, buckets: TimeBuckets::ONE, measure: None, by };
         Ok(ValuesPlan { histogram, prefix: request.prefix.to_lowercase(), limit })
     }
 
@@ -219,16 +219,12 @@ mod tests {
             ("code", BTreeMap::from([('s', 2), ('i', 3)])),
         ];
         let resource = [("service.name", one('s')), ("code", one('i')), ("host.name", one('s'))];
+        let events = [("event.name", one('s')), ("code", one('i')), ("exception.type", one('s'))];
         let counts = FieldCounts {
             columns: BTreeMap::from([(column::SERVICE_NAME.to_owned(), 9)]),
-            attributes: attributes
-                .into_iter()
-                .map(|(key, kinds)| (key.to_owned(), kinds))
-                .collect(),
-            resource: resource.into_iter().map(|(key, kinds)| (key.to_owned(), kinds)).collect(),
-            events: [("event.name", one('s')), ("code", one('i')), ("exception.type", one('s'))]
-                .map(owned)
-                .into(),
+            attributes: BTreeMap::from(attributes.map(owned)).into(),
+            resource: BTreeMap::from(resource.map(owned)).into(),
+            events: BTreeMap::from(events.map(owned)).into(),
             ..FieldCounts::default()
         };
         let answer = answer(counts, &Coverage::default());
@@ -268,6 +264,7 @@ mod tests {
         };
         let group = |value: Option<&str>, count| Group {
             integers: Vec::new(),
+            distinct: Vec::new(),
             value: value.map(str::to_owned),
             counts: vec![count],
         };

@@ -69,7 +69,7 @@ impl HistogramPlan {
             end: request.end,
             buckets: buckets.unwrap_or(TimeBuckets::ONE),
             by: request.by.as_deref().map(|name| facet(&request.query, name)).transpose()?,
-            integers: None,
+            measure: None,
         };
         Ok(HistogramPlan { histogram, layout: buckets.is_some(), values_max })
     }
@@ -359,6 +359,7 @@ mod tests {
     fn values_beyond_the_limit_are_summed() {
         let group = |value: Option<&str>, counts: [u64; 2]| Group {
             integers: Vec::new(),
+            distinct: Vec::new(),
             value: value.map(str::to_owned),
             counts: counts.to_vec(),
         };

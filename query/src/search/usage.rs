@@ -87,7 +87,7 @@ fn counts_by_service(
         end: None,
         buckets: TimeBuckets::ONE,
         by: Some(Facet::First(vec![Field::Service])),
-        integers: None,
+        measure: None,
     };
     let counts = snapshot.histogram(&histogram, cancelled)?;
     coverage.include(counts.coverage);

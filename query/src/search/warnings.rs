@@ -230,14 +230,14 @@ mod tests {
     fn warnings(query: &str, is_empty: bool) -> Vec<String> {
         let key = |name: &str| (name.to_owned(), BTreeMap::from([('s', 1)]));
         let known = FieldCounts {
-            attributes: [
+            attributes: BTreeMap::from([
                 key("user.id"),
                 key("regionName"),
                 ("tags".to_owned(), BTreeMap::from([('a', 1)])),
-            ]
+            ])
             .into(),
-            resource: [key("host.name")].into(),
-            events: [key("exception.type")].into(),
+            resource: BTreeMap::from([key("host.name")]).into(),
+            events: BTreeMap::from([key("exception.type")]).into(),
             ..FieldCounts::default()
         };
         of(&parse(query).expect("a query"), &[], is_empty, |_| Some(known.clone()))

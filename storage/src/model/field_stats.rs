@@ -1,7 +1,9 @@
 //! Counts which fields records have, and of which kinds their values are.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,25 +14,29 @@ use crate::model::{
 /// Records by the kind of their value, each kind as its letter ([`ValueKind::letter`]).
 type ValueKindCounts = BTreeMap<char, u64>;
 
+/// Copies share them, because most queries ask for thousands of keys and change none.
+type KeyCounts = Arc<BTreeMap<String, ValueKindCounts>>;
+
 /// How many records have each field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldCounts {
     /// Fields that are not attributes, by the name of the column.
     pub columns: BTreeMap<String, u64>,
     /// Attributes of records: by key, then by kind.
-    pub attributes: BTreeMap<String, ValueKindCounts>,
+    pub attributes: KeyCounts,
     /// Attributes of resources.
-    pub resource: BTreeMap<String, ValueKindCounts>,
+    pub resource: KeyCounts,
     /// Attributes of instrumentation scopes, and their names and versions.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub scope: BTreeMap<String, ValueKindCounts>,
+    pub scope: KeyCounts,
     /// Attributes of the events of spans, and their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub events: BTreeMap<String, ValueKindCounts>,
+    pub events: KeyCounts,
     /// Attributes of the links of spans, and their ids.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub links: BTreeMap<String, ValueKindCounts>,
-    /// Whether there were more keys than the limit.
+    pub links: KeyCounts,
+    /// Whether there were more keys than the limit. The rarest are then left out, and the count of
+    /// a key that was rare in some part of the records may be too low.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more: bool,
 }
@@ -87,7 +93,7 @@ impl FieldCounts {
             for (json, count) in by_text(resources, rows) {
                 let Ok(Value::Map(resource)) = Value::from_json(json) else { continue };
                 let entries = resource.iter().map(|(key, value)| (key.clone(), value.kind()));
-                self.more |= !add_each(&mut self.resource, entries, count);
+                add_each(&mut self.resource, entries, count);
             }
         }
         self.add_parts(view, rows);
@@ -96,16 +102,17 @@ impl FieldCounts {
     /// Counts the fields of scopes, events and links of some rows.
     pub(crate) fn add_parts(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         for (json, count) in view.scope().into_iter().flat_map(|scopes| by_text(scopes, rows)) {
-            self.more |= !add_each(&mut self.scope, entries(Within::Scope, json), count);
+            add_each(&mut self.scope, entries(Within::Scope, json), count);
         }
         for row in rows {
             if let Some(json) = view.events_json(*row as usize) {
-                self.more |= !add_each(&mut self.events, entries(Within::Events, json), 1);
+                add_each(&mut self.events, entries(Within::Events, json), 1);
             }
             if let Some(json) = view.links_json(*row as usize) {
-                self.more |= !add_each(&mut self.links, entries(Within::Links, json), 1);
+                add_each(&mut self.links, entries(Within::Links, json), 1);
             }
         }
+        self.keep_most_frequent();
     }
 
     /// Whether a record or its resource may have one of these attributes; with `needs_text`, one
@@ -164,15 +171,26 @@ impl FieldCounts {
             (&mut self.links, other.links),
         ];
         for (known, more) in parts {
-            for (key, kinds) in more {
-                self.more |= !kinds.into_iter().all(|(kind, count)| add(known, &key, kind, count));
-            }
+            merge(known, more);
         }
         self.more |= other.more;
+        self.keep_most_frequent();
+    }
+
+    /// Applies the limit. The first keys would not do: one service may have thousands.
+    fn keep_most_frequent(&mut self) {
+        let FieldCounts { attributes, resource, scope, events, links, more, .. } = self;
+        for counts in [attributes, resource, scope, events, links] {
+            if counts.len() > FIELDS_MAX {
+                let mut all = Vec::from_iter(Arc::unwrap_or_clone(std::mem::take(counts)));
+                all.sort_by_cached_key(|(_, kinds)| Reverse(kinds.values().sum::<u64>()));
+                (*counts, *more) = (Arc::new(all.into_iter().take(FIELDS_MAX).collect()), true);
+            }
+        }
     }
 
     fn add_attribute(&mut self, key: &str, kind: ValueKind, count: u64) {
-        self.more |= !add(&mut self.attributes, key, char::from(kind.letter()), count);
+        add(&mut self.attributes, key, char::from(kind.letter()), count);
     }
 }
 
@@ -191,17 +209,16 @@ fn entries(within: Within, json: &str) -> impl Iterator<Item = (String, ValueKin
     entries.into_iter()
 }
 
-/// Increases the counts of some keys, each once. False if a key exceeds the limit.
+/// Increases the counts of some keys, each once.
 fn add_each(
-    counts: &mut BTreeMap<String, ValueKindCounts>,
+    counts: &mut KeyCounts,
     entries: impl Iterator<Item = (String, ValueKind)>,
     count: u64,
-) -> bool {
+) {
     let mut seen = BTreeSet::new();
-    entries.fold(true, |all, (key, kind)| {
-        let is_first = seen.insert(key.clone());
-        (!is_first || add(counts, &key, char::from(kind.letter()), count)) && all
-    })
+    for (key, kind) in entries.filter(|(key, _)| seen.insert(key.clone())) {
+        add(counts, &key, char::from(kind.letter()), count);
+    }
 }
 
 /// Whether some key is a member of the object `object`.
@@ -222,18 +239,63 @@ fn may_have_member(known: &BTreeMap<String, ValueKindCounts>, path: &str) -> boo
     objects.filter_map(|object| known.get(object)).any(holds_members)
 }
 
-/// Increases the count of a key and kind. False if the key exceeds the limit.
-fn add(counts: &mut BTreeMap<String, ValueKindCounts>, key: &str, kind: char, count: u64) -> bool {
-    if count == 0 {
-        return true;
-    }
-    if !counts.contains_key(key) {
-        if counts.len() >= FIELDS_MAX {
-            return false;
+/// Adds other counts, in one walk over both.
+fn merge(counts: &mut KeyCounts, other: KeyCounts) {
+    if counts.is_empty() {
+        *counts = other;
+    } else if !other.is_empty() {
+        let (counts, mut new) = (Arc::make_mut(counts), Vec::new());
+        let mut known = counts.iter_mut().peekable();
+        for (key, kinds) in other.iter() {
+            while known.next_if(|(own, _)| *own < key).is_some() {}
+            match known.next_if(|(own, _)| *own == key) {
+                Some((_, own)) => {
+                    kinds.iter().for_each(|(it, n)| *own.entry(*it).or_default() += n);
+                }
+                None => new.push((key.clone(), kinds.clone())),
+            }
         }
-        counts.insert(key.to_owned(), ValueKindCounts::new());
+        counts.extend(new);
     }
-    *counts.get_mut(key).expect("it is there or was just inserted").entry(kind).or_default() +=
-        count;
-    true
+}
+
+/// Increases the count of a key and kind.
+fn add(counts: &mut KeyCounts, key: &str, kind: char, count: u64) {
+    if count == 0 {
+        return;
+    }
+    let counts = Arc::make_mut(counts);
+    match counts.get_mut(key) {
+        Some(kinds) => *kinds.entry(kind).or_default() += count,
+        None => _ = counts.insert(key.to_owned(), ValueKindCounts::from([(kind, count)])),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{LogRow, LogsBuilder, Signal};
+
+    fn counts_of(keys: impl Iterator<Item = String>) -> FieldCounts {
+        let mut logs = LogsBuilder::with_capacity(0);
+        for key in keys {
+            logs.attributes().push_int(&key, 1);
+            logs.append(&LogRow::default());
+        }
+        let (batch, mut counts) = (logs.finish(), FieldCounts::default());
+        let rows = Vec::from_iter(0..batch.num_rows() as u32);
+        counts.add(&RecordsView::new(Signal::Logs, &batch), &rows);
+        counts
+    }
+
+    #[test]
+    fn a_frequent_key_is_counted_after_more_rare_ones_than_the_limit() {
+        let rare = |name: char| (0..2 * FIELDS_MAX).map(move |at| format!("{name}{at}"));
+        let frequent = || std::iter::repeat_n("z".to_owned(), 5);
+        let mut counts = counts_of(rare('a'));
+        counts.add_all(counts_of(rare('b').chain(frequent())));
+        counts.add_all(counts_of(frequent()));
+        let FieldCounts { attributes, more, .. } = counts;
+        assert_eq!((attributes.len(), attributes["z"][&'i'], more), (FIELDS_MAX, 10, true));
+    }
 }

@@ -189,7 +189,13 @@ impl FacetValues<'_, '_> {
     ) -> Vec<u32> {
         let rows = rows.iter().map(|row| *row as usize);
         if let Some(texts) = self.as_texts() {
-            return rows.map(|row| number_of(texts.value(row))).collect();
+            // The rows of a journey often have the same value.
+            let mut last = None;
+            let number = |text| {
+                let known = last.filter(|(known, _)| *known == text);
+                last.insert(known.unwrap_or_else(|| (text, number_of(text)))).1
+            };
+            return rows.map(|row| texts.value(row)).map(number).collect();
         }
         let Some((texts, codes)) = self.as_dictionary() else {
             return rows.map(|row| self.number(row, number_of).unwrap_or(absent)).collect();
@@ -216,7 +222,11 @@ impl FacetValues<'_, '_> {
         let (FacetColumn::Attribute(column), _) = self.places.first()? else { return None };
         let AttributeValues::Text(texts) = column.values else { return None };
         let is_null = |row| ColumnValue::Text(ValueKind::String, texts.value(row)).is_null();
-        (texts.null_count() == 0 && !(0..texts.len()).any(is_null)).then_some(texts)
+        let has_nan = || {
+            memchr::memmem::find(texts.value_data(), b"NaN").is_some()
+                && (0..texts.len()).any(is_null)
+        };
+        (texts.null_count() == 0 && !has_nan()).then_some(texts)
     }
 
     /// The dictionary that has the value of every row, and the code of each row.

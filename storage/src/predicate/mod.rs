@@ -54,7 +54,7 @@ pub use record_filter::RecordFilter;
 pub use record_set::RecordSet;
 pub(crate) use required_columns::{RequiredColumns, TIME_COLUMNS};
 pub(crate) use select::{matching_among, matching_rows, matching_rows_of_each, without};
-pub(crate) use texts::for_each_text;
+pub(crate) use texts::{for_each_indexed_text, for_each_text};
 use value_test::value_holds;
 pub use wildcard::Wildcard;
 pub(crate) use within::json_holds;
@@ -307,6 +307,18 @@ impl Predicate {
             Predicate::All => Vec::new(),
             other => vec![other],
         }
+    }
+
+    /// Whether it searches messages or lines, which costs more than a test of a field.
+    pub fn searches_text(&self) -> bool {
+        self.has_test(|test| {
+            matches!(
+                test,
+                Predicate::Text(_)
+                    | Predicate::AnyValue(_)
+                    | Predicate::Field { field: Field::Body | Field::AppLine, .. }
+            )
+        })
     }
 
     /// Whether it has `is:request` or `is:failed`.

@@ -142,11 +142,8 @@ impl RequiredColumns {
 
     /// Whether this column is one of them.
     pub(crate) fn contain(&self, name: &str) -> bool {
-        let attribute = || {
-            attribute_key(name).is_some_and(|key| self.attributes.contains(key) || self.also(key))
-        };
         self.names.contains(name)
-            || attribute()
+            || attribute_key(name).is_some_and(|key| self.contain_attribute(key))
             || (name == column::RESOURCE && !self.resource_keys.is_empty())
             || self.keys_within(name).is_some()
     }
@@ -180,7 +177,22 @@ impl RequiredColumns {
 
     /// Whether an attribute with one of these keys is needed.
     pub(crate) fn contain_attribute_of(&self, keys: &BTreeSet<String>) -> bool {
-        keys.iter().any(|key| self.attributes.contains(key) || self.also(key))
+        let has_others = self.every_attribute || self.texts || !self.within.is_empty();
+        !self.attributes.is_disjoint(keys) || has_others && keys.iter().any(|key| self.also(key))
+    }
+
+    pub(crate) fn contain_attribute(&self, key: &str) -> bool {
+        self.attributes.contains(key) || self.also(key)
+    }
+
+    /// The keys of the needed attributes, or of objects with them; none if further ones are needed.
+    pub(crate) fn attribute_keys(&self) -> Option<impl Iterator<Item = &String>> {
+        let paths = self.keys_of(Within::Members).filter(|path| !self.attributes.contains(*path));
+        (!self.every_attribute && !self.texts).then(|| self.attributes.iter().chain(paths))
+    }
+
+    pub(crate) fn contain_every_attribute(&self) -> bool {
+        self.every_attribute
     }
 
     fn also(&self, key: &str) -> bool {

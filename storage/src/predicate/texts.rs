@@ -2,13 +2,39 @@
 
 use crate::model::{RecordsView, Value, is_text_attribute};
 
-/// Calls `visit` with every text of a record that word searches cover. The index is built from the
-/// same texts, so that it never misses a match.
-pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl FnMut(&str)) {
-    let mut line = view.app_line(row);
+/// Calls `visit` with every text of a record that word searches cover.
+pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, visit: impl FnMut(&str)) {
+    let line = view.app_line(row);
     // Each word of a message that is a whole value of its line is a word of that line.
-    let is_in_line = |body: &&str| line.is_some_and(|line| has_whole(line, body));
-    let body = view.body(row).filter(|body| !is_in_line(body));
+    let is_in_line = |body: &&str| line.is_some_and(|line| place_in(line, body).is_some());
+    visit_texts(view, row, (view.body(row).filter(|body| !is_in_line(body)), line), visit);
+}
+
+/// Calls `visit` with the body, and then with the rest of these texts. The index is built from
+/// them, so that it never misses a match. The flag marks the body.
+pub(crate) fn for_each_indexed_text(
+    view: &RecordsView<'_>,
+    row: usize,
+    mut visit: impl FnMut(&str, bool),
+) {
+    let (body, mut line) = (view.body(row), view.app_line(row));
+    body.into_iter().for_each(|body| visit(body, true));
+    if let Some((whole, body)) = line.zip(body)
+        && let Some(start) = place_in(whole, body)
+    {
+        visit(&whole[..start], false);
+        visit(&whole[start + body.len()..], false);
+        line = None;
+    }
+    visit_texts(view, row, (None, line), |text| visit(text, false));
+}
+
+fn visit_texts(
+    view: &RecordsView<'_>,
+    row: usize,
+    (body, mut line): (Option<&str>, Option<&str>),
+    mut visit: impl FnMut(&str),
+) {
     [body, view.name(row), view.event_name(row), view.status_message(row)]
         .into_iter()
         .flatten()
@@ -37,16 +63,18 @@ pub(crate) fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl 
     }
 }
 
-/// Whether a line is this text, or has this long text between quotes.
-fn has_whole(line: &str, text: &str) -> bool {
+/// Where a text begins in a line that is this text, or has this long text between quotes.
+fn place_in(line: &str, text: &str) -> Option<usize> {
     /// A shorter text is split into words in less time than it is searched.
     const SEARCHED_BYTES_MIN: usize = 64;
+    if line == text {
+        return Some(0);
+    }
     let is_quoted =
-        |at: usize| line[..at].ends_with('"') && line[at + text.len()..].starts_with('"');
-    line == text
-        || text.len() >= SEARCHED_BYTES_MIN
-            && text.is_ascii()
-            && line.find(text).is_some_and(is_quoted)
+        |at: &usize| line[..*at].ends_with('"') && line[at + text.len()..].starts_with('"');
+    (text.len() >= SEARCHED_BYTES_MIN && text.is_ascii())
+        .then(|| line.find(text))?
+        .filter(is_quoted)
 }
 
 pub(super) fn some_text(

@@ -15,7 +15,7 @@ use crate::model::UnixNanos;
 use crate::model::field_stats::FieldCounts;
 use crate::settings::StoreSettings;
 use crate::shard::{
-    CacheKey, Directory, ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary,
+    CacheKey, Directory, PackedFields, ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary,
 };
 
 pub(crate) struct ShardCache {
@@ -28,6 +28,7 @@ pub(crate) struct ShardCache {
     pub(crate) visible_fields: DerivedCache<FieldCounts>,
     /// The first and the last time of those records.
     pub(crate) visible_times: DerivedCache<(UnixNanos, UnixNanos)>,
+    unpacked_fields: DerivedCache<FieldCounts>,
     summaries: DerivedCache<ShardSummary>,
     directories: DerivedCache<Directory>,
     /// The maximum size in bytes of the records in one page of a response.
@@ -50,6 +51,10 @@ impl ShardCache {
                 FieldCounts::memory_bytes,
             ),
             visible_times: DerivedCache::new(settings.block_cache_bytes_max, size_of_val),
+            unpacked_fields: DerivedCache::new(
+                settings.block_cache_bytes_max / 2,
+                FieldCounts::memory_bytes,
+            ),
             summaries: DerivedCache::new(
                 settings.block_cache_bytes_max / 2,
                 ShardSummary::memory_bytes,
@@ -74,6 +79,7 @@ impl ShardCache {
         self.directories.forget(path);
         self.templates.forget(path);
         self.summaries.forget(path);
+        self.unpacked_fields.forget(path);
     }
 
     /// The summary of a shard, if it has one.
@@ -87,6 +93,20 @@ impl ShardCache {
         let summary = self.get(meta)?.summary()?.map(Arc::new);
         self.summaries.put(meta.cache_key(), summary.clone());
         Ok(summary)
+    }
+
+    /// The counts of a shard with many keys.
+    pub(crate) fn unpacked_fields(
+        &self,
+        meta: &ShardMeta,
+        packed: impl FnOnce() -> Option<PackedFields>,
+    ) -> Option<FieldCounts> {
+        let known = self.unpacked_fields.get(meta.cache_key()).unwrap_or_else(|| {
+            let fields = packed().and_then(|packed| packed.unpack()).map(Arc::new);
+            self.unpacked_fields.put(meta.cache_key(), fields.clone());
+            fields
+        });
+        known.as_deref().cloned()
     }
 
     pub(crate) fn objects(&self) -> &dyn ObjectStore {

@@ -233,7 +233,7 @@ impl ColumnLayout {
     }
 }
 
-fn has_column(kind: ValueKind) -> bool {
+pub(super) fn has_column(kind: ValueKind) -> bool {
     matches!(kind, ValueKind::String | ValueKind::Int | ValueKind::Double | ValueKind::Bool)
 }
 
@@ -400,7 +400,7 @@ macro_rules! pad_with_nulls {
     };
 }
 
-enum ColumnBuilder {
+pub(super) enum ColumnBuilder {
     Text(StringBuilder),
     Int(Int64Builder),
     Double(Float64Builder),
@@ -408,7 +408,7 @@ enum ColumnBuilder {
 }
 
 impl ColumnBuilder {
-    fn of(kind: ValueKind, rows: usize) -> ColumnBuilder {
+    pub(super) fn of(kind: ValueKind, rows: usize) -> ColumnBuilder {
         const TEXT_BYTES_USUAL: usize = 16;
         match kind {
             ValueKind::Int => ColumnBuilder::Int(Int64Builder::with_capacity(rows)),
@@ -420,7 +420,8 @@ impl ColumnBuilder {
 
     /// Appends the value of row `at`, after nulls for earlier rows without a value. False if the
     /// value is of another kind.
-    fn append(&mut self, at: usize, value: ColumnValue<'_>) -> bool {
+    #[inline]
+    pub(super) fn append(&mut self, at: usize, value: ColumnValue<'_>) -> bool {
         match self {
             ColumnBuilder::Text(texts) => {
                 let ColumnValue::Text(ValueKind::String, text) = value else { return false };
@@ -456,7 +457,7 @@ impl ColumnBuilder {
         true
     }
 
-    fn finish(self, rows: usize) -> ArrayRef {
+    pub(super) fn finish(self, rows: usize) -> ArrayRef {
         match self {
             ColumnBuilder::Text(mut texts) => {
                 pad_with_nulls!(texts, rows);

@@ -28,7 +28,7 @@ pub(super) fn matching_rows(
 ) -> Result<Option<RowRanges>> {
     let picker = PointReader { file, metadata, group: group.group, rows: &[], keep: false };
     let locations = page_locations(metadata, group.group, column.column).unwrap_or_default();
-    if dictionary_before(picker.chunk(column), locations).is_none() {
+    if dictionary_before(picker.chunk(column.column), locations).is_none() {
         return Ok(None);
     }
     let group_rows = usize::try_from(metadata.row_group(group.group).num_rows())?;
@@ -37,7 +37,7 @@ pub(super) fn matching_rows(
     let mut known: Option<MatchingCodes> = None;
     let (mut places, mut found) = (Vec::new(), RowRanges::default());
     for (place, rows) in &pages {
-        let page = TransientPage::read(&mut bytes, picker.chunk(column), place, false)?;
+        let page = TransientPage::read(&mut bytes, picker.chunk(column.column), place, false)?;
         let (presence, values) = opened(column, &page, 0)?;
         let Values::Codes(mut codes) = values else { return Ok(None) };
         let passing = match &known {
@@ -72,7 +72,7 @@ fn passing(
         DataType::Int32 | DataType::UInt8 => |number| ColumnValue::Int(i64::from(number as i32)),
         DataType::Float64 => |number| ColumnValue::Double(f64::from_bits(number)),
         _ => {
-            let texts = picker.dictionary_of(column)?;
+            let texts = picker.dictionary_of(column.column)?;
             return Ok(MatchingCodes::of(
                 (0..texts.len())
                     .map(|at| test(ColumnValue::Text(ValueKind::String, texts.value(at))))
@@ -80,7 +80,7 @@ fn passing(
             ));
         }
     };
-    let page = picker.dictionary_page(column, true)?;
+    let page = picker.dictionary_page(column.column, true)?;
     let mut numbers = Values::Fixed(page.buffer(), column.width);
     let passing = (0..page.num_values() as usize)
         .map(|at| Ok(test(value_of(numbers.number(at)?))))

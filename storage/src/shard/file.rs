@@ -60,6 +60,11 @@ const SEQUENTIAL_BYTES: u64 = 16 << 10;
 const CACHED_BYTES_MAX: u64 = 1 << 20;
 /// A shard up to this size is read ahead as a whole.
 const SMALL_SHARD_BYTES: u64 = 512 << 10;
+/// Of a larger one, a first read up to this size is narrow.
+const NARROW_TAIL_BYTES: u64 = 256 << 10;
+/// It also fetches this much before it: tantivy next reads the end of its postings, which is often
+/// there.
+const AHEAD_OF_TAIL_BYTES: u64 = 32 << 10;
 
 impl ShardFile {
     /// Reads and verifies the footer region.
@@ -74,8 +79,15 @@ impl ShardFile {
             * STEP_BEFORE_TAIL_BYTES;
         let whole = meta.offset..meta.offset + bytes;
         let wanted = whole.start + start..whole.end;
-        let ahead = (bytes <= SMALL_SHARD_BYTES).then(|| ReadAhead(Arc::new([whole])));
-        let mut before = get(objects.as_ref(), &path, wanted, ahead)?;
+        let ahead = match bytes <= SMALL_SHARD_BYTES {
+            true => ReadAhead::of([whole]),
+            false => {
+                let is_narrow = bytes - start <= NARROW_TAIL_BYTES;
+                let before = wanted.start - AHEAD_OF_TAIL_BYTES.min(start)..wanted.start;
+                ReadAhead { is_narrow, ..ReadAhead::of(is_narrow.then_some(before)) }
+            }
+        };
+        let mut before = get(objects.as_ref(), &path, wanted, Some(ahead))?;
         let read = before.split_off(before.len().min((offset - start) as usize));
         if crc32fast::hash(&read) != tail.crc32 {
             return Err(damaged(&path, meta.offset + tail.offset));
@@ -101,9 +113,18 @@ impl ShardFile {
 
     /// The same file for a reader that will read these ranges.
     pub(super) fn reading_ahead(&self, ranges: impl Iterator<Item = Range<u64>>) -> ShardFile {
+        self.with_ahead(ranges, false)
+    }
+
+    /// The same for a reader that will read nothing near these ranges.
+    pub(super) fn reading_only(&self, ranges: impl Iterator<Item = Range<u64>>) -> ShardFile {
+        self.with_ahead(ranges, true)
+    }
+
+    fn with_ahead(&self, ranges: impl Iterator<Item = Range<u64>>, is_narrow: bool) -> ShardFile {
         let stored = |at: u64| self.offset + at.min(self.bytes);
         let ranges = ranges.map(|range| stored(range.start)..stored(range.end));
-        ShardFile { ahead: Some(ReadAhead(ranges.collect())), ..self.clone() }
+        ShardFile { ahead: Some(ReadAhead { is_narrow, ..ReadAhead::of(ranges) }), ..self.clone() }
     }
 
     /// Sets the checksums, after which everything before the footer region can be read.
@@ -218,7 +239,17 @@ impl ShardFile {
 
 /// Tells a cache which ranges of an object the reader needs next, so that a miss fetches them too.
 #[derive(Clone, Debug)]
-pub(crate) struct ReadAhead(pub(crate) Arc<[Range<u64>]>);
+pub(crate) struct ReadAhead {
+    pub(crate) ranges: Arc<[Range<u64>]>,
+    /// Whether the reader needs few bytes, and none near them.
+    pub(crate) is_narrow: bool,
+}
+
+impl ReadAhead {
+    pub(crate) fn of(ranges: impl IntoIterator<Item = Range<u64>>) -> ReadAhead {
+        ReadAhead { ranges: ranges.into_iter().collect(), is_narrow: false }
+    }
+}
 
 /// Reads a range of an object.
 pub(super) fn get(
@@ -326,10 +357,20 @@ pub(super) struct IndexDirectory {
 }
 
 impl IndexDirectory {
-    pub(super) fn new(file: ShardFile, files: Vec<IndexFile>) -> IndexDirectory {
+    /// In a shard with sections, most queries read few bytes of the columns. So it fetches little
+    /// of the index ahead.
+    pub(super) fn new(
+        file: ShardFile,
+        files: Vec<IndexFile>,
+        has_sections: bool,
+    ) -> IndexDirectory {
         // The files of tantivy have an extension, and ours have none.
-        let of_words = files.iter().filter(|file| file.name.extension().is_some());
-        let for_words = file.reading_ahead(of_words.map(IndexFile::whole));
+        let is_ahead = |name: &FilePath| {
+            name.extension().is_some_and(|extension| !has_sections || extension == "term")
+        };
+        let of_words = files.iter().filter(|file| is_ahead(&file.name)).map(IndexFile::whole);
+        let for_words = file.with_ahead(of_words, has_sections);
+        let file = file.with_ahead(std::iter::empty(), has_sections);
         IndexDirectory { file, files: Arc::new(files), for_words, is_open: Arc::default() }
     }
 
@@ -348,6 +389,17 @@ impl IndexDirectory {
     pub(super) fn read_one_of_many(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
         let place = self.find(FilePath::new(name)).map_err(io::Error::other)?;
         self.file.reading_ahead(std::iter::once(place.whole())).read(place.range(range)?)
+    }
+
+    /// The words of the dictionary, from the cache if it has them.
+    pub(super) fn words(
+        &self,
+        read: impl FnOnce() -> io::Result<StringArray>,
+    ) -> io::Result<StringArray> {
+        // No dictionary of a column begins there.
+        let offset = self.file.tail_offset;
+        let kept = self.file.kept_texts(offset).map(Ok);
+        kept.unwrap_or_else(|| read().inspect(|words| self.file.keep_texts(offset, words)))
     }
 
     /// Reads a whole file without caching it; none if the shard does not have it.

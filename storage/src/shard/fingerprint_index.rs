@@ -3,7 +3,7 @@
 //! In a dictionary of terms an incompressible id takes its full length, and a value that occurs in
 //! one journey takes a byte for each of its rows. Here an entry is a fingerprint and a page number,
 //! about two bytes. That is enough, because rows are sorted by journey: both occur in one or two
-//! pages, and these are read anyway. The columns then determine the rows.
+//! pages of a section, and these are read anyway. The columns then determine the rows.
 //!
 //! Entries are sorted by key. The highest bits of the key select the bucket of an entry, and the
 //! next [`FINGERPRINT_BITS`] are stored. An absent key matches a page in about one of eight lookups
@@ -29,8 +29,6 @@ use super::row_ranges::RowRanges;
 use crate::bits::BitWriter;
 use crate::model::IdHash;
 
-/// The number of rows of a page.
-pub(super) const PAGE_ROWS: u32 = 2_048;
 /// A value in more than one of this many pages has a single entry, if the shard has at least this
 /// many pages.
 const EVERYWHERE_SHARE: usize = 4;
@@ -72,6 +70,11 @@ impl Fingerprint {
     pub(super) fn of_value(field: FieldKey, value: &str) -> Fingerprint {
         Fingerprint(XxHash3_64::oneshot_with_seed(field.0, value.as_bytes()))
     }
+
+    /// The key of a field with any value.
+    pub(super) fn of_field(field: FieldKey) -> Fingerprint {
+        Fingerprint(field.0)
+    }
 }
 
 /// The hash of a field, which distinguishes equal values of different fields.
@@ -108,20 +111,38 @@ const RECENT_ENTRIES: usize = 4_096;
 /// Collects the entries of all pages.
 #[derive(Debug)]
 pub(super) struct FingerprintIndexBuilder {
+    page_rows: u32,
     page: u32,
+    /// The first row of the next page.
+    page_end: u32,
     recent: Box<[Option<u64>; RECENT_ENTRIES]>,
     entries: Vec<u64>,
     ids: Vec<IdHash>,
 }
 
-impl Default for FingerprintIndexBuilder {
-    fn default() -> Self {
-        let recent = Box::new([None; RECENT_ENTRIES]);
-        FingerprintIndexBuilder { page: 0, recent, entries: Vec::new(), ids: Vec::new() }
-    }
-}
-
 impl FingerprintIndexBuilder {
+    pub(super) fn new(page_rows: u32) -> FingerprintIndexBuilder {
+        let (recent, entries, ids) = (Box::new([None; RECENT_ENTRIES]), Vec::new(), Vec::new());
+        FingerprintIndexBuilder { page_rows, page: 0, page_end: page_rows, recent, entries, ids }
+    }
+
+    /// The page of a row. Rows arrive in ascending order.
+    #[inline]
+    pub(super) fn page_of(&mut self, row: u32) -> u32 {
+        if row >= self.page_end {
+            self.recent.fill(None);
+            self.page = row / self.page_rows;
+            self.page_end = (self.page + 1).saturating_mul(self.page_rows);
+        }
+        self.page
+    }
+
+    /// The number of rows from this one to the end of its page.
+    pub(super) fn rows_left(&mut self, row: u32) -> u32 {
+        self.page_of(row);
+        self.page_end - row
+    }
+
     /// Adds an id of a row. Rows arrive in ascending order.
     pub(super) fn add_id(&mut self, key: IdHash, row: u32) {
         if self.add(Fingerprint::of_id(key), row) {
@@ -132,15 +153,18 @@ impl FingerprintIndexBuilder {
     /// Adds a key of a row. False if its page is known to have it already.
     #[inline]
     pub(super) fn add(&mut self, key: Fingerprint, row: u32) -> bool {
-        if row / PAGE_ROWS != self.page {
-            self.recent.fill(None);
-            self.page = row / PAGE_ROWS;
-        }
+        let page = self.page_of(row);
         let is_new = self.recent[key.0 as usize % RECENT_ENTRIES].replace(key.0) != Some(key.0);
         if is_new {
-            self.entries.push(key.0 & !PAGE_MASK | u64::from(self.page));
+            self.add_to_page(key, page);
         }
         is_new
+    }
+
+    /// Adds a key to the current page or an earlier one.
+    #[inline]
+    pub(super) fn add_to_page(&mut self, key: Fingerprint, page: u32) {
+        self.entries.push(key.0 & !PAGE_MASK | u64::from(page));
     }
 
     /// The bytes, their layout, and the hashes of all ids, ascending and unique.
@@ -155,7 +179,7 @@ impl FingerprintIndexBuilder {
             bucket_bits: (entries.len() / BUCKET_ENTRIES).max(1).next_power_of_two().ilog2(),
             fingerprint_bits: FINGERPRINT_BITS,
             page_bits,
-            page_rows: PAGE_ROWS,
+            page_rows: self.page_rows,
         };
         let mut bytes = Vec::new();
         let mut begun = 0;
@@ -293,6 +317,8 @@ mod tests {
 
     use super::*;
 
+    const PAGE_ROWS: u32 = 2_048;
+
     fn key(number: u64) -> Fingerprint {
         Fingerprint::of_value(FieldKey::of_attribute("order"), &number.to_string())
     }
@@ -319,7 +345,7 @@ mod tests {
             mut held in prop::collection::vec((0..40_000_u32, 0..500_u64), 0..2_000),
         ) {
             held.sort_unstable();
-            let mut builder = FingerprintIndexBuilder::default();
+            let mut builder = FingerprintIndexBuilder::new(PAGE_ROWS);
             let mut expected: BTreeMap<u64, BTreeSet<u32>> = BTreeMap::new();
             for (row, value) in held {
                 builder.add(key(value), row);
@@ -335,7 +361,7 @@ mod tests {
 
     #[test]
     fn a_value_costs_two_bytes_and_few_foreign_ones_are_found() {
-        let mut builder = FingerprintIndexBuilder::default();
+        let mut builder = FingerprintIndexBuilder::new(PAGE_ROWS);
         (0..100_000).for_each(|row| {
             builder.add(key(u64::from(row)), row);
             builder.add(key(u64::MAX), row);

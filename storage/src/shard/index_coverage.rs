@@ -2,12 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
-use super::page_reader;
+use super::packing::{packed, unpacked};
 use crate::model::{
     ColumnValue, DictionaryView, ORIGINAL_KEY, RecordField, RecordsView, Value, ValueKind, Within,
     for_each_member, has_members,
@@ -15,10 +12,10 @@ use crate::model::{
 
 /// Longer values are not in the index.
 pub(super) const VALUE_BYTES_MAX: usize = 64;
+/// Longer objects, as the part of a key before a dot, are not in the index.
+pub(super) const OBJECT_BYTES_MAX: usize = 256;
 /// If there are more resources than this, the footer does not list them.
 const RESOURCES_MAX: usize = 1_000;
-/// A high level, because they are compressed only once for each shard.
-const PACKING_LEVEL: i32 = 9;
 
 /// Keys and resources that affect how the index can be used.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,43 +39,16 @@ pub(super) struct IndexCoverage {
     /// Whether the index knows the pages with numbers that are longer than an id.
     #[serde(default)]
     pub(super) long_numbers: bool,
-    /// Every resource in the shard, as typed JSON; none if there are too many to list.
+    /// Whether the index knows the pages in which a row has a frequent word only beside its body.
+    #[serde(default)]
+    pub(super) beside_bodies: bool,
+    /// Whether the index knows the pages of each key.
+    #[serde(default)]
+    pub(super) keys: bool,
+    /// Every resource in the shard, as typed JSON; none if there are too many to list. They are
+    /// very similar, and plain they took a quarter of the footer region.
     #[serde(serialize_with = "packed", deserialize_with = "unpacked")]
     pub(super) resources: Option<Vec<String>>,
-}
-
-/// The stored form of the resources. They are very similar, and uncompressed they took a quarter of
-/// the footer region.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Listed {
-    /// A JSON array: zstd, base64.
-    Packed(String),
-    /// Before shard format 3.
-    Plain(Vec<String>),
-}
-
-fn packed<S: Serializer>(
-    resources: &Option<Vec<String>>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let packed = resources.as_ref().map(|resources| {
-        let json = serde_json::to_vec(resources).expect("strings are JSON");
-        BASE64.encode(zstd::bulk::compress(&json, PACKING_LEVEL).expect("memory can be written to"))
-    });
-    packed.serialize(serializer)
-}
-
-fn unpacked<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<String>>, D::Error> {
-    Ok(match Option::<Listed>::deserialize(deserializer)? {
-        None => None,
-        Some(Listed::Plain(resources)) => Some(resources),
-        Some(Listed::Packed(text)) => {
-            let bytes = BASE64.decode(text).map_err(D::Error::custom)?;
-            let json = page_reader::decompress(&bytes.into()).map_err(D::Error::custom)?;
-            Some(serde_json::from_slice(&json).map_err(D::Error::custom)?)
-        }
-    })
 }
 
 /// Collects the coverage while rows are written.
@@ -118,6 +88,8 @@ impl IndexCoverageBuilder {
             all_terms: true,
             usual_letters: true,
             long_numbers: true,
+            beside_bodies: true,
+            keys: false,
             resources: all.then(|| self.resources.into_iter().collect()),
         }
     }

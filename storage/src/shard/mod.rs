@@ -17,8 +17,10 @@ mod index;
 mod index_coverage;
 mod inspect;
 mod line_templates;
+mod map_read;
 pub(crate) mod meta;
 mod outliers;
+mod packing;
 mod page_header;
 mod page_reader;
 mod parquet_metadata;
@@ -28,6 +30,7 @@ mod postings;
 mod read;
 mod read_cache;
 mod row_ranges;
+mod sections;
 mod sort_order;
 mod store_failure;
 mod stored_form;
@@ -45,13 +48,14 @@ pub(crate) use compound::{
 pub(crate) use file::ReadAhead;
 pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
-pub(crate) use index::FrequentWords;
+pub(crate) use index::BodyWords;
 pub use inspect::{ColumnReport, ShardReport};
 pub(crate) use line_templates::LineColumns;
 pub(crate) use meta::{CacheKey, ShardMeta};
 pub(crate) use outliers::OutlierRows;
+pub(crate) use packing::PackedFields;
 pub(crate) use parquet_metadata::Page;
-pub(crate) use read::{Projection, RowVisitor, ShardReader};
+pub(crate) use read::{Projection, ReadRows, ShardReader};
 pub(crate) use read_cache::ReadCache;
 pub(crate) use row_ranges::RowRanges;
 pub(crate) use store_failure::{ReadFault, classify_read};
@@ -75,6 +79,8 @@ const INDEX_KEY: &str = "needle.index";
 
 /// The key of the metadata entry that counts fields.
 const FIELDS_KEY: &str = "needle.fields";
+/// The key of the entry that takes its place if there are many keys.
+const PACKED_FIELDS_KEY: &str = "needle.packed_fields";
 /// The key of the metadata entry with the checksums of blocks.
 const BLOCKS_KEY: &str = "needle.blocks";
 

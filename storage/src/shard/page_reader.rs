@@ -35,6 +35,13 @@ pub(super) struct GroupRows {
     pub(super) ranges: Vec<Range<u32>>,
 }
 
+impl GroupRows {
+    /// Each row, relative to the first row of the group.
+    pub(super) fn rows(&self) -> Vec<u32> {
+        self.ranges.iter().cloned().flatten().collect()
+    }
+}
+
 /// Presents the selected rows of a shard as if there were no others.
 pub(super) struct SelectedPages {
     pub(super) file: ShardFile,
@@ -258,6 +265,11 @@ impl TransientPage {
         let Page::DataPage { buf, encoding, .. } = &self.page else { return None };
         Some((*encoding, self.buffer.as_deref().unwrap_or(buf)))
     }
+
+    /// The number of its values, with nulls and empty maps.
+    pub(super) fn levels(&self) -> usize {
+        self.page.num_values() as usize
+    }
 }
 
 impl Drop for TransientPage {
@@ -324,7 +336,7 @@ impl PrefetchReader {
 }
 
 /// The byte range of a page; empty if its location is damaged.
-fn range_of(place: &PageLocation) -> Range<u64> {
+pub(super) fn range_of(place: &PageLocation) -> Range<u64> {
     let start = u64::try_from(place.offset).unwrap_or(u64::MAX);
     start..start.saturating_add(u64::try_from(place.compressed_page_size).unwrap_or(0))
 }

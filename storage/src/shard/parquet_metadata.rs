@@ -9,6 +9,7 @@ use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 use parquet::file::page_index::column_index::ColumnIndexMetaData;
 
 use super::ShardError;
+use super::page_reader::{GroupRows, dictionary_before, page_locations, pages_of, range_of};
 use super::point_read::PointColumn;
 use crate::model::{Signal, UnixNanos, attribute_key, dictionary_type};
 
@@ -33,6 +34,26 @@ pub(super) fn chunk_ranges(
         let (start, length) = chunk.byte_range();
         start..start.saturating_add(length)
     })
+}
+
+/// The bytes of their dictionaries, and of their pages with some rows.
+pub(super) fn page_ranges(
+    metadata: &ParquetMetaData,
+    groups: &[GroupRows],
+    fields: &[usize],
+) -> impl Iterator<Item = Range<u64>> + use<> {
+    let schema = metadata.file_metadata().schema_descr();
+    let is_wanted = |at: &usize| fields.binary_search(&schema.get_column_root_idx(*at)).is_ok();
+    let mut places = Vec::new();
+    for rows in groups {
+        let group = metadata.row_group(rows.group);
+        for column in (0..schema.num_columns()).filter(is_wanted) {
+            let locations = page_locations(metadata, rows.group, column).unwrap_or_default();
+            places.extend(dictionary_before(group.column(column), locations));
+            places.extend(pages_of(locations, 0, &rows.ranges).into_iter().map(|(place, _)| place));
+        }
+    }
+    places.into_iter().map(|place| range_of(&place))
 }
 
 /// For each field of the schema: its column for point reads, if it supports them.

@@ -36,6 +36,7 @@ impl<'a> RleBitPacked<'a> {
     }
 
     /// The number at a position.
+    #[inline]
     pub(super) fn get(&mut self, place: usize) -> Result<u64> {
         while place >= self.end {
             self.advance()?;
@@ -46,6 +47,53 @@ impl<'a> RleBitPacked<'a> {
                 bits(bytes, (place - self.start) * self.number_bits as usize, self.number_bits)
             }
         })
+    }
+
+    /// Calls the visitor with the number at each of some positions.
+    #[inline]
+    pub(super) fn for_each(
+        &mut self,
+        places: Range<usize>,
+        mut take: impl FnMut(u64),
+    ) -> Result<()> {
+        let (mut place, width) = (places.start, self.number_bits);
+        while place < places.end {
+            let first = self.get(place)?;
+            let within = place - self.start..self.end.min(places.end) - self.start;
+            place += within.len();
+            match self.run {
+                Run::Repeated(_) => within.for_each(|_| take(first)),
+                Run::Packed(bytes) => {
+                    within.for_each(|at| take(bits(bytes, at * width as usize, width)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The positions of the zeros among the first `count` numbers of one bit. It may stop when it
+    /// has `wanted` of them.
+    pub(super) fn zeros(mut self, count: usize, wanted: usize) -> Result<Vec<u32>> {
+        let mut found = Vec::with_capacity(wanted.min(count) + 8);
+        while self.end < count && found.len() < wanted {
+            self.advance()?;
+            match self.run {
+                Run::Repeated(0) => found.extend(self.start as u32..self.end.min(count) as u32),
+                Run::Repeated(_) => {}
+                Run::Packed(bytes) => {
+                    for (first, byte) in (self.start as u32..).step_by(8).zip(bytes) {
+                        let mut zeros = !byte;
+                        while zeros != 0 {
+                            found.push(first + zeros.trailing_zeros());
+                            zeros &= zeros - 1;
+                        }
+                    }
+                }
+            }
+        }
+        // The last byte is filled up with zeros.
+        found.truncate(found.partition_point(|place| (*place as usize) < count));
+        Ok(found)
     }
 
     /// Calls the visitor with ascending ranges of positions, among the first `count` numbers, that
@@ -335,6 +383,7 @@ impl<'a> Values<'a> {
     }
 
     /// The bytes at a position.
+    #[inline]
     pub(super) fn bytes(&mut self, place: usize) -> Result<&'a [u8]> {
         match self {
             Values::Fixed(bytes, width) => fixed(bytes, *width, place),
@@ -358,13 +407,17 @@ impl<'a> ByteArrayValues<'a> {
     }
 
     /// The text at a position; an error if it was already skipped.
+    #[inline]
     fn get(&mut self, place: usize) -> Result<&'a [u8]> {
         let passed = place
             .checked_sub(self.next)
             .ok_or_else(|| malformed("a text was requested that is already skipped"))?;
+        let mut rest = self.rest;
         for _ in 0..passed {
-            self.next()?;
+            let length = rest.first_chunk().map(|length| u32::from_le_bytes(*length) as usize);
+            rest = length.and_then(|length| rest.get(4 + length..)).ok_or_else(ends_early)?;
         }
+        (self.rest, self.next) = (rest, place);
         self.next()
     }
 
@@ -424,8 +477,14 @@ pub(super) fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8]> {
     Ok(first)
 }
 
+/// Removes and returns the levels at the start of a page, which follow their length in four bytes.
+pub(super) fn take_levels<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8]> {
+    let length = little_endian(take(bytes, 4)?);
+    take(bytes, usize::try_from(length)?)
+}
+
 /// A number of at most eight bytes.
-pub(super) fn little_endian(bytes: &[u8]) -> u64 {
+fn little_endian(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
@@ -520,6 +579,9 @@ mod tests {
             RleBitPacked::new(&bytes, number_bits).unwrap().places_passing(count, &passing, &mut |places| found.extend(places)).unwrap();
             let expected: Vec<usize> = (0..count).filter(|place| (numbers[*place] as usize).is_multiple_of(every)).collect();
             prop_assert_eq!(found, expected);
+            let (mut later, skipped) = (Vec::new(), every.min(count));
+            RleBitPacked::new(&bytes, number_bits).unwrap().for_each(skipped..count, |it| later.push(it as u32)).unwrap();
+            prop_assert_eq!(later, &numbers[skipped..count]);
             let mut one_by_one = RleBitPacked::new(&bytes, number_bits).unwrap();
             for (place, number) in numbers.iter().enumerate() {
                 prop_assert_eq!(one_by_one.get(place).unwrap(), u64::from(*number));
@@ -535,6 +597,8 @@ mod tests {
             let (bytes, levels) = in_runs(&runs, 1);
             let rows = levels.len().saturating_sub(cut);
             let present: Vec<usize> = (0..rows).filter(|row| levels[*row] == 1).collect();
+            let zeros = RleBitPacked::new(&bytes, 1).unwrap().zeros(rows, rows).unwrap();
+            prop_assert!(zeros.into_iter().eq((0..rows as u32).filter(|row| levels[*row as usize] == 0)));
             let presence = DefinitionLevels::of_levels(&bytes).unwrap();
             prop_assert_eq!(presence.values(rows).unwrap(), present.len());
             let mut found = Vec::new();

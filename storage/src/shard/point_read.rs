@@ -24,7 +24,7 @@ use super::page_reader::{
     PrefetchReader, TransientPage, dictionary_before, page_locations, read_page,
 };
 use super::parquet_values::{
-    ByteArrayValues, DefinitionLevels, Values, little_endian, malformed, sums, take,
+    ByteArrayValues, DefinitionLevels, Values, malformed, sums, take_levels,
 };
 
 /// A column that supports point reads: flat, with encodings that this module supports.
@@ -131,6 +131,9 @@ pub(super) struct PointReader<'a> {
 /// Receives the value of each row: the values of its page, and the position among them.
 type TakeValue<'t> = dyn FnMut(Option<(&mut Values<'_>, usize)>) -> Result<()> + 't;
 
+/// Receives a page, its first row, and the requested rows in it.
+type TakePage<'t> = dyn FnMut(&TransientPage, u32, &[u32]) -> Result<()> + 't;
+
 impl PointReader<'_> {
     /// The values of a column in the rows.
     pub(super) fn array(&self, column: &PointColumn) -> Result<ArrayRef> {
@@ -142,8 +145,8 @@ impl PointReader<'_> {
         })
     }
 
-    pub(super) fn chunk(&self, column: &PointColumn) -> &ColumnChunkMetaData {
-        self.metadata.row_group(self.group).column(column.column)
+    pub(super) fn chunk(&self, column: usize) -> &ColumnChunkMetaData {
+        self.metadata.row_group(self.group).column(column)
     }
 
     /// The pages with the rows, each with its rows.
@@ -165,29 +168,33 @@ impl PointReader<'_> {
     }
 
     /// Reads one page at a time, and drops it before the next.
-    fn for_each_value(&self, column: &PointColumn, take_value: &mut TakeValue<'_>) -> Result<()> {
-        let locations =
-            page_locations(self.metadata, self.group, column.column).unwrap_or_default();
+    pub(super) fn for_each_page(&self, column: usize, take_page: &mut TakePage<'_>) -> Result<()> {
+        let locations = page_locations(self.metadata, self.group, column).unwrap_or_default();
         let pages = self.pages(locations)?;
         let mut bytes =
             PrefetchReader::new(self.file.clone(), pages.iter().map(|(place, _)| *place));
         for (place, rows) in pages {
             let page = TransientPage::read(&mut bytes, self.chunk(column), place, self.keep)?;
-            let start = u32::try_from(place.first_row_index)?;
-            let (mut presence, mut values) =
-                opened(column, &page, rows.last().map_or(0, |row| row - start))?;
-            for row in rows {
-                let place = presence.place((row - start) as usize)?;
-                take_value(place.map(|place| (&mut values, place)))?;
-            }
+            take_page(&page, u32::try_from(place.first_row_index)?, rows)?;
         }
         Ok(())
     }
 
-    pub(super) fn dictionary_page(&self, column: &PointColumn, keep: bool) -> Result<Page> {
+    fn for_each_value(&self, column: &PointColumn, take_value: &mut TakeValue<'_>) -> Result<()> {
+        self.for_each_page(column.column, &mut |page, start, rows| {
+            let (mut presence, mut values) =
+                opened(column, page, rows.last().map_or(0, |row| row - start))?;
+            for row in rows {
+                let place = presence.place((row - start) as usize)?;
+                take_value(place.map(|place| (&mut values, place)))?;
+            }
+            Ok(())
+        })
+    }
+
+    pub(super) fn dictionary_page(&self, column: usize, keep: bool) -> Result<Page> {
         let chunk = self.chunk(column);
-        let locations =
-            page_locations(self.metadata, self.group, column.column).unwrap_or_default();
+        let locations = page_locations(self.metadata, self.group, column).unwrap_or_default();
         let place = dictionary_before(chunk, locations)
             .ok_or_else(|| malformed("its dictionary is missing"))?;
         read_page(
@@ -211,7 +218,7 @@ impl PointReader<'_> {
                 let page = match &dictionary {
                     Some(page) => page,
                     // Always cached, because every page of the column needs it.
-                    None => dictionary.insert(self.dictionary_page(column, true)?),
+                    None => dictionary.insert(self.dictionary_page(column.column, true)?),
                 };
                 number =
                     Values::Fixed(page.buffer(), column.width).number(usize::try_from(number)?)?;
@@ -231,7 +238,7 @@ impl PointReader<'_> {
                 Some((values @ Values::Codes(_), place)) => {
                     let dictionary = match &dictionary {
                         Some(dictionary) => dictionary,
-                        None => dictionary.insert(self.dictionary_of(column)?),
+                        None => dictionary.insert(self.dictionary_of(column.column)?),
                     };
                     texts.append_value(spelled(code(values, place)?, dictionary)?);
                 }
@@ -265,7 +272,7 @@ impl PointReader<'_> {
         }
         let has_codes = codes.iter().any(Option::is_some);
         let dictionary =
-            if has_codes { self.dictionary_of(column)? } else { StringArray::new_null(0) };
+            if has_codes { self.dictionary_of(column.column)? } else { StringArray::new_null(0) };
         Ok(Arc::new(DictionaryArray::<Int32Type>::try_new(codes.into(), Arc::new(dictionary))?))
     }
 
@@ -284,7 +291,7 @@ impl PointReader<'_> {
 
     /// The texts of the dictionary. They are always cached, because every page of the column needs
     /// them.
-    pub(super) fn dictionary_of(&self, column: &PointColumn) -> Result<StringArray> {
+    pub(super) fn dictionary_of(&self, column: usize) -> Result<StringArray> {
         let offset = self.chunk(column).byte_range().0;
         if let Some(texts) = self.file.kept_texts(offset) {
             return Ok(texts);
@@ -305,14 +312,24 @@ pub(super) fn opened<'p>(
         page.values().ok_or_else(|| malformed("no shard has pages of this type"))?;
     let mut presence = DefinitionLevels::All;
     if column.nullable {
-        let length = little_endian(take(&mut bytes, 4)?);
-        presence = DefinitionLevels::of_levels(take(&mut bytes, usize::try_from(length)?)?)?;
+        presence = DefinitionLevels::of_levels(take_levels(&mut bytes)?)?;
     }
-    let values = match (encoding, column.physical) {
+    Ok((presence, values_of(encoding, column.physical, column.width, bytes, last_row)?))
+}
+
+/// Parses the values of a page. Those of a fixed length have `width` bytes.
+pub(super) fn values_of(
+    encoding: Encoding,
+    physical: Type,
+    width: usize,
+    bytes: &[u8],
+    last_row: u32,
+) -> Result<Values<'_>> {
+    Ok(match (encoding, physical) {
         (Encoding::PLAIN, Type::BOOLEAN) => Values::Bits(bytes),
         (Encoding::PLAIN, Type::BYTE_ARRAY) => Values::Texts(ByteArrayValues::new(bytes)),
-        (Encoding::PLAIN, _) => Values::Fixed(bytes, column.width),
-        (Encoding::BYTE_STREAM_SPLIT, _) => Values::Split(bytes, column.width),
+        (Encoding::PLAIN, _) => Values::Fixed(bytes, width),
+        (Encoding::BYTE_STREAM_SPLIT, _) => Values::Split(bytes, width),
         (Encoding::DELTA_BINARY_PACKED, _) => Values::Numbers(sums(bytes, last_row as usize + 1)?),
         (Encoding::RLE_DICTIONARY | Encoding::PLAIN_DICTIONARY, _) => Values::codes(bytes)?,
         (encoding, _) => {
@@ -320,8 +337,7 @@ pub(super) fn opened<'p>(
                 "shards do not use the encoding {encoding}"
             )));
         }
-    };
-    Ok((presence, values))
+    })
 }
 
 /// The texts of a dictionary. They are validated as UTF-8 together, because most are short.
@@ -336,18 +352,19 @@ fn texts_of(page: &Page) -> Result<StringArray> {
     Ok(StringArray::try_new(OffsetBuffer::new(ends.into()), bytes.into(), None)?)
 }
 
-fn code(values: &mut Values<'_>, place: usize) -> Result<usize> {
+pub(super) fn code(values: &mut Values<'_>, place: usize) -> Result<usize> {
     Ok(usize::try_from(values.number(place)?)?)
 }
 
-fn spelled(code: usize, dictionary: &StringArray) -> Result<&str> {
+pub(super) fn spelled(code: usize, dictionary: &StringArray) -> Result<&str> {
     let known = (code < dictionary.len()).then(|| dictionary.value(code));
     known.ok_or_else(|| {
         malformed(&format!("its dictionary has {} texts, but a code is {code}", dictionary.len()))
     })
 }
 
-fn utf8(bytes: &[u8]) -> Result<&str> {
+#[inline]
+pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
     std::str::from_utf8(bytes).map_err(|error| malformed(&format!("a text is not UTF-8: {error}")))
 }
 

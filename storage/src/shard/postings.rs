@@ -22,10 +22,29 @@ pub(super) struct TermNumber(u32);
 pub(super) struct Postings {
     frequent_rows: u32,
     terms: IndexSet<Box<str>, ahash::RandomState>,
-    /// For each term: the number of rows with it, and its last row plus one.
-    counts: Vec<(u32, u32)>,
+    counts: Vec<TermCounts>,
     /// Terms and rows, sorted by row; for a frequent term only the first ones.
     pairs: Vec<(u32, u32)>,
+    /// Terms, each with a page in which a row has it only beside its body.
+    beside_bodies: Vec<(u32, u32)>,
+}
+
+/// Where a term stands.
+#[derive(Clone, Copy)]
+pub(super) struct TermPlace {
+    pub(super) row: u32,
+    pub(super) page: u32,
+    /// The body of a row comes before its other texts.
+    pub(super) is_body: bool,
+}
+
+#[derive(Clone, Copy, Default)]
+struct TermCounts {
+    rows: u32,
+    /// Its last row plus one.
+    row_end: u32,
+    /// Its last page in `beside_bodies` plus one.
+    page_end: u32,
 }
 
 impl Postings {
@@ -36,35 +55,48 @@ impl Postings {
             terms: IndexSet::default(),
             counts: Vec::new(),
             pairs: Vec::new(),
+            beside_bodies: Vec::new(),
         }
     }
 
     /// Adds a term of a row. Rows arrive in ascending order.
-    pub(super) fn add(&mut self, term: &str, row: u32) -> TermNumber {
+    pub(super) fn add(&mut self, term: &str, place: TermPlace) -> TermNumber {
         let number = self.terms.get_index_of(term).unwrap_or_else(|| {
-            self.counts.push((0, 0));
+            self.counts.push(TermCounts::default());
             self.terms.insert_full(term.into()).0
         });
         let number = TermNumber(number as u32);
-        self.add_row(number, row);
+        self.add_row(number, place);
         number
     }
 
     /// The same for a term that was added before.
     #[inline]
-    pub(super) fn add_row(&mut self, TermNumber(number): TermNumber, row: u32) {
-        let (count, last) = &mut self.counts[number as usize];
-        let is_new = std::mem::replace(last, row + 1) != row + 1;
-        *count += u32::from(is_new);
-        if *count <= self.frequent_rows && is_new {
+    pub(super) fn add_row(&mut self, TermNumber(number): TermNumber, place: TermPlace) {
+        let (counts, TermPlace { row, page, is_body }) = (&mut self.counts[number as usize], place);
+        if std::mem::replace(&mut counts.row_end, row + 1) == row + 1 {
+            return;
+        }
+        counts.rows += 1;
+        if counts.rows <= self.frequent_rows {
             self.pairs.push((number, row));
+        }
+        if !is_body && std::mem::replace(&mut counts.page_end, page + 1) != page + 1 {
+            self.beside_bodies.push((number, page));
         }
     }
 
     /// The frequent terms, each with its number of rows.
     pub(super) fn frequent(&self) -> impl Iterator<Item = (&str, u32)> {
-        let terms = self.terms.iter().zip(&self.counts).map(|(term, (rows, _))| (&**term, *rows));
+        let terms = self.terms.iter().zip(&self.counts).map(|(term, it)| (&**term, it.rows));
         terms.filter(|(_, rows)| *rows > self.frequent_rows)
+    }
+
+    /// The frequent terms, each with every page in which a row has it only beside its body.
+    pub(super) fn frequent_beside_bodies(&self) -> impl Iterator<Item = (&str, u32)> {
+        let all = self.beside_bodies.iter().map(|(number, page)| (*number as usize, *page));
+        let frequent = all.filter(|(number, _)| self.counts[*number].rows > self.frequent_rows);
+        frequent.map(|(number, page)| (&*self.terms[number], page))
     }
 
     /// Writes the terms as a field of the index.
@@ -81,7 +113,7 @@ impl Postings {
         let rows = self.rows_by_term(&starts);
         let mut writer = serializer.new_field(field, 0, None)?;
         for number in order.into_iter().map(|number| number as usize) {
-            let count = self.counts[number].0;
+            let count = self.counts[number].rows;
             let frequent = count > self.frequent_rows;
             writer.new_term(
                 self.terms[number].as_bytes(),
@@ -102,8 +134,8 @@ impl Postings {
     fn starts(&self) -> Vec<usize> {
         let mut starts = vec![0];
         let mut end = 0;
-        for (count, _) in &self.counts {
-            end += (*count).min(self.frequent_rows) as usize;
+        for counts in &self.counts {
+            end += counts.rows.min(self.frequent_rows) as usize;
             starts.push(end);
         }
         starts

@@ -1,49 +1,47 @@
 //! Reads a shard: the index selects candidate rows, then only the pages with them are read.
 
+mod projection;
+mod rows;
+
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
-use arrow::datatypes::{FieldRef, Schema};
+use arrow::array::RecordBatch;
 use bytes::Bytes;
 use futures::executor::block_on;
 use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt as _};
-use parquet::arrow::arrow_reader::{
-    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReader, RowGroups as _, RowSelection,
-};
-use parquet::arrow::{FieldLevels, ProjectionMask, parquet_to_arrow_field_levels};
+use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::file::{IndexDirectory, ShardFile};
-use super::index::{Candidates, FrequentWords, ShardIndex, Words};
-use super::line_templates::{APP_TEMPLATE_COLUMN, LineDescription, TEMPLATE_COLUMN};
+use super::index::{BodyWords, Candidates, ShardIndex, Words};
+use super::line_templates::LineDescription;
+use super::map_read::MapColumns;
 use super::meta::ShardMeta;
 use super::outliers::OutlierRows;
-use super::page_reader::{self, GroupRows, SelectedPages};
-use super::parquet_metadata::{
-    Page, chunk_ranges, footer_entry, pages, picked_columns, with_dictionaries,
-};
-use super::point_read::{PointColumn, PointReader};
+use super::page_reader::{self, GroupRows};
+use super::parquet_metadata::{Page, footer_entry, pages, picked_columns, with_dictionaries};
+use super::point_read::PointColumn;
 use super::read_cache::ReadCache;
 use super::row_ranges::RowRanges;
 use super::summary::ShardSummary;
 use super::write::{IndexDescription, ShardDescription, is_empty_column};
 use super::{
-    BLOCKS_KEY, FIELDS_KEY, FIRST_INDEXED_FORMAT, FORMAT, INDEX_KEY, SHARD_KEY, ShardError,
-    column_layout, dictionary_filter, stored_form, time_columns,
+    BLOCKS_KEY, FIELDS_KEY, FIRST_INDEXED_FORMAT, FORMAT, INDEX_KEY, PACKED_FIELDS_KEY,
+    PackedFields, SHARD_KEY, ShardError, column_layout, dictionary_filter, stored_form,
+    time_columns,
 };
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
 use crate::model::id_terms::IdMatcher;
 use crate::model::{
-    IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key, column,
-    is_plain_text,
+    IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key, is_plain_text,
 };
 use crate::predicate::{Predicate, RequiredColumns, TextTest, for_each_text};
+pub(crate) use projection::Projection;
+use projection::WantedFields;
+use rows::RowRead;
 
-/// The number of rows in a batch.
-const BATCH_ROWS: usize = 8_192;
 /// Up to this many rows are read with point reads, however many others their pages have. This also
 /// covers all rows of the one or two pages that an id may be in, because setting up the crate's
 /// decoders costs more than this many point reads.
@@ -75,6 +73,9 @@ pub(crate) struct ShardReader {
     cuts: Vec<u32>,
     /// For each field of the schema: its column for point reads, if it supports them.
     picked: Vec<Option<PointColumn>>,
+    map: Option<MapColumns>,
+    /// The number of rows in the shared section; none if the shard has only one section.
+    shared_rows: Option<u32>,
     /// Fields of the schema that are null in all rows; they need not be read.
     empty: BTreeSet<String>,
     /// Attributes that are stored in the column of request ids.
@@ -104,16 +105,9 @@ enum Index {
 pub(crate) type RowVisitor<'a> =
     dyn FnMut(&RecordsView<'_>, &[u32]) -> Result<bool, ShardError> + 'a;
 
-/// The columns to read.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Projection<'a> {
-    /// Every column.
-    Records,
-    /// Only these columns.
-    Columns(&'a RequiredColumns),
-    /// The same, for a caller that reads the records of the matching rows next.
-    Lookup(&'a RequiredColumns),
-}
+/// [`ShardReader::read`] or [`ShardReader::read_once`].
+pub(crate) type ReadRows =
+    fn(&ShardReader, &RowRanges, Projection<'_>, &mut RowVisitor<'_>) -> Result<(), ShardError>;
 
 impl ShardReader {
     /// Opens a shard that is read once.
@@ -152,7 +146,7 @@ impl ShardReader {
         let index = if description.format < FIRST_INDEXED_FORMAT {
             Index::Older
         } else {
-            open_index(&meta, &file, &parquet, has_originals)
+            open_index(&meta, &file, &parquet, has_originals, description.shared_rows.is_some())
         };
         let step = time_columns::step_nanos(meta.signal, parquet.schema());
         let pages = pages(meta.signal, step, parquet.metadata());
@@ -161,11 +155,13 @@ impl ShardReader {
             empty_columns: empty,
             request_keys,
             general_keys,
+            shared_rows,
             lines,
             app_lines,
             ..
         } = description;
         let picked = picked_columns(&parquet);
+        let map = MapColumns::of(parquet.schema(), parquet.metadata(), &picked);
         Ok(ShardReader {
             meta,
             file,
@@ -174,6 +170,8 @@ impl ShardReader {
             pages,
             cuts,
             picked,
+            map,
+            shared_rows,
             empty,
             request_keys,
             general_keys,
@@ -217,6 +215,11 @@ impl ShardReader {
             read.map(|()| fields).ok()
         };
         self.fields.get_or_init(with_parts).as_ref()
+    }
+
+    /// The counts of a footer with many keys.
+    pub(crate) fn packed_fields(&self) -> Option<PackedFields> {
+        footer_entry(&self.parquet, PACKED_FIELDS_KEY).ok()
     }
 
     /// Simplifies a condition with the fields of the shard: tests on absent fields are removed.
@@ -304,16 +307,30 @@ impl ShardReader {
         Ok(Some(summary))
     }
 
-    /// Whether a search for words has to put lines together.
-    pub(crate) fn has_line_templates(&self) -> bool {
-        self.lines.bytes > 0 || self.app_lines.bytes > 0
+    /// Whether some services have their rows together.
+    pub(crate) fn has_sections(&self) -> bool {
+        self.shared_rows.is_some()
     }
 
-    /// Frequent words of which the matches of a test have one, if the summary counts their rows.
-    pub(crate) fn frequent_words(&self, test: &TextTest) -> Option<FrequentWords> {
-        let Index::Open(index) = &self.index else { return None };
-        let words = index.frequent_words(test, &self.summary().ok()??.words);
-        words.inspect_err(|error| self.warn_of_index(error)).ok()?
+    /// Whether the rows around this one are sorted by journey regardless of their services.
+    pub(super) fn is_in_shared_section(&self, row: u32) -> bool {
+        self.shared_rows.is_none_or(|rows| row < rows)
+    }
+
+    /// Rows that may have one of the attributes that some columns name.
+    fn rows_with_attributes(&self, columns: &RequiredColumns) -> Candidates {
+        let (Index::Open(index), Some(keys)) = (&self.index, columns.attribute_keys()) else {
+            return Candidates::All;
+        };
+        let rows = index.rows_with_keys(keys).inspect_err(|error| self.warn_of_index(error));
+        rows.unwrap_or(Candidates::All)
+    }
+
+    /// What the bodies say of the matches of a test, if it would have to put lines together.
+    pub(crate) fn body_words(&self, test: &TextTest) -> Vec<BodyWords> {
+        let has_templates = self.lines.bytes > 0 || self.app_lines.bytes > 0;
+        let (Index::Open(index), true) = (&self.index, has_templates) else { return Vec::new() };
+        index.body_words(test).inspect_err(|error| self.warn_of_index(error)).unwrap_or_default()
     }
 
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the
@@ -388,8 +405,8 @@ impl ShardReader {
 
     /// All rows with all columns, in row order.
     pub(crate) fn batches(&self) -> Result<Vec<RecordBatch>, ShardError> {
-        let fields: Vec<usize> = (0..self.parquet.schema().fields().len()).collect();
-        let batches = self.decoded(&self.all(), &fields, false)?;
+        let fields = (0..self.parquet.schema().fields().len()).collect();
+        let batches = RowRead::new(self, &self.all(), WantedFields::of(fields), false).stored()?;
         batches.map(|batch| Ok(stored_form::join(self.meta.signal, batch?)?)).collect()
     }
 
@@ -468,8 +485,8 @@ impl ShardReader {
         let number = self
             .parquet
             .schema()
-            .index_of(&name)
-            .ok()
+            .column_with_name(&name)
+            .map(|(number, _)| number)
             .filter(|_| attribute_key(&name).is_none_or(is_only_place));
         let Some(column) = number
             .and_then(|number| self.picked[number].as_ref())
@@ -478,7 +495,7 @@ impl ShardReader {
             return Ok(None);
         };
         let (mut found, groups) = (RowRanges::default(), self.groups(&covered));
-        let file = self.file_for(&groups, number.as_slice());
+        let file = self.file_for(rows, &WantedFields::of(Vec::from_iter(number)));
         for group in groups {
             match dictionary_filter::matching_rows(
                 &file,
@@ -508,39 +525,14 @@ impl ShardReader {
         keep: bool,
         visit: &mut RowVisitor<'_>,
     ) -> Result<(), ShardError> {
-        match rows.len() {
-            0 => Ok(()),
-            count if count <= PICKED_ROWS_MAX.max(self.covered(rows).len() / PICKED_OF) => {
-                let fields = self.wanted_fields(wanted);
-                let all = matches!(wanted, Projection::Lookup(_))
-                    .then(|| self.wanted_fields(Projection::Records));
-                self.pick(rows, &fields, all.as_ref().unwrap_or(&fields), keep, visit)
-            }
-            _ => self.decode(rows, &self.wanted_fields(wanted), keep, visit),
+        if rows.is_empty() {
+            return Ok(());
         }
-    }
-
-    /// The requested fields of the schema that are not empty.
-    fn wanted_fields(&self, wanted: Projection<'_>) -> Vec<usize> {
-        let is_asked = |name: &str| match wanted {
-            Projection::Records => true,
-            Projection::Columns(columns) | Projection::Lookup(columns) => {
-                self.is_wanted(columns, name)
-            }
-        };
-        let signal = self.meta.signal;
-        let has_app_lines = is_asked(APP_TEMPLATE_COLUMN);
-        let is_needed =
-            |name: &str| is_asked(name) || has_app_lines && self.app_lines.needs(signal, name);
-        // The template of an application's line may refer to the original line.
-        let has_originals = is_needed(TEMPLATE_COLUMN);
-        let is_wanted =
-            |name: &str| is_needed(name) || has_originals && self.lines.needs(signal, name);
-        let fields = self.parquet.schema().fields().iter().enumerate();
-        fields
-            .filter(|(_, field)| is_wanted(field.name()) && !self.empty.contains(field.name()))
-            .map(|(number, _)| number)
-            .collect()
+        let read = RowRead::new(self, rows, self.wanted_fields(wanted), keep);
+        match rows.len() <= PICKED_ROWS_MAX.max(self.covered(rows).len() / PICKED_OF) {
+            true => read.pick(visit),
+            false => read.decode(visit),
+        }
     }
 
     /// Fields that the footer lists as empty, but that have values.
@@ -551,7 +543,7 @@ impl ShardReader {
             .map(|(number, _)| number)
             .collect();
         let mut filled = BTreeSet::new();
-        for batch in self.decoded(&self.all(), &empty, false)? {
+        for batch in RowRead::new(self, &self.all(), WantedFields::of(empty), false).stored()? {
             let batch: RecordBatch = batch?;
             let columns = batch.schema_ref().fields().iter().zip(batch.columns());
             filled.extend(
@@ -561,141 +553,6 @@ impl ShardReader {
             );
         }
         Ok(filled)
-    }
-
-    /// Many rows: decoded by the parquet crate, page by page.
-    fn decode(
-        &self,
-        rows: &RowRanges,
-        fields: &[usize],
-        keep: bool,
-        visit: &mut RowVisitor<'_>,
-    ) -> Result<(), ShardError> {
-        let mut numbers = rows.in_parts();
-        for batch in self.decoded(rows, fields, keep)? {
-            let batch = stored_form::join(self.meta.signal, batch?)?;
-            if !visit(&RecordsView::new(self.meta.signal, &batch), &numbers.next(batch.num_rows()))?
-            {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    fn decoded(
-        &self,
-        rows: &RowRanges,
-        fields: &[usize],
-        keep: bool,
-    ) -> Result<ParquetRecordBatchReader, ShardError> {
-        let covered = self.covered(rows);
-        let (groups, metadata) = (self.groups(&covered), self.parquet.metadata().clone());
-        let file = self.file_for(&groups, fields);
-        let chunks = SelectedPages { file, metadata, groups: groups.into(), keep };
-        let selection = (covered != *rows).then(|| {
-            RowSelection::from_consecutive_ranges(places_in(rows, &covered), chunks.num_rows())
-        });
-        let batch_rows = usize::try_from(rows.len()).unwrap_or(usize::MAX).min(BATCH_ROWS);
-        Ok(ParquetRecordBatchReader::try_new_with_row_groups(
-            &self.levels(fields)?,
-            &chunks,
-            batch_rows,
-            selection,
-        )?)
-    }
-
-    /// How the parquet crate decodes these fields.
-    fn levels(&self, fields: &[usize]) -> Result<FieldLevels, ShardError> {
-        let description = self.parquet.parquet_schema();
-        let mask = ProjectionMask::roots(description, fields.iter().copied());
-        Ok(parquet_to_arrow_field_levels(description, mask, Some(self.parquet.schema().fields()))?)
-    }
-
-    /// The file for a read of these fields of the schema in these row groups.
-    fn file_for(&self, groups: &[GroupRows], fields: &[usize]) -> ShardFile {
-        let groups = groups.iter().map(|rows| rows.group);
-        self.file.reading_ahead(chunk_ranges(self.parquet.metadata(), groups, fields))
-    }
-
-    /// Few rows: point reads. Columns that do not support them are decoded. A cache of the store
-    /// reads the fields `ahead` with the first page that it lacks.
-    fn pick(
-        &self,
-        rows: &RowRanges,
-        fields: &[usize],
-        ahead: &[usize],
-        keep: bool,
-        visit: &mut RowVisitor<'_>,
-    ) -> Result<(), ShardError> {
-        let groups = self.groups(rows);
-        let file = self.file_for(&groups, ahead);
-        let (picked, others): (Vec<usize>, Vec<usize>) =
-            fields.iter().partition(|field| self.picked[**field].is_some());
-        for group in groups {
-            let local: Vec<u32> = group.ranges.iter().cloned().flatten().collect();
-            let numbers: Vec<u32> = local.iter().map(|row| group.first + row).collect();
-            let picker = PointReader {
-                file: &file,
-                metadata: self.parquet.metadata(),
-                group: group.group,
-                rows: &local,
-                keep,
-            };
-            let mut columns = Vec::with_capacity(fields.len());
-            for column in picked.iter().filter_map(|field| self.picked[*field].as_ref()) {
-                columns.push((column.field.clone(), picker.array(column)?));
-            }
-            if !others.is_empty() {
-                let parts = self.decoded(&RowRanges::of_rows(numbers.clone()), &others, keep)?;
-                let schema = arrow::array::RecordBatchReader::schema(&parts);
-                let batch = arrow::compute::concat_batches(
-                    &schema,
-                    &parts.collect::<Result<Vec<_>, _>>()?,
-                )?;
-                columns.extend(
-                    batch
-                        .schema_ref()
-                        .fields()
-                        .iter()
-                        .cloned()
-                        .zip(batch.columns().iter().cloned()),
-                );
-            }
-            let (fields, arrays): (Vec<FieldRef>, Vec<ArrayRef>) = columns.into_iter().unzip();
-            let options = RecordBatchOptions::new().with_row_count(Some(numbers.len()));
-            let batch =
-                RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), arrays, &options)?;
-            let batch = stored_form::join(self.meta.signal, batch)?;
-            if !visit(&RecordsView::new(self.meta.signal, &batch), &numbers)? {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    fn is_wanted(&self, columns: &RequiredColumns, name: &str) -> bool {
-        match name {
-            column::RESOURCE => columns.contain_resource_of(|| self.noted_fields()),
-            column::TIME_NANOS => columns.contain(self.meta.signal.time_column()),
-            TEMPLATE_COLUMN => columns.contain(&attribute_column(ORIGINAL_KEY)),
-            APP_TEMPLATE_COLUMN => columns.contain(column::APP_LINE),
-            column::REQUEST_ID | column::REQUEST_ID_KEY => {
-                columns.contain(name) || columns.contain_attribute_of(&self.request_keys)
-            }
-            column::ATTRIBUTES | column::ATTRIBUTE_TYPES => {
-                columns.contain(name)
-                    && self
-                        .general_keys
-                        .as_ref()
-                        .is_none_or(|keys| columns.contain_attribute_of(keys))
-            }
-            _ => match columns.keys_within(name) {
-                Some((within, keys)) => {
-                    self.fields().is_none_or(|fields| fields.may_hold_within(within, &keys, true))
-                }
-                None => columns.contain(name),
-            },
-        }
     }
 
     /// Extends rows to the nearest boundaries.
@@ -733,35 +590,19 @@ impl ShardReader {
     }
 }
 
-/// The positions of rows within the rows that cover them.
-fn places_in(rows: &RowRanges, covered: &RowRanges) -> impl Iterator<Item = Range<usize>> {
-    let mut before = 0;
-    let mut places = Vec::with_capacity(rows.ranges().len());
-    for cover in covered.ranges() {
-        let place = |row: u32| before + (row - cover.start) as usize;
-        places.extend(
-            rows.within(cover.clone())
-                .ranges()
-                .iter()
-                .map(|range| place(range.start)..place(range.end)),
-        );
-        before = place(cover.end);
-    }
-    places.into_iter()
-}
-
 fn open_index(
     meta: &ShardMeta,
     file: &ShardFile,
     parquet: &ArrowReaderMetadata,
     has_originals: bool,
+    has_sections: bool,
 ) -> Index {
     let rows = u32::try_from(meta.rows).unwrap_or(u32::MAX);
     let opened = footer_entry(parquet, INDEX_KEY).and_then(|index: IndexDescription| {
         ShardIndex::open(
             meta.signal,
             rows,
-            IndexDirectory::new(file.clone(), index.files),
+            IndexDirectory::new(file.clone(), index.files, has_sections),
             index.pages,
             index.cover,
             index.outliers,

@@ -1,13 +1,15 @@
-//! Sorts the rows of a shard by journey: journeys by the time of their first record, the records of
-//! one by time. Ids do not compress, and are then stored only once per journey. Reading a journey
-//! takes one or two pages per column.
+//! Sorts the rows of a shard: by [section](super::sections), then by journey, then by time.
+//!
+//! Journeys are in the order of their first records. Ids do not compress, and are then stored only
+//! once for each journey in a section.
 
 use std::collections::HashMap;
 
+use super::sections::{Sections, SourceRow};
 use crate::model::{CanonicalId, IdHash, RecordId, RecordsView, UnixNanos};
 
-/// The rows of all views in shard order, by view and row.
-pub(super) fn by_journey(views: &[RecordsView<'_>]) -> Vec<(usize, usize)> {
+/// The rows of all views in shard order, and their sections.
+pub(super) fn sort(views: &[RecordsView<'_>]) -> (Vec<SourceRow>, Sections) {
     let mut journeys = JourneyGroups::default();
     let mut rows: Vec<(u32, UnixNanos, RecordId, u32, u32)> =
         Vec::with_capacity(views.iter().map(RecordsView::len).sum());
@@ -27,7 +29,9 @@ pub(super) fn by_journey(views: &[RecordsView<'_>]) -> Vec<(usize, usize)> {
     rows.sort_unstable_by_key(|(journey, time, record, ..)| {
         (begin(*journey), *journey, *time, *record)
     });
-    rows.into_iter().map(|(.., number, row)| (number as usize, row as usize)).collect()
+    let journeys: Vec<u32> = rows.iter().map(|(journey, ..)| *journey).collect();
+    let rows = rows.into_iter().map(|(.., number, row)| (number as usize, row as usize));
+    Sections::divide(views, rows.collect(), &journeys)
 }
 
 /// An id that would join more records than this may be a session or a load test. Then the traces

@@ -219,10 +219,17 @@ impl TextCodes {
         let mut known = vec![None; column.texts()];
         let code_of = |row| {
             let own = column.code(row)?;
-            let add = || self.0.insert_full(column.values().value(own).to_owned()).0 as i32;
-            Some(*known[own].get_or_insert_with(add))
+            Some(*known[own].get_or_insert_with(|| self.code_of(column.values().value(own))))
         };
         (0..rows).map(code_of).collect()
+    }
+
+    pub(super) fn code_of(&mut self, text: &str) -> i32 {
+        self.0.insert_full(text.to_owned()).0 as i32
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
     }
 
     /// The texts by code; none if they are longer than this together.

@@ -185,6 +185,7 @@ fn examine_rows(reader: &ShardReader, examined: &mut VerifiedShard) -> Result<()
         remembered: HashMap::new(),
         places: Vec::new(),
         traces: HashMap::default(),
+        section: (0, None),
         keys: Vec::new(),
         missed: None,
     };
@@ -223,8 +224,10 @@ struct ShardScan<'a> {
     reader: &'a ShardReader,
     remembered: HashMap<String, Candidates>,
     places: Vec<(UnixNanos, RecordId)>,
-    /// The first row of each trace, and the one after its last.
-    traces: HashMap<TraceId, Range<u32>, ahash::RandomState>,
+    /// The first row of each trace in each section, and the one after its last.
+    traces: HashMap<(TraceId, u32), Range<u32>, ahash::RandomState>,
+    /// The number of the present section, and its service unless it is the shared one.
+    section: (u32, Option<String>),
     keys: Vec<IdHash>,
     /// The first value that the index misses.
     missed: Option<String>,
@@ -233,8 +236,12 @@ struct ShardScan<'a> {
 impl ShardScan<'_> {
     fn row(&mut self, view: &RecordsView<'_>, local: usize, row: u32) -> Result<(), ShardError> {
         self.places.push((view.time(local), view.record_id(local)));
+        let service = (!self.reader.is_in_shared_section(row)).then(|| view.service(local));
+        if service != self.section.1.as_deref() {
+            self.section = (self.section.0 + 1, service.map(str::to_owned));
+        }
         if let Some(trace) = view.trace_id(local) {
-            self.traces.entry(trace).or_insert(row..row).end = row + 1;
+            self.traces.entry((trace, self.section.0)).or_insert(row..row).end = row + 1;
         }
         for_each_id_hash(view, local, |key| self.keys.push(key));
         // Otherwise a frequent id would fill memory with copies of its hash.

@@ -31,10 +31,10 @@ pub(super) fn may_be_in_number(part: &str) -> bool {
 /// number. On all other pages, such an id can only be a whole number.
 pub(super) const LONGER_NUMBERS: [(usize, &str); 2] = [(16, ">16"), (32, ">32")];
 
-/// Whether a term may be the beginning of a longer word.
-pub(super) fn may_be_cut(term: &str) -> bool {
+/// Whether a term of this length may be the beginning of a longer word.
+pub(super) fn may_be_cut(bytes: usize) -> bool {
     // Words are truncated at a character boundary, and a character has at most 4 bytes.
-    term.len() > WORD_BYTES_MAX - 4
+    bytes > WORD_BYTES_MAX - 4
 }
 
 fn is_hexadecimal(text: &str) -> bool {

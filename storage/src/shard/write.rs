@@ -25,32 +25,35 @@ use super::line_templates::{
 };
 use super::meta::ShardMeta;
 use super::outliers::{OUTLIERS_FILE, OutliersBuilder, OutliersLayout};
+use super::packing::{PLAIN_KEYS_MAX, PackedFields, packed, unpacked};
+use super::sections::Sections;
 use super::{
-    BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer, sort_order,
-    stored_form,
+    BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, PACKED_FIELDS_KEY, SHARD_KEY, ShardError, footer,
+    sort_order, stored_form,
 };
 use crate::model::field_stats::FieldCounts;
 use crate::model::{IdHash, RecordId, RecordsView, Signal, Tenant, UnixNanos, ValueKind, column};
 use crate::shard::flush_ids::FlushIdSet;
 
-/// The number of rows of a row group (a lookup reads one or two) and of a page (which a lookup
-/// decompresses). Larger groups save little space, and smaller pages halve the cost of a lookup.
+/// The number of rows of a row group. A lookup reads one or two, and larger groups save little
+/// space.
 const ROW_GROUP_ROWS: usize = 131_072;
-const PAGE_ROWS: usize = 2_048;
 const COMPRESSION_LEVEL: i32 = 3;
 /// Bodies are a third of a shard, and the only column that benefits from a higher level: 6 saves an
 /// eighth of it.
 const TEXT_COMPRESSION_LEVEL: i32 = 6;
 /// The number of rows that are copied at a time, so that the columns of a shard are never
 /// completely in memory.
-const CHUNK_ROWS: usize = 4 * PAGE_ROWS;
+const CHUNK_ROWS: usize = 8_192;
 /// The maximum length of a dictionary, because every read of a page needs the whole dictionary.
 /// Further values are written without it.
 const DICTIONARY_BYTES_MAX: usize = 128 << 10;
 /// The same for the templates of applications' lines. One of them names all keys of its lines.
 const TEMPLATE_DICTIONARY_BYTES_MAX: usize = 1 << 20;
-/// The footer counts fields and lists keys if there are at most this many.
-pub(super) const KEYS_MAX: usize = 1_000;
+/// The same for request ids that stand in several sections.
+const ID_DICTIONARY_BYTES_MAX: usize = 512 << 10;
+/// The footer lists the keys of the general column if there are at most this many.
+const KEYS_MAX: usize = 10_000;
 
 /// A shard in memory that can be written to the object store.
 #[derive(Debug)]
@@ -89,8 +92,11 @@ pub(super) struct ShardDescription {
     pub(super) request_keys: BTreeSet<String>,
     /// Attributes that are stored in the general column in some rows; none if there are too many,
     /// or if an older version did not list them.
-    #[serde(default)]
+    #[serde(default, serialize_with = "packed_if_many", deserialize_with = "unpacked")]
     pub(super) general_keys: Option<BTreeSet<String>>,
+    /// The number of rows in the shared section; none if the shard has only one section.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) shared_rows: Option<u32>,
     /// None if the shard has no templates of original lines.
     #[serde(default)]
     pub(super) lines: Option<LineDescription>,
@@ -103,6 +109,14 @@ pub(super) struct ShardDescription {
     /// Where the directory of a compound shard begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) directory: Option<u64>,
+}
+
+fn packed_if_many<S: serde::Serializer>(
+    keys: &Option<BTreeSet<String>>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let are_many = keys.as_ref().is_some_and(|keys| keys.len() > PLAIN_KEYS_MAX);
+    if are_many { packed(keys, serializer) } else { keys.serialize(serializer) }
 }
 
 /// The catalog's row of a shard, from its footer.
@@ -185,16 +199,17 @@ pub(crate) fn build_with(
 ) -> Result<BuiltShard, ShardError> {
     let views: Vec<RecordsView<'_>> =
         batches.iter().map(|batch| RecordsView::new(signal, batch)).collect();
-    let order = sort_order::by_journey(&views);
+    let (order, sections) = sort_order::sort(&views);
     let layout = ColumnLayout::choose(signal, &views, agree)?;
     let mut lines = TemplateWriter::new(line_columns);
     let empty = RecordBatch::new_empty(layout.schema());
     let schema = stored_form::split(signal, &empty, &mut lines)?.schema();
-    let (mut index, mut outliers) = (IndexBuilder::new(order.len()), OutliersBuilder::default());
+    let mut index = IndexBuilder::new(order.len(), sections);
+    let mut outliers = OutliersBuilder::default();
     let mut writer = ArrowWriter::try_new(
         Vec::new(),
         schema.clone(),
-        Some(properties(signal, &layout, has_coarse_times(&views))),
+        Some(properties(signal, &layout, sections, has_coarse_times(&views))),
     )?;
     let mut empty_columns: BTreeSet<String> =
         schema.fields().iter().map(|field| field.name().clone()).collect();
@@ -212,7 +227,7 @@ pub(crate) fn build_with(
         collect_keys(&mut general_keys, view.general_keys());
         index.add(&view);
         outliers.add(&chunk, &view);
-        writer.write(&stored)?;
+        write_pages(&mut writer, &stored, sections.page_rows as usize)?;
     }
     writer.flush()?;
     let general_keys = Some(general_keys).filter(|keys| keys.len() <= KEYS_MAX);
@@ -220,6 +235,7 @@ pub(crate) fn build_with(
         empty_columns,
         request_keys,
         general_keys,
+        shared_rows: sections.shared_rows,
         lines: lines.description(Lines::Original),
         app_lines: lines.description(Lines::Application),
         ..describe(id, tenant, signal, flush_ids, &views)
@@ -228,9 +244,10 @@ pub(crate) fn build_with(
     let blocks = BlockChecksums::of(writer.inner());
     writer.append_key_value_metadata(entry(BLOCKS_KEY, &blocks));
     writer.append_key_value_metadata(entry(SHARD_KEY, &description));
-    if fields.keys() <= KEYS_MAX {
-        writer.append_key_value_metadata(entry(FIELDS_KEY, &fields));
-    }
+    writer.append_key_value_metadata(match PackedFields::of(&fields) {
+        Some(packed) => entry(PACKED_FIELDS_KEY, &packed),
+        None => entry(FIELDS_KEY, &fields),
+    });
     writer.append_key_value_metadata(entry(INDEX_KEY, &index));
     let (bytes, tail) = write_footer(writer, blocks.bytes)?;
     Ok(BuiltShard {
@@ -243,6 +260,20 @@ pub(crate) fn build_with(
         record_min: RecordId(description.record_min),
         record_max: RecordId(description.record_max),
     })
+}
+
+/// Writes one batch for each page, so that the pages of all columns begin at the same rows. The
+/// writer ends a page only between two batches, and would divide a map by its entries instead of
+/// its rows (`write_batch_internal` in the parquet crate).
+fn write_pages(
+    writer: &mut ArrowWriter<Vec<u8>>,
+    rows: &RecordBatch,
+    page_rows: usize,
+) -> Result<(), ShardError> {
+    for start in (0..rows.num_rows()).step_by(page_rows) {
+        writer.write(&rows.slice(start, page_rows.min(rows.num_rows() - start)))?;
+    }
+    Ok(())
 }
 
 /// Writes the files of the index after the rows. Also returns the hashes of all ids.
@@ -357,13 +388,18 @@ fn has_coarse_times(views: &[RecordsView<'_>]) -> bool {
     2 * coarse > views.iter().map(RecordsView::len).sum()
 }
 
-fn properties(signal: Signal, layout: &ColumnLayout, has_coarse_times: bool) -> WriterProperties {
+fn properties(
+    signal: Signal,
+    layout: &ColumnLayout,
+    sections: Sections,
+    has_coarse_times: bool,
+) -> WriterProperties {
     let time = signal.time_column();
     let mut properties = WriterProperties::builder()
         .set_compression(zstd(COMPRESSION_LEVEL))
         .set_max_row_group_row_count(Some(ROW_GROUP_ROWS))
-        .set_data_page_row_count_limit(PAGE_ROWS)
-        .set_write_batch_size(PAGE_ROWS)
+        .set_data_page_row_count_limit(sections.page_rows as usize)
+        .set_write_batch_size(i32::MAX as usize)
         .set_dictionary_page_size_limit(DICTIONARY_BYTES_MAX)
         .set_column_dictionary_page_size_limit(
             ColumnPath::from(APP_TEMPLATE_COLUMN),
@@ -384,6 +420,17 @@ fn properties(signal: Signal, layout: &ColumnLayout, has_coarse_times: bool) -> 
         column::BODY,
     ] {
         properties = encoded(properties, name, Encoding::PLAIN);
+    }
+    if sections.shared_rows.is_some() {
+        // Their dictionary would be that of the first sections, and each read would need it.
+        let values = [column::ATTRIBUTES, "key_value", "value"].map(String::from).to_vec();
+        properties = properties.set_column_dictionary_enabled(ColumnPath::new(values), false);
+    }
+    if sections.repeats_ids {
+        let ids = ColumnPath::from(column::REQUEST_ID);
+        properties = properties
+            .set_column_dictionary_enabled(ids.clone(), true)
+            .set_column_dictionary_page_size_limit(ids, ID_DICTIONARY_BYTES_MAX);
     }
     for (name, kind) in layout.values_that_differ() {
         properties = encoded(

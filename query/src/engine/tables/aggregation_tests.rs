@@ -198,6 +198,27 @@ proptest! {
     }
 }
 
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(6))]
+    #[test]
+    fn calls_with_conditions_and_distinct_values_are_the_same_without_a_plan(
+        rows in prop::collection::vec(any_row(), 1..80),
+    ) {
+        let store = TestStore::of(&rows);
+        let calls = [
+            "count(where code>=500) / count() as share",
+            "max(duration where level:error), sum(duration), count(where -code:200)",
+            "distinct(http.route where kind:span), distinct(host.name)",
+            "count(where service:none), distinct(missing), avg(duration where service:none)",
+        ];
+        for (calls, by) in calls.iter().zip(["by service", "every 7s", "by code every 7s", ""]) {
+            let query = format!("| {calls} {by}");
+            let answer = store.run_in_every_state(|_| texts(&table(&store, &query)));
+            assert_eq!(answer, texts(&table(&store, &format!("| set z = 1 {query}"))), "{query}");
+        }
+    }
+}
+
 /// Compares the table of each pipe with a simple computation, in every state of a store.
 fn check_pipes(rows: &[Row], pipes: &[PipeParts]) {
     let test_store = TestStore::of(rows);

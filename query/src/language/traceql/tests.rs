@@ -1,5 +1,7 @@
 //! The answers of translations are tested with the cases in `tests/support/grafana`.
 
+use std::sync::Arc;
+
 use needle_storage::FieldCounts;
 use needle_storage::model::ValueKind;
 
@@ -9,9 +11,10 @@ use super::*;
 fn only_the_places_and_types_that_exist_are_tested() {
     let mut counts = FieldCounts::default();
     let of = |kinds: &[ValueKind]| kinds.iter().map(|it| (it.letter() as char, 1)).collect();
-    counts.attributes.insert("n".to_owned(), of(&[ValueKind::Int]));
-    counts.attributes.insert("mixed".to_owned(), of(&[ValueKind::Int, ValueKind::String]));
-    counts.resource.insert("zone".to_owned(), of(&[ValueKind::String]));
+    Arc::make_mut(&mut counts.attributes).insert("n".to_owned(), of(&[ValueKind::Int]));
+    Arc::make_mut(&mut counts.attributes)
+        .insert("mixed".to_owned(), of(&[ValueKind::Int, ValueKind::String]));
+    Arc::make_mut(&mut counts.resource).insert("zone".to_owned(), of(&[ValueKind::String]));
     let keys = KnownKeys::of(counts, true);
     for (text, expected) in [
         (r#"{.n>1 && .zone="a"}"#, r#"attr.n>1 resource.zone:"a""#),

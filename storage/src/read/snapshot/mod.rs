@@ -40,7 +40,9 @@ pub use counts::field_values::{
 };
 use counts::fields::{FieldScan, Fields};
 use counts::histogram::HistogramCollector;
-pub use counts::histogram::{Group, Histogram, HistogramCounts, IntegerStats, TimeBuckets};
+pub use counts::histogram::{
+    Group, Histogram, HistogramCounts, IntegerStats, Measure, TimeBuckets,
+};
 pub use counts::templates::{FoundTemplates, TemplateScan};
 pub use counts::usage::StoredSize;
 pub use progress::ScanProgress;
@@ -408,7 +410,7 @@ impl Snapshot {
             end,
             buckets: TimeBuckets::ONE,
             by: None,
-            integers: None,
+            measure: None,
         };
         let HistogramCounts { groups, coverage, .. } = self.histogram(&whole, cancelled)?;
         Ok((groups.iter().map(Group::total).sum(), coverage))
@@ -424,7 +426,7 @@ impl Snapshot {
     ) -> Result<HistogramCounts, ReadError> {
         let mut bars = HistogramCollector::new(histogram);
         let sharing = Sharing::new(histogram, HistogramCollector::add_remote);
-        let target = (&mut bars, Some(&sharing));
+        let target = (&mut bars, histogram.is_shared().then_some(&sharing));
         let coverage = self.sweep(&histogram.predicate, histogram.columns(), cancelled, target)?;
         Ok(bars.finish(coverage))
     }

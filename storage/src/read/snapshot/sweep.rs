@@ -31,6 +31,9 @@ use crate::shard::ShardMeta;
 const WAVE_COMPOUNDS_MAX: usize = if cfg!(test) { 2 } else { 64 };
 const WAVE_GROWTH: usize = 4;
 
+/// Returns the counts of the fields of a shard, if it has them.
+pub(super) type CountFields<'a> = dyn Fn() -> Option<FieldCounts> + 'a;
+
 /// The result of a scan so far.
 pub(super) trait Total {
     /// The result of one source.
@@ -40,7 +43,7 @@ pub(super) trait Total {
     fn needs(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool;
     /// Accepts all records of a compound shard by the counts of their fields. False if its segments
     /// must be read.
-    fn take_compound(&mut self, _shard: &ShardMeta, _fields: &FieldCounts) -> bool {
+    fn take_compound(&mut self, _shard: &ShardMeta, _fields: &CountFields<'_>) -> bool {
         false
     }
     /// Whether the scan may stop at its deadline when it has covered this time.
@@ -418,10 +421,15 @@ impl Snapshot {
             let is_whole = sources.share.of == 1
                 && self.hidden.is_empty()
                 && matches_all(sources.predicate, shard.signal);
+            let unpacked = || self.cache.unpacked_fields(shard, || directory.packed_fields.clone());
+            let fields = || directory.fields.clone().or_else(unpacked);
+            if is_whole && total.take_compound(shard, &fields) {
+                return;
+            }
             let mut candidates = &sources.candidates;
             if let Some(fields) = &directory.fields {
                 let predicate = sources.predicate.simplify_for(fields);
-                if predicate.is_nothing() || (is_whole && total.take_compound(shard, fields)) {
+                if predicate.is_nothing() {
                     return;
                 }
                 // `id:x` needs the id only where no record has an attribute of that name.

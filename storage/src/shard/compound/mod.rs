@@ -36,7 +36,10 @@ use super::file::{ShardFile, get};
 use super::footer::FooterRegion;
 use super::parquet_metadata::footer_entry;
 use super::write::{ShardDescription, read_meta};
-use super::{FORMAT, FlushIdSet, ReadCache, SHARD_KEY, ShardError, ShardMeta, footer, page_reader};
+use super::{
+    FORMAT, FlushIdSet, PackedFields, ReadCache, SHARD_KEY, ShardError, ShardMeta, footer,
+    page_reader,
+};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordId, UnixNanos};
 pub(crate) use parquet_footer::ColumnUnion;
@@ -54,6 +57,8 @@ pub(crate) struct Directory {
     pub(crate) rollups: Vec<RollupEntry>,
     /// How many rows have each field, if every segment has counted that.
     pub(crate) fields: Option<FieldCounts>,
+    /// In their place, if there are many.
+    pub(crate) packed_fields: Option<PackedFields>,
     null_columns: Extent,
     /// The length of its stored form.
     bytes: usize,
@@ -80,6 +85,8 @@ struct StoredDirectory {
     segments: Vec<StoredSegment>,
     rollups: Vec<RollupEntry>,
     fields: Option<FieldCounts>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    packed_fields: Option<PackedFields>,
     null_columns: Extent,
 }
 
@@ -136,10 +143,11 @@ impl Directory {
             .split_first_chunk()
             .and_then(|(length, rest)| rest.get(..u32::from_le_bytes(*length) as usize))
             .ok_or_else(|| invalid("it is cut"))?;
-        let StoredDirectory { segments, rollups, fields, null_columns } =
+        let StoredDirectory { segments, rollups, fields, packed_fields, null_columns } =
             serde_json::from_slice(json).map_err(invalid)?;
         let segments = segments.into_iter().map(|it| Arc::new(it.in_shard(shard))).collect();
-        let directory = Directory { segments, rollups, fields, null_columns, bytes: json.len() };
+        let directory =
+            Directory { segments, rollups, fields, packed_fields, null_columns, bytes: json.len() };
         match directory.is_consistent(shard) {
             true => Ok(directory),
             false => Err(invalid("it does not list each row and each byte once")),

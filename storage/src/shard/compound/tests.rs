@@ -6,8 +6,9 @@ use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 
 use super::*;
 use crate::model::{LogRow, LogsBuilder, Signal, ValueKind, column};
+use crate::predicate::{Comparison, Field, Predicate, RequiredColumns};
 use crate::shard::tests::stored;
-use crate::shard::verify_shard;
+use crate::shard::{Projection, ShardReader, verify_shard};
 
 const ROWS: i64 = 300;
 
@@ -17,6 +18,9 @@ fn segment(key: &str) -> (ShardMeta, Bytes) {
     logs.set_service(Some("PAR1"));
     for number in 0..ROWS {
         logs.attributes().push_int(key, number);
+        if key == "wide" && number < 35 {
+            logs.attributes().push_int(&format!("rare{number}"), 1);
+        }
         let body = Some((ValueKind::String, "PAR1PAR1"));
         logs.append(&LogRow { timestamp: UnixNanos(number as u64), body, ..LogRow::default() });
     }
@@ -91,4 +95,25 @@ fn each_flipped_bit_is_found_and_costs_at_most_one_segment() {
         let saved = intact_segments(&flipped).into_iter().map(|(_, bytes)| bytes);
         assert!(saved.eq(others.map(|segment| segment.bytes_in(&file))), "byte {at}");
     }
+}
+
+#[test]
+fn the_counts_of_many_keys_are_packed_and_added_up() {
+    let (_, file) = compound(&["wide", "first", "wide"]).unwrap();
+    let (_, directory) = Directory::of_file("", &file).unwrap().unwrap();
+    let all = directory.packed_fields.unwrap().unpack().unwrap();
+    let rows = ["wide", "first", "rare7"].map(|key| all.attributes[key][&'i']);
+    assert_eq!((directory.fields, all.attributes.len(), rows), (None, 37, [600, 300, 2]));
+    let (meta, bytes) = segment("wide");
+    let reader = ShardReader::of_bytes(&meta, bytes).unwrap();
+    assert_eq!(reader.packed_fields().unwrap().unpack().unwrap().attributes.len(), 36);
+    let condition =
+        Predicate::compare(Field::Attribute(vec!["rare7".into()]), Comparison::Less, "2");
+    let columns = RequiredColumns::of(&condition);
+    let mut found = 0;
+    let read = reader.read(&reader.all(), Projection::Columns(&columns), &mut |view, _| {
+        found += (0..view.len()).filter(|row| condition.matches(view, *row)).count();
+        Ok(true)
+    });
+    assert_eq!(read.map(|()| found).unwrap(), 1);
 }

@@ -10,8 +10,10 @@ use super::{Extent, RollupEntry, StoredDirectory, StoredSegment};
 use crate::model::field_stats::FieldCounts;
 use crate::shard::footer::FooterRegion;
 use crate::shard::parquet_metadata::footer_entry;
-use crate::shard::write::{KEYS_MAX, ShardDescription, entry};
-use crate::shard::{FIELDS_KEY, FORMAT, SHARD_KEY, ShardError, ShardMeta, footer};
+use crate::shard::write::{ShardDescription, entry};
+use crate::shard::{
+    FIELDS_KEY, FORMAT, PACKED_FIELDS_KEY, PackedFields, SHARD_KEY, ShardError, ShardMeta, footer,
+};
 
 const COMPRESSION_LEVEL: i32 = 3;
 
@@ -58,10 +60,11 @@ impl CompoundWriter {
     fn add_segment(&mut self, segment: ShardMeta, bytes: &Bytes) -> Result<(), ShardError> {
         let parquet = ArrowReaderMetadata::load(bytes, ArrowReaderOptions::new())?;
         self.parquet.add(&parquet, self.written)?;
-        let fields = self.directory.fields.take().zip(footer_entry(&parquet, FIELDS_KEY).ok());
-        self.directory.fields = fields.and_then(|(mut all, own)| {
+        let packed = || footer_entry::<PackedFields>(&parquet, PACKED_FIELDS_KEY).ok()?.unpack();
+        let own = footer_entry(&parquet, FIELDS_KEY).ok().or_else(packed);
+        self.directory.fields = self.directory.fields.take().zip(own).map(|(mut all, own)| {
             all.add_all(own);
-            (all.keys() <= KEYS_MAX).then_some(all)
+            all
         });
         self.directory.segments.push(StoredSegment {
             id: segment.id,
@@ -99,6 +102,8 @@ impl CompoundWriter {
         self.directory.null_columns = self.place(&bytes);
         let mut shard = self.with_bounds(named);
         let tail = bytes.len();
+        self.directory.packed_fields = self.directory.fields.as_ref().and_then(PackedFields::of);
+        self.directory.fields.take_if(|_| self.directory.packed_fields.is_some());
         let json = serde_json::to_vec(&self.directory).expect("the directory has string keys only");
         bytes.extend((json.len() as u32).to_le_bytes());
         bytes.extend(json);

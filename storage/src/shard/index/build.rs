@@ -14,23 +14,23 @@ use tantivy::postings::InvertedIndexSerializer;
 use tantivy::store::Compressor;
 use tantivy::{IndexSettings, TantivyDocument};
 
+use super::body_words::is_exact;
 use super::words::WordsBuilder;
-use super::{META_FILE, schema, tokenizers};
+use super::{META_FILE, schema, tokenizers, words_beside_bodies};
 use crate::model::id_terms::for_each_linked_trace;
-use crate::model::{
-    AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within, is_plain_text,
-};
-use crate::predicate::for_each_text;
+use crate::model::{AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within};
+use crate::predicate::for_each_indexed_text;
 use crate::shard::ShardError;
 use crate::shard::fingerprint_index::{
-    FieldKey, Fingerprint, FingerprintIndexBuilder, FingerprintIndexLayout, PAGE_ROWS,
+    FieldKey, Fingerprint, FingerprintIndexBuilder, FingerprintIndexLayout,
 };
 use crate::shard::index_coverage::{
-    IndexCoverage, IndexCoverageBuilder, VALUE_BYTES_MAX, for_each_column_value,
+    IndexCoverage, IndexCoverageBuilder, OBJECT_BYTES_MAX, VALUE_BYTES_MAX, for_each_column_value,
     for_each_member_value, for_each_part_value, for_each_value, parts_of,
 };
+use crate::shard::postings::TermPlace;
+use crate::shard::sections::Sections;
 use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
-use crate::shard::word_terms::may_be_cut;
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -42,6 +42,8 @@ pub(in crate::shard) struct IndexBuilder {
     words: WordsBuilder,
     pages: FingerprintIndexBuilder,
     cover: IndexCoverageBuilder,
+    /// Whether the pages of each key are listed. Without sections, most keys are in all pages.
+    lists_keys: bool,
     summary: SummaryBuilder,
     /// The scopes of earlier rows in the same page.
     scopes: HashSet<String, ahash::RandomState>,
@@ -63,11 +65,12 @@ pub(in crate::shard) struct BuiltIndex {
 
 impl IndexBuilder {
     /// An index for a shard of this many rows.
-    pub(in crate::shard) fn new(rows: usize) -> IndexBuilder {
+    pub(in crate::shard) fn new(rows: usize, sections: Sections) -> IndexBuilder {
         IndexBuilder {
             rows: 0,
             words: WordsBuilder::new(rows),
-            pages: FingerprintIndexBuilder::default(),
+            pages: FingerprintIndexBuilder::new(sections.page_rows),
+            lists_keys: sections.shared_rows.is_some(),
             cover: IndexCoverageBuilder::default(),
             summary: SummaryBuilder::default(),
             scopes: HashSet::default(),
@@ -82,23 +85,27 @@ impl IndexBuilder {
         view.resource().into_iter().for_each(|resources| self.cover.add_resources(resources));
         let mut start = 0;
         while start < view.len() {
-            let left_in_page = (PAGE_ROWS - self.rows % PAGE_ROWS) as usize;
+            let left_in_page = self.pages.rows_left(self.rows) as usize;
             let page = start..view.len().min(start + left_in_page);
             for column in view.attribute_columns() {
                 self.add_column(column, page.clone());
             }
             start = page.end;
             self.add_rows(view, page);
+            self.scopes.clear();
         }
     }
 
     /// Adds the values that some rows of the current page have in the column of an attribute.
     fn add_column(&mut self, column: &AttributeColumn<'_>, rows: Range<usize>) {
         let (kind, values) = column.present();
+        let field = FieldKey::of_attribute(column.key);
+        if self.lists_keys && rows.clone().any(|row| column.get(row).is_some()) {
+            self.add_key(column.key, field, self.rows);
+        }
         if values == 0 || !self.cover.covers(column.key, kind) {
             return;
         }
-        let field = FieldKey::of_attribute(column.key);
         column.for_each_text(rows, |text| {
             if text.len() <= VALUE_BYTES_MAX {
                 self.pages.add(Fingerprint::of_value(field, text), self.rows);
@@ -111,7 +118,10 @@ impl IndexBuilder {
             let row = self.rows;
             self.rows += 1;
             self.add_ids(view, local, row);
-            for_each_text(view, local, |text| self.words.add(text, row, &mut self.pages));
+            let page = self.pages.page_of(row);
+            for_each_indexed_text(view, local, |text, is_body| {
+                self.words.add(text, TermPlace { row, page, is_body }, &mut self.pages);
+            });
             self.add_fields(view, local, row);
         }
     }
@@ -150,7 +160,7 @@ impl IndexBuilder {
         }
         for_each_member_value(view, local, &mut |path, member| self.add_member(path, member, row));
         for (within, json) in parts_of(view, local) {
-            if within != Within::Scope || self.is_new_to_page(json, row) {
+            if within != Within::Scope || self.is_new_to_page(json) {
                 for_each_part_value(within, json, &mut |key, value| {
                     self.add_member(key, value, row);
                 });
@@ -159,11 +169,23 @@ impl IndexBuilder {
     }
 
     fn add_value(&mut self, key: &str, value: ColumnValue<'_>, row: u32) {
+        let field = FieldKey::of_attribute(key);
+        if self.lists_keys {
+            self.add_key(key, field, row);
+        }
         if self.cover.covers(key, value.kind()) {
-            let field = FieldKey::of_attribute(key);
             for_each_value(value, &mut |text| {
                 self.pages.add(Fingerprint::of_value(field, text), row);
             });
+        }
+    }
+
+    /// Adds a key, and the objects that it is a member of.
+    fn add_key(&mut self, key: &str, field: FieldKey, row: u32) {
+        if self.pages.add(Fingerprint::of_field(field), row) {
+            for (end, _) in key.match_indices('.').take_while(|(end, _)| *end <= OBJECT_BYTES_MAX) {
+                self.pages.add(Fingerprint::of_field(FieldKey::of_attribute(&key[..end])), row);
+            }
         }
     }
 
@@ -173,20 +195,18 @@ impl IndexBuilder {
 
     /// Whether no earlier row in the same page has the scope. A shard has few scopes, in all its
     /// rows.
-    fn is_new_to_page(&mut self, scope: &str, row: u32) -> bool {
-        if row.is_multiple_of(PAGE_ROWS) {
-            self.scopes.clear();
-        }
+    fn is_new_to_page(&mut self, scope: &str) -> bool {
         !self.scopes.contains(scope) && self.scopes.insert(scope.to_owned())
     }
 
     /// The index of all rows added.
-    pub(in crate::shard) fn finish(self) -> Result<BuiltIndex, ShardError> {
+    pub(in crate::shard) fn finish(mut self) -> Result<BuiltIndex, ShardError> {
         let (_, fields) = schema();
         let directory = RamDirectory::create();
-        let cover = self.cover.finish();
-        // The rows of other terms are not exactly those that match them.
-        let is_exact = |word: &str| !may_be_cut(word) && is_plain_text(word);
+        let cover = IndexCoverage { keys: self.lists_keys, ..self.cover.finish() };
+        for (word, page) in self.words.postings.frequent_beside_bodies() {
+            self.pages.add_to_page(Fingerprint::of_value(words_beside_bodies(), word), page);
+        }
         let words = self.words.postings.frequent().filter(|(word, _)| is_exact(word));
         let summary =
             self.summary.finish(words.map(|(word, rows)| (word.to_owned(), rows)).collect());

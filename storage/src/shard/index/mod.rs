@@ -2,9 +2,10 @@
 //! ids, values of fields and numbers are in the fingerprint index, by page. The index narrows a
 //! predicate to candidate rows and never misses a match; the columns decide.
 
+mod body_words;
 mod build;
-mod frequent_words;
 mod regex;
+mod substrings;
 mod words;
 
 use std::io;
@@ -21,11 +22,11 @@ use tantivy::{DocSet as _, Index, InvertedIndexReader, SegmentReader, TERMINATED
 use super::ShardError;
 use super::file::{IndexDirectory, PAGES_FILE};
 use super::fingerprint_index::{FieldKey, Fingerprint, FingerprintIndexLayout, PageMatch};
-use super::index_coverage::{IndexCoverage, VALUE_BYTES_MAX};
+use super::index_coverage::{IndexCoverage, OBJECT_BYTES_MAX, VALUE_BYTES_MAX};
 use super::outliers::{OUTLIERS_FILE, OutlierRows, OutlierSearch, OutliersLayout};
 use super::row_ranges::RowRanges;
 use super::summary::SUMMARY_FILE;
-use super::word_terms::{LONGER_NUMBERS, is_number, may_be_cut, may_be_in_number, truncated};
+use super::word_terms::{LONGER_NUMBERS, is_number, may_be_in_number, truncated};
 use crate::model::{
     IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
@@ -33,8 +34,8 @@ use crate::predicate::{
     Comparison, Field, FieldTest, Literal, Predicate, TextTest, json_holds, resource_test_holds,
 };
 
+pub(crate) use body_words::BodyWords;
 pub(super) use build::{BuiltIndex, IndexBuilder};
-pub(crate) use frequent_words::FrequentWords;
 use regex::RequiredLiteral;
 
 const META_FILE: &str = "meta.json";
@@ -43,6 +44,8 @@ const RAW: &str = "raw";
 const PREFIX_WORDS_MAX: usize = 1_000;
 /// After this many searches in the fingerprint index, it is read ahead as a whole.
 const SINGLE_SEARCHES_MAX: usize = 2;
+/// The same in a shard with sections, where the index is much larger than what a query reads.
+const SINGLE_SEARCHES_IN_SECTIONS_MAX: usize = 16;
 
 /// The fields of the tantivy segment.
 struct Fields {
@@ -63,6 +66,11 @@ fn schema() -> (Schema, Fields) {
 /// The field under which words that are numbers are indexed.
 fn number_words() -> FieldKey {
     FieldKey::of_column("")
+}
+
+/// The field under which frequent words are indexed that a row has only beside its body.
+fn words_beside_bodies() -> FieldKey {
+    FieldKey::of_column(column::APP_LINE)
 }
 
 /// Terms are already tokenized, but tantivy requires the tokenizers that its schema refers to.
@@ -206,7 +214,9 @@ impl ShardIndex {
     }
 
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
-        self.find_among(key, self.searches.fetch_add(1, Ordering::Relaxed) >= SINGLE_SEARCHES_MAX)
+        let single_max =
+            if self.cover.keys { SINGLE_SEARCHES_IN_SECTIONS_MAX } else { SINGLE_SEARCHES_MAX };
+        self.find_among(key, self.searches.fetch_add(1, Ordering::Relaxed) >= single_max)
     }
 
     /// `is_one_of_many` says that further searches are likely, as for the ids of a journey.
@@ -264,7 +274,10 @@ impl ShardIndex {
                 Ok(narrowed)
             }
             Predicate::Text(test) => self.narrow_text(test, words),
-            Predicate::Field { field, test } => self.narrow_field(field, test, words),
+            Predicate::Field { field, test } => match self.narrow_field(field, test, words)? {
+                Candidates::All if self.cover.keys => self.narrow_by_keys(field, test),
+                rows => Ok(rows),
+            },
             Predicate::Id(test) => self.rows_with(&test.terms()),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::All
@@ -303,7 +316,7 @@ impl ShardIndex {
                 .try_fold(Candidates::All, |narrowed, required| {
                     Ok(narrowed.and(match required {
                         RequiredLiteral::Word(word) => self.word(word)?,
-                        RequiredLiteral::Within(part) => self.words_with(part, &[])?,
+                        RequiredLiteral::Within(part) => self.words_with(part, &mut |_| false)?,
                     }))
                 }),
         }
@@ -374,6 +387,36 @@ impl ShardIndex {
             | Field::AppLine
             | Field::StatusMessage => Ok(Candidates::All),
         }
+    }
+
+    /// Rows that may have a value in a field.
+    fn narrow_by_keys(&self, field: &Field, test: &FieldTest) -> Result<Candidates, ShardError> {
+        let Some(keys) = field.keys() else { return Ok(Candidates::All) };
+        let is_in_resource = match field {
+            Field::Any(_) | Field::Resource(_) => self.some_resource_passes(keys, test),
+            Field::Within(Within::Members, _) => self.some_resource_has_member(keys, test),
+            Field::Anywhere(_) => {
+                self.some_resource_passes(keys, test) || self.some_resource_has_member(keys, test)
+            }
+            _ => false,
+        };
+        if is_in_resource { Ok(Candidates::All) } else { self.rows_with_keys(keys.iter()) }
+    }
+
+    /// Rows that may have one of some keys, or a member of it, anywhere but in their resource.
+    pub(super) fn rows_with_keys<'k>(
+        &self,
+        mut keys: impl Iterator<Item = &'k String>,
+    ) -> Result<Candidates, ShardError> {
+        if !self.cover.keys {
+            return Ok(Candidates::All);
+        }
+        keys.try_fold(Candidates::none(), |rows, key| {
+            if key.len() > OBJECT_BYTES_MAX {
+                return Ok(Candidates::All);
+            }
+            Ok(rows.or(self.find(Fingerprint::of_field(FieldKey::of_attribute(key)))?))
+        })
     }
 
     /// Rows whose texts have the words of a value, including the texts of events. Numbers may be
@@ -467,28 +510,6 @@ impl ShardIndex {
             }
         }
         Ok(Candidates::Rows(RowRanges::of_rows(rows)))
-    }
-
-    /// Rows with a word that contains this text, other than some frequent words.
-    fn words_with(&self, part: &str, except: &[(String, u32)]) -> Result<Candidates, ShardError> {
-        let in_numbers = self.numbers_with(part)?;
-        if in_numbers == Candidates::All {
-            return Ok(in_numbers);
-        }
-        let inverted = self.segment.inverted_index(self.fields.word)?;
-        let mut stream = inverted.terms().stream()?;
-        let finder = memchr::memmem::Finder::new(part);
-        let mut rows = Vec::new();
-        while stream.advance() {
-            // The end of a long word is not in the dictionary.
-            let may_hold = finder.find(stream.key()).is_some()
-                || std::str::from_utf8(stream.key()).is_ok_and(may_be_cut);
-            let is_excepted = || except.iter().any(|(word, _)| word.as_bytes() == stream.key());
-            if may_hold && !collect(&inverted, stream.value(), &mut rows)? && !is_excepted() {
-                return Ok(Candidates::All);
-            }
-        }
-        Ok(in_numbers.or(Candidates::Rows(RowRanges::of_rows(rows))))
     }
 
     /// Rows with a number that contains this text.

@@ -13,7 +13,7 @@ use proptest::test_runner::RngSeed;
 use super::*;
 use crate::model::{LogRow, LogsBuilder, RecordsView, UnixNanos, ValueKind};
 use crate::predicate::{matching_rows, matching_rows_of_each};
-use crate::shard::fingerprint_index::PAGE_ROWS;
+use crate::shard::sections::PAGE_ROWS;
 use crate::shard::tests::opened;
 use crate::shard::{Projection, ShardReader, verify_shard};
 

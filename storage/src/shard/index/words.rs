@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use crate::model::{for_each_ascii_run, for_each_term};
-use crate::shard::fingerprint_index::{FieldKey, Fingerprint, FingerprintIndexBuilder, PAGE_ROWS};
-use crate::shard::postings::{Postings, TermNumber};
+use crate::shard::fingerprint_index::{FieldKey, Fingerprint, FingerprintIndexBuilder};
+use crate::shard::postings::{Postings, TermNumber, TermPlace};
 use crate::shard::word_terms::{LONGER_NUMBERS, is_number, truncated};
 
 /// Two to this power is the number of recent words.
@@ -44,48 +44,53 @@ impl WordsBuilder {
     }
 
     /// Adds a text of a row. Rows arrive in ascending order.
-    pub(super) fn add(&mut self, text: &str, row: u32, pages: &mut FingerprintIndexBuilder) {
+    pub(super) fn add(&mut self, text: &str, at: TermPlace, pages: &mut FingerprintIndexBuilder) {
         if !text.is_ascii() {
-            return for_each_term(text, |term| _ = self.add_term(term, row, pages));
+            return for_each_term(text, |term| _ = self.add_term(term, at, pages));
         }
         for_each_ascii_run(text, |run| {
             let Some(word) = short_word(text.as_bytes(), run.clone()) else {
-                self.add_run(&text[run], row, pages);
+                self.add_run(&text[run], at, pages);
                 return;
             };
             let hash = (word[0] ^ word[1].rotate_left(29)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let place = (hash >> (u64::BITS - RECENT_BITS)) as usize;
             match self.recent[place] {
-                (known, Added::Term(number)) if known == word => self.postings.add_row(number, row),
-                (known, Added::Number(page)) if known == word && page == row / PAGE_ROWS => {}
-                _ => self.recent[place] = (word, self.add_run(&text[run], row, pages)),
+                (known, Added::Term(number)) if known == word => self.postings.add_row(number, at),
+                (known, Added::Number(page)) if known == word && page == at.page => {}
+                _ => self.recent[place] = (word, self.add_run(&text[run], at, pages)),
             }
         });
     }
 
-    fn add_run(&mut self, run: &str, row: u32, pages: &mut FingerprintIndexBuilder) -> Added {
+    fn add_run(&mut self, run: &str, at: TermPlace, pages: &mut FingerprintIndexBuilder) -> Added {
         let mut lower = std::mem::take(&mut self.lower);
         run.clone_into(&mut lower);
         lower.make_ascii_lowercase();
-        let added = self.add_term(&lower, row, pages);
+        let added = self.add_term(&lower, at, pages);
         self.lower = lower;
         added
     }
 
-    fn add_term(&mut self, whole: &str, row: u32, pages: &mut FingerprintIndexBuilder) -> Added {
+    fn add_term(
+        &mut self,
+        whole: &str,
+        at: TermPlace,
+        pages: &mut FingerprintIndexBuilder,
+    ) -> Added {
         let word = truncated(whole);
         if !is_number(word) {
-            return Added::Term(self.postings.add(word, row));
+            return Added::Term(self.postings.add(word, at));
         }
-        pages.add(Fingerprint::of_value(self.numbers, word), row);
+        pages.add(Fingerprint::of_value(self.numbers, word), at.row);
         for (_, term) in LONGER_NUMBERS.iter().filter(|it| word.len() > it.0) {
-            pages.add(Fingerprint::of_value(self.numbers, term), row);
+            pages.add(Fingerprint::of_value(self.numbers, term), at.row);
         }
         // A regular expression may look for the text after a long digest.
         if word.len() < whole.len() && !is_number(whole) {
-            self.postings.add(word, row);
+            self.postings.add(word, at);
         }
-        Added::Number(row / PAGE_ROWS)
+        Added::Number(at.page)
     }
 }
 

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::model::{
     LogRow, LogsBuilder, Record, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId,
-    UnixNanos, ValueKind,
+    UnixNanos, Value, ValueKind, column,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, matching_rows};
 use crate::shard::checksums::BLOCK_BYTES;
@@ -133,19 +133,14 @@ static SHARDS: LazyLock<[ShardReader; 2]> =
 
 /// The result of one of the two ways of reading.
 fn records(shard: &ShardReader, rows: &RowRanges, is_point_read: bool) -> (Vec<u32>, Vec<Record>) {
-    let fields = shard.wanted_fields(Projection::Records);
+    let read = RowRead::new(shard, rows, shard.wanted_fields(Projection::Records), true);
     let mut found = (Vec::new(), Vec::new());
     let mut visit = |view: &RecordsView<'_>, numbers: &[u32]| {
         found.0.extend_from_slice(numbers);
         found.1.extend((0..view.len()).map(|row| view.record(row)));
         Ok(true)
     };
-    if is_point_read {
-        shard.pick(rows, &fields, &fields, true, &mut visit)
-    } else {
-        shard.decode(rows, &fields, true, &mut visit)
-    }
-    .unwrap();
+    if is_point_read { read.pick(&mut visit) } else { read.decode(&mut visit) }.unwrap();
     found
 }
 
@@ -228,20 +223,12 @@ fn rows_selected_by_code_are_those_whose_values_match() {
         let rows = RowRanges::of_rows((0..ROWS as u32).filter(|row| row % 5 < 3).collect());
         let mut expected = Vec::new();
         let columns = RequiredColumns::of(condition);
-        let decoded = shard.decode(
-            &rows,
-            &shard.wanted_fields(Projection::Columns(&columns)),
-            false,
-            &mut |view, numbers| {
-                expected.extend(
-                    matching_rows(condition, view, &|| false)
-                        .unwrap()
-                        .into_iter()
-                        .map(|row| numbers[row as usize]),
-                );
-                Ok(true)
-            },
-        );
+        let wanted = shard.wanted_fields(Projection::Columns(&columns));
+        let decoded = RowRead::new(shard, &rows, wanted, false).decode(&mut |view, numbers| {
+            let matching = matching_rows(condition, view, &|| false).unwrap();
+            expected.extend(matching.into_iter().map(|row| numbers[row as usize]));
+            Ok(true)
+        });
         decoded.unwrap();
         if let Some(found) = shard.rows_by_code(&rows, condition).unwrap() {
             assert!(found.rows().eq(expected.iter().copied()), "{condition:?}");
@@ -265,5 +252,104 @@ proptest! {
         let picked = records(shard, &rows, true);
         prop_assert_eq!(&picked, &records(shard, &rows, false));
         prop_assert!(rows.rows().eq(picked.0));
+    }
+}
+
+/// Logs of 12 services with sparse keys of all kinds. Later rows have so many keys that the
+/// dictionary of keys overflows.
+fn sparse_logs() -> RecordBatch {
+    let values = [r#""x""#, "7", "2.5", "true", "null", "[1]", r#"{"in":1}"#, r#""""#];
+    let mut logs = LogsBuilder::with_capacity(0);
+    for n in 0..ROWS {
+        logs.set_resource(None, Some(&format!("s{:02}", n % 12)));
+        let any = Value::from_json(values[scattered(n) as usize % values.len()]).unwrap();
+        if n % 12 == 11 {
+            let long = |at| format!("{n}.{at}.{}", "k".repeat(100));
+            (0..5).for_each(|at| logs.attributes().push_int(&long(at), at));
+        }
+        if scattered(n).is_multiple_of(50) {
+            logs.attributes().push("mixed", &any);
+        }
+        if n % 120 == 1 {
+            logs.attributes().push_int("number", n as i64);
+            logs.attributes().push_str("o.text", &n.to_string());
+        }
+        if !n.is_multiple_of(3) {
+            logs.attributes().push("frequent", if n % 40 == 1 { &any } else { &Value::Int(1) });
+        }
+        logs.append(&LogRow { timestamp: UnixNanos(n), ..LogRow::default() });
+    }
+    logs.finish()
+}
+
+static SPARSE: LazyLock<ShardReader> = LazyLock::new(|| shard_of(Signal::Logs, sparse_logs()));
+
+#[test]
+fn the_pages_of_all_columns_begin_at_the_same_rows() {
+    let starts = SPARSE.pages().iter().map(|page| page.rows.start);
+    assert!(starts.chain([ROWS as u32]).eq(SPARSE.cuts.iter().copied()));
+    assert_eq!(SPARSE.cuts.len(), 11);
+}
+
+#[test]
+fn an_original_line_that_is_no_text_leaves_the_others_in_place() {
+    let mut logs = LogsBuilder::with_capacity(0);
+    let lines = [Value::String("one".into()), Value::String("two".into()), Value::Int(3)];
+    for (time, line) in (0..).zip(&lines) {
+        logs.attributes().push(ORIGINAL_KEY, line);
+        logs.append(&LogRow { timestamp: UnixNanos(time), ..LogRow::default() });
+    }
+    let shard = shard_of(Signal::Logs, logs.finish());
+    let columns = RequiredColumns::default().with_attributes(&[ORIGINAL_KEY]);
+    let mut found = Vec::new();
+    let read = shard.read(&shard.all(), Projection::Columns(&columns), &mut |view, _| {
+        found
+            .extend((0..view.len()).flat_map(|row| view.attributes(row)).map(|it| it.1.to_value()));
+        Ok(true)
+    });
+    assert_eq!(read.map(|()| found).unwrap(), lines);
+}
+
+#[test]
+fn a_sparse_key_is_read_as_a_typed_column_without_the_map() {
+    let columns = RequiredColumns::default().with_attributes(&["number"]);
+    let mut found = Vec::new();
+    let read = SPARSE.read(&SPARSE.all(), Projection::Columns(&columns), &mut |view, _| {
+        let schema = view.batch().schema();
+        found.extend(schema.fields().iter().map(|it| format!("{} {}", it.name(), it.data_type())));
+        Ok(true)
+    });
+    read.unwrap();
+    assert_eq!(found, ["attributes.number Int64"]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn some_keys_of_the_map_read_as_in_whole_records(
+        ranges in prop::collection::vec((0..ROWS as u32, 1..1_500_u32), 1..5),
+        keys in prop::sample::subsequence(&["mixed", "number", "o.text", "frequent", "no"], 1..4),
+    ) {
+        let ranges = ranges.into_iter().map(|(start, rows)| start..(start + rows).min(ROWS as u32));
+        let rows = RowRanges::of_ranges(ranges.collect());
+        let (_, whole) = records(&SPARSE, &rows, false);
+        prop_assert_eq!(&records(&SPARSE, &rows, true).1, &whole);
+        let wanted = |record: &Record| {
+            let mut attributes = record.common().attributes.clone();
+            attributes.retain(|(key, _)| keys.contains(&key.as_str()));
+            attributes
+        };
+        let columns = RequiredColumns::default().with_attributes(&keys);
+        for way in [RowRead::pick, RowRead::decode] {
+            let fields = SPARSE.wanted_fields(Projection::Columns(&columns));
+            let mut found = Vec::new();
+            way(&RowRead::new(&SPARSE, &rows, fields, true), &mut |view, _| {
+                found.extend((0..view.len()).map(|row| view.record(row).common().attributes.clone()));
+                Ok(true)
+            })
+            .unwrap();
+            prop_assert_eq!(found, Vec::from_iter(whole.iter().map(wanted)));
+        }
     }
 }

@@ -169,7 +169,7 @@ impl Ages<'_> {
             end: Some(UnixNanos(last + 1)),
             buckets: TimeBuckets::ONE,
             by: Some(Facet::First(vec![Field::Service])),
-            integers: None,
+            measure: None,
         };
         let Ok(counts) = self.snapshot.histogram(&by_service, &|| self.store.is_closing()) else {
             self.failures.push("the server is shutting down".to_owned());

@@ -1,6 +1,7 @@
 //! Lists the attributes of spans, and their values.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use needle_query::model::Value;
 use needle_query::{AttributeScope, Query, Scope, SpanAttribute, TraceQl};
@@ -46,7 +47,10 @@ pub(super) async fn attributes(
             [AttributeScope::Resource, AttributeScope::Span].contains(&scope)
                 || !OWN_FIELDS.contains(&key.as_str())
         };
-        keys.into_keys().filter(is_own).map(move |key| SpanAttribute { scope, key })
+        Arc::unwrap_or_clone(keys)
+            .into_keys()
+            .filter(is_own)
+            .map(move |key| SpanAttribute { scope, key })
     });
     let service = (!keys.columns.is_empty()).then(|| SpanAttribute::named("resource.service.name"));
     Ok(own.chain(service).collect())

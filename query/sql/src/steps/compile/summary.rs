@@ -1,23 +1,28 @@
-//! Counts records and adds up integers without creating rows, by the histogram of the storage
-//! crate. It groups by dictionary codes, where DataFusion hashes the text of each row.
+//! Computes counts, totals of integers and distinct values without creating rows, by the histogram
+//! of the storage crate. It groups by dictionary codes, where DataFusion hashes the text of each
+//! row.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, StringArray, TimestampNanosecondArray};
 use datafusion::logical_expr::ident;
 use needle_storage::model::{Number, Scalar, ScalarBuilder, UnixNanos};
-use needle_storage::predicate::Facet;
-use needle_storage::{Group, Histogram, IntegerStats, TableColumn, TimeBuckets};
+use needle_storage::predicate::{Facet, Predicate};
+use needle_storage::{Group, Histogram, IntegerStats, Measure, TableColumn, TimeBuckets};
 
 use super::plan::{Input, Kind, Plan, TimeRange, Value};
 use super::planner::{Planned, Planner};
 use crate::limits::SUMMARY_BUCKETS_MAX;
 use crate::steps::tree::{
-    AggregateCall, AggregateFunction, Aggregation, ColumnId, Expression, Output, StoredField,
+    AggregateCall, AggregateFunction, Aggregation, ColumnId, Condition, Expression, Output,
 };
 
+/// With more passes besides that which finds the groups, one scan for DataFusion costs less.
+const FURTHER_PASSES_MAX: usize = 2;
+
 /// The records in one time bucket and with one value.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Cell<'g> {
     time: UnixNanos,
     value: Option<&'g str>,
@@ -31,6 +36,7 @@ pub(super) enum Measures<'g> {
     #[default]
     None,
     Integers(&'g IntegerStats),
+    Distinct(u64),
     /// Some shares, and the percentile for each.
     Percentiles(&'g [f64], &'g [Option<f64>]),
 }
@@ -59,27 +65,57 @@ impl Planner<'_> {
         if let Some(batch) = self.of_totals(aggregation) {
             return Ok(Some(batch));
         }
-        let (Some(by), Some(field)) = (facet(aggregation), numbers(aggregation)) else {
+        let (Some(by), Some(Passes { all, of_calls })) = (facet(aggregation), passes(aggregation))
+        else {
             return Ok(None);
         };
         let Some(buckets) = self.even_buckets(aggregation, range) else { return Ok(None) };
-        // In a cluster, DataFusion spreads the scan over the nodes.
-        if let Some(field) = field
-            && (self.inputs.executor.has_peers() || !self.are_integers(&field.numbers)?)
-        {
+        let filter = &self.pipeline.filter;
+        if all.len() > 1 && filter.searches_text() || !self.can_measure(&all)? {
             return Ok(None);
         }
         let (source, TimeRange { start, end }) = (self.inputs.source, range);
-        let (predicate, integers) =
-            (self.pipeline.filter.clone(), field.map(|field| field.numbers.clone()));
-        let histogram = Histogram { predicate, start, end, buckets, by, integers };
-        let counts = source.snapshot.histogram(&histogram, &|| source.is_cancelled())?;
-        if !counts.overflow.is_empty() {
-            return Ok(None);
+        let mut results = Vec::new();
+        for Pass { filter: own, measure } in all {
+            let predicate = match own {
+                Some(own) => Predicate::And(vec![filter.clone(), self.prepared(own)?]),
+                None => filter.clone(),
+            };
+            let histogram = Histogram { predicate, start, end, buckets, by: by.clone(), measure };
+            let counts = source.snapshot.histogram(&histogram, &|| source.is_cancelled())?;
+            if !counts.overflow.is_empty() {
+                return Ok(None);
+            }
+            results.push(counts);
         }
-        let cells = counts.groups.iter().flat_map(|group| cells(group, buckets)).collect();
-        source.note(counts.coverage.clone());
-        Ok(Some(batch(aggregation, cells)))
+        results.iter().for_each(|counts| source.note(counts.coverage.clone()));
+        let mut of_passes =
+            results.iter().map(|it| it.groups.iter().flat_map(|group| cells(group, buckets)));
+        let first: Vec<Cell<'_>> = of_passes.next().into_iter().flatten().collect();
+        let others: Vec<HashMap<_, _, ahash::RandomState>> =
+            of_passes.map(|cells| cells.map(|it| ((it.time, it.value), it)).collect()).collect();
+        Ok(Some(batch_with(
+            aggregation,
+            first,
+            &|call, cell| match of_calls[call].checked_sub(1) {
+                Some(pass) => {
+                    others[pass].get(&(cell.time, cell.value)).copied().unwrap_or_default()
+                }
+                None => *cell,
+            },
+        )))
+    }
+
+    fn can_measure(&self, passes: &[Pass<'_>]) -> Planned<bool> {
+        for measure in passes.iter().filter_map(|pass| pass.measure.as_ref()) {
+            // In a cluster, DataFusion spreads the scan over the nodes.
+            if self.inputs.executor.has_peers()
+                || matches!(measure, Measure::Integers(fields) if !self.are_integers(fields)?)
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The plan that goes on from the result of [`Planner::summarized`].
@@ -128,36 +164,77 @@ impl Planner<'_> {
     }
 }
 
-/// The one field that the functions compute with, if any. `None` if they are not supported here.
-fn numbers(aggregation: &Aggregation) -> Option<Option<&StoredField>> {
-    use AggregateFunction::{Average, Count, Greatest, Least, Sum};
+/// One histogram.
+struct Pass<'a> {
+    /// The condition of its calls.
+    filter: Option<&'a Predicate>,
+    measure: Option<Measure>,
+}
+
+/// The histograms of an aggregation. A call with a condition has its own, which uses the index.
+struct Passes<'a> {
+    /// The first has no condition, so it finds all groups.
+    all: Vec<Pass<'a>>,
+    /// For each call, the place of its pass.
+    of_calls: Vec<usize>,
+}
+
+/// `None` if the calls are not supported here.
+fn passes(aggregation: &Aggregation) -> Option<Passes<'_>> {
     if aggregation.weight.is_some() || aggregation.is_staged() {
         return None;
     }
-    aggregation.calls.iter().try_fold(None, |known: Option<&StoredField>, (_, call)| match call {
-        AggregateCall { function: Count, argument: None, filter: None, ago_ns: 0 } => Some(known),
-        AggregateCall {
-            function: Sum | Average | Least | Greatest,
-            argument: Some(Expression::Stored(field)),
-            filter: None,
-            ago_ns: 0,
-        } if !field.is_time() => {
-            known.is_none_or(|known| known.numbers == field.numbers).then_some(Some(field))
+    let (mut all, mut of_calls) = (vec![Pass { filter: None, measure: None }], Vec::new());
+    for (_, call) in &aggregation.calls {
+        let filter = match &call.filter {
+            None => None,
+            Some(Condition::Stored(predicate)) => Some(predicate),
+            Some(_) => return None,
+        };
+        let measure = measure_of(call)?;
+        let fits = |pass: &Pass<'_>| {
+            filter.or(pass.filter).is_none()
+                && (measure.is_none() || pass.measure.is_none() || pass.measure == measure)
+        };
+        let place = all.iter().position(fits).unwrap_or_else(|| {
+            all.push(Pass { filter, measure: None });
+            all.len() - 1
+        });
+        all[place].measure = all[place].measure.take().or(measure);
+        of_calls.push(place);
+    }
+    let further = all.len() - usize::from(all[0].measure.is_none());
+    (further <= FURTHER_PASSES_MAX).then_some(Passes { all, of_calls })
+}
+
+/// What a call needs besides the number of records. `None` if it is not supported here.
+fn measure_of(call: &AggregateCall) -> Option<Option<Measure>> {
+    use AggregateFunction::{Average, Count, Distinct, Greatest, Least, Sum};
+    match (call.function, &call.argument) {
+        _ if call.ago_ns != 0 => None,
+        (Count, None) => Some(None),
+        (Sum | Average | Least | Greatest, Some(Expression::Stored(field))) if !field.is_time() => {
+            Some(Some(Measure::Integers(field.numbers.clone())))
         }
+        (Distinct, Some(value)) => Some(Some(Measure::Distinct(facet_of(value)?))),
         _ => None,
-    })
+    }
 }
 
 /// The field that records are grouped by, if any. `None` if the groups are not supported here.
 pub(super) fn facet(aggregation: &Aggregation) -> Option<Option<Facet>> {
     match aggregation.groups.as_slice() {
         [] => Some(None),
-        [Output { value: Expression::Stored(field), .. }] if field.groups_as_text() => {
-            let TableColumn::Text(facet) = &field.values else { return None };
-            Some(Some(facet.clone()))
-        }
+        [Output { value, .. }] => facet_of(value).map(Some),
         _ => None,
     }
+}
+
+/// The facet whose texts are equal where the values of an expression are.
+fn facet_of(value: &Expression) -> Option<Facet> {
+    let Expression::Stored(field) = value else { return None };
+    let TableColumn::Text(facet) = &field.values else { return None };
+    field.groups_as_text().then(|| facet.clone())
 }
 
 /// The buckets of a group that have records.
@@ -165,13 +242,23 @@ fn cells(group: &Group, buckets: TimeBuckets) -> impl Iterator<Item = Cell<'_>> 
     let counted = group.counts.iter().enumerate().filter(|(_, count)| **count > 0);
     counted.map(move |(bucket, count)| {
         let integers = group.integers.get(bucket).filter(|integers| integers.count > 0);
-        let measures = integers.map_or(Measures::None, Measures::Integers);
+        let distinct = group.distinct.get(bucket).map(|count| Measures::Distinct(*count));
+        let measures = integers.map(Measures::Integers).or(distinct).unwrap_or_default();
         Cell::of(buckets, bucket, group.value.as_deref(), *count, measures)
     })
 }
 
 /// Each column has the number of its id as its name.
-pub(super) fn batch(aggregation: &Aggregation, mut cells: Vec<Cell<'_>>) -> RecordBatch {
+pub(super) fn batch(aggregation: &Aggregation, cells: Vec<Cell<'_>>) -> RecordBatch {
+    batch_with(aggregation, cells, &|_, cell| *cell)
+}
+
+/// The same, if the call at some place has its result in another cell of that time and value.
+fn batch_with<'g>(
+    aggregation: &Aggregation,
+    mut cells: Vec<Cell<'g>>,
+    cell_of_call: &dyn Fn(usize, &Cell<'g>) -> Cell<'g>,
+) -> RecordBatch {
     if cells.is_empty() && aggregation.buckets.is_none() && aggregation.groups.is_empty() {
         cells.push(Cell::default());
     }
@@ -187,12 +274,13 @@ pub(super) fn batch(aggregation: &Aggregation, mut cells: Vec<Cell<'_>>) -> Reco
             Arc::new(cells.iter().map(|cell| cell.value).collect::<StringArray>()),
         ));
     }
-    for (column, call) in &aggregation.calls {
+    for (place, (column, call)) in aggregation.calls.iter().enumerate() {
         let mut values = ScalarBuilder::default();
         let with_unit =
             if kind(call) == Kind::Duration { Scalar::Duration } else { Scalar::Number };
         for cell in &cells {
-            values.append(&measured(call.function, cell).map(with_unit).unwrap_or_default());
+            let number = measured(call.function, &cell_of_call(place, cell));
+            values.append(&number.map(with_unit).unwrap_or_default());
         }
         columns.push((*column, values.finish()));
     }
@@ -202,11 +290,17 @@ pub(super) fn batch(aggregation: &Aggregation, mut cells: Vec<Cell<'_>>) -> Reco
 }
 
 fn measured(function: AggregateFunction, cell: &Cell<'_>) -> Option<Number> {
-    if function == AggregateFunction::Count {
-        return cell.count.try_into().ok().map(Number::Int);
+    let count = match (function, cell.measures) {
+        (AggregateFunction::Count, _) => Some(cell.count),
+        (AggregateFunction::Distinct, Measures::Distinct(count)) => Some(count),
+        (AggregateFunction::Distinct, _) => Some(0),
+        _ => None,
+    };
+    if let Some(count) = count {
+        return count.try_into().ok().map(Number::Int);
     }
     let IntegerStats { count, sum, min, max } = match cell.measures {
-        Measures::None => return None,
+        Measures::None | Measures::Distinct(_) => return None,
         Measures::Integers(integers) => *integers,
         Measures::Percentiles(shares, values) => {
             let at = shares.iter().position(|it| function == AggregateFunction::Percentile(*it))?;

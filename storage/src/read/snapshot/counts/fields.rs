@@ -5,12 +5,13 @@ use serde::{Deserialize, Serialize};
 use crate::model::field_stats::FieldCounts;
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::Predicate;
+use crate::read::shard_cache::ShardCache;
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::shard::{ShardMeta, ShardReader};
 
 use crate::read::snapshot::scan::{RowNumbers, RowSink};
 use crate::read::snapshot::shared::SharedScan;
-use crate::read::snapshot::sweep::Total;
+use crate::read::snapshot::sweep::{CountFields, Total};
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
 /// Counts the fields of records between two times.
@@ -23,6 +24,13 @@ pub(crate) struct Fields {
     pub(crate) of_parts: bool,
 }
 
+impl Fields {
+    fn take_counts(&mut self, shard: &ShardMeta, fields: &CountFields<'_>) -> bool {
+        let counts = self.bounds_suffice(shard.time_min, shard.time_max).then(fields).flatten();
+        counts.map(|counts| self.counts.add_all(counts)).is_some()
+    }
+}
+
 impl Total for Fields {
     type Part = Fields;
 
@@ -30,12 +38,8 @@ impl Total for Fields {
         self.wants(time_min, time_max)
     }
 
-    fn take_compound(&mut self, shard: &ShardMeta, fields: &FieldCounts) -> bool {
-        let is_taken = self.bounds_suffice(shard.time_min, shard.time_max);
-        if is_taken {
-            self.counts.add_all(fields.clone());
-        }
-        is_taken
+    fn take_compound(&mut self, shard: &ShardMeta, fields: &CountFields<'_>) -> bool {
+        self.take_counts(shard, fields)
     }
 
     fn empty_part(&self) -> Self::Part {
@@ -56,14 +60,10 @@ impl RowSink for Fields {
         self.range.overlaps(time_min, time_max)
     }
 
-    fn take_shard(&mut self, shard: &ShardReader) -> bool {
-        let fields = if self.of_parts { ShardReader::fields } else { ShardReader::noted_fields };
-        let noted = Some(shard)
-            .filter(|shard| self.bounds_suffice(shard.meta.time_min, shard.meta.time_max))
-            .and_then(fields);
-        let taken = noted.is_some();
-        noted.into_iter().for_each(|counts| self.counts.add_all(counts.clone()));
-        taken
+    fn take_shard(&mut self, shard: &ShardReader, cache: &ShardCache) -> bool {
+        let plain = if self.of_parts { ShardReader::fields } else { ShardReader::noted_fields };
+        let unpacked = || cache.unpacked_fields(&shard.meta, || shard.packed_fields());
+        self.take_counts(&shard.meta, &|| plain(shard).cloned().or_else(unpacked))
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {

@@ -5,6 +5,7 @@ use std::iter::repeat_n;
 
 use serde::{Deserialize, Serialize};
 
+use super::distinct::DistinctValues;
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, deciding,
@@ -32,8 +33,27 @@ pub struct Histogram {
     pub buckets: TimeBuckets,
     /// Counts are grouped by the values of this facet.
     pub by: Option<Facet>,
-    /// The integers of the first of these fields with a value are added up.
-    pub integers: Option<Vec<Field>>,
+    /// What is computed of the records besides their number.
+    pub measure: Option<Measure>,
+}
+
+/// What a histogram computes for each group and bucket.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Measure {
+    /// The totals of the integers in the first of these fields with a value.
+    Integers(Vec<Field>),
+    /// The number of different values. The scan ends at the memory limit, with an overflow. Other
+    /// nodes take no part in it.
+    Distinct(Facet),
+}
+
+impl Measure {
+    fn facet(&self) -> Facet {
+        match self {
+            Measure::Integers(fields) => Facet::First(fields.clone()),
+            Measure::Distinct(facet) => facet.clone(),
+        }
+    }
 }
 
 /// Consecutive time buckets of equal width. Earlier records count in the first, later ones in the
@@ -60,14 +80,17 @@ pub struct HistogramCounts {
 }
 
 /// The counts for one value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// The value; none for records without a value, or without a facet.
     pub value: Option<String>,
     /// By bucket.
     pub counts: Vec<u64>,
-    /// By bucket; empty if the histogram only counts.
+    /// By bucket; empty without [`Measure::Integers`].
     pub integers: Vec<IntegerStats>,
+    /// By bucket; empty without [`Measure::Distinct`].
+    #[serde(skip)]
+    pub distinct: Vec<u64>,
 }
 
 /// The totals of some integers.
@@ -128,8 +151,16 @@ impl Histogram {
     /// The columns to read if the time of each row is needed.
     pub(crate) fn columns(&self) -> RequiredColumns {
         let columns = RequiredColumns::default().with(&TIME_COLUMNS);
-        let integers = self.integers.clone().map(Facet::First);
-        self.by.iter().chain(&integers).fold(columns, RequiredColumns::with_facet)
+        self.facets().iter().fold(columns, RequiredColumns::with_facet)
+    }
+
+    /// Whether other nodes can compute parts of it.
+    pub(crate) fn is_shared(&self) -> bool {
+        !matches!(self.measure, Some(Measure::Distinct(_)))
+    }
+
+    fn facets(&self) -> Vec<Facet> {
+        self.by.clone().into_iter().chain(self.measure.as_ref().map(Measure::facet)).collect()
     }
 
     fn range(&self) -> TimeRange {
@@ -144,6 +175,8 @@ pub(crate) struct HistogramCollector<'h> {
     groups: Groups,
     /// Whether the groups of a summary have all columns that the predicate needs.
     fits_summary: bool,
+    /// Whether a facet is the time of a row.
+    needs_time: bool,
 }
 
 /// The groups so far, with the numbers assigned to their values.
@@ -152,8 +185,9 @@ struct Groups {
     numbers: HashMap<String, u32, ahash::RandomState>,
     /// By number, then by bucket.
     counts: Vec<u64>,
-    /// The same; empty if the histogram only counts.
+    /// The same; empty without [`Measure::Integers`].
     integers: Vec<IntegerStats>,
+    distinct: DistinctValues,
     buckets: usize,
     bytes: usize,
 }
@@ -168,6 +202,7 @@ impl Groups {
             numbers: HashMap::default(),
             counts: vec![0; 2 * buckets],
             integers: vec![IntegerStats::EMPTY; if has_integers { 2 * buckets } else { 0 }],
+            distinct: DistinctValues::default(),
             buckets,
             bytes: 0,
         }
@@ -223,25 +258,41 @@ impl Groups {
 
     /// Adds other groups. Their order decides who is above the limit.
     fn add_all(&mut self, other: &Groups) {
-        other.values().for_each(|(number, value)| self.add(value, other.cells(number)));
+        let (mut numbers, buckets) =
+            (vec![BEYOND; other.counts.len() / self.buckets], self.buckets);
+        for (number, value) in other.values() {
+            numbers[number as usize] = self.add(value, other.cells(number));
+        }
+        let cell_of = |cell: usize| numbers[cell / buckets] as usize * buckets + cell % buckets;
+        self.distinct.add_all(&other.distinct, cell_of);
     }
 
-    fn add(&mut self, value: Option<&str>, (counts, integers): (&[u64], &[IntegerStats])) {
+    fn has_too_many_values(&self) -> bool {
+        self.distinct.bytes() > GROUPS_BYTES_MAX
+    }
+
+    /// Returns the number of the group.
+    fn add(&mut self, value: Option<&str>, (counts, integers): (&[u64], &[IntegerStats])) -> u32 {
         let number = value.map_or(WITHOUT, |it| self.number(it));
         let cells = self.cell(number, 0)..self.cell(number + 1, 0);
         self.counts[cells.clone()].iter_mut().zip(counts).for_each(|(sum, it)| *sum += it);
         let own = self.integers.get_mut(cells).unwrap_or_default();
         own.iter_mut().zip(integers).for_each(|(sum, it)| sum.add_all(it));
+        number
     }
 }
 
 impl<'h> HistogramCollector<'h> {
     pub(crate) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
         let fits_summary = RequiredColumns::of(&histogram.predicate).are_among(&SUMMARY_COLUMNS);
+        let has_integers = matches!(histogram.measure, Some(Measure::Integers(_)));
+        let is_time =
+            |it: &Facet| matches!(it, Facet::First(all) if all.iter().any(Field::is_time));
         HistogramCollector {
             histogram,
-            groups: Groups::new(histogram.buckets.count, histogram.integers.is_some()),
+            groups: Groups::new(histogram.buckets.count, has_integers),
             fits_summary,
+            needs_time: histogram.facets().iter().any(is_time),
         }
     }
 
@@ -249,36 +300,49 @@ impl<'h> HistogramCollector<'h> {
     pub(crate) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
         groups
             .iter()
-            .for_each(|it| self.groups.add(it.value.as_deref(), (&it.counts, &it.integers)));
+            .for_each(|it| _ = self.groups.add(it.value.as_deref(), (&it.counts, &it.integers)));
     }
 
     pub(crate) fn finish(self, coverage: Coverage) -> HistogramCounts {
         let counted = |counts: &[u64]| counts.iter().any(|count| *count > 0);
         let (beyond, _) = self.groups.cells(BEYOND);
+        let has_distinct = matches!(self.histogram.measure, Some(Measure::Distinct(_)));
+        let distinct =
+            self.groups.distinct.counts(if has_distinct { self.groups.counts.len() } else { 0 });
         let groups = self.groups.values().filter_map(|(number, value)| {
             let (counts, integers) = self.groups.cells(number);
+            let cells = self.groups.cell(number, 0)..self.groups.cell(number + 1, 0);
             // A value that occurred only outside of the time range gets no group.
             counted(counts).then(|| Group {
                 value: value.map(str::to_owned),
                 counts: counts.to_vec(),
                 integers: integers.to_vec(),
+                distinct: distinct.get(cells).unwrap_or_default().to_vec(),
             })
         });
         HistogramCounts {
             groups: groups.collect(),
-            overflow: if counted(beyond) { beyond.to_vec() } else { Vec::new() },
+            overflow: if counted(beyond) || self.groups.has_too_many_values() {
+                beyond.to_vec()
+            } else {
+                Vec::new()
+            },
             coverage,
         }
     }
 
-    /// Counts rows one by one, and adds up their integers.
+    /// Counts rows one by one, and measures them.
     fn add_rows(&mut self, view: &RecordsView<'_>, rows: &[u32], bucket_of: impl Fn(u32) -> usize) {
         let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
         let groups = values.numbers(rows, WITHOUT, &mut |value| self.groups.number(value));
         let cells = rows.iter().zip(groups).map(|(row, it)| self.groups.cell(it, bucket_of(*row)));
         let cells: Vec<usize> = cells.collect();
         cells.iter().for_each(|cell| self.groups.counts[*cell] += 1);
-        let Some(fields) = &self.histogram.integers else { return };
+        let fields = match &self.histogram.measure {
+            None => return,
+            Some(Measure::Distinct(it)) => return self.groups.distinct.add(it, view, rows, &cells),
+            Some(Measure::Integers(fields)) => fields,
+        };
         let (_, numbers, nulls) = table::integers(fields, view, rows).into_parts();
         let add = |at: usize| self.groups.integers[cells[at]].add(numbers[at]);
         match nulls {
@@ -353,7 +417,8 @@ impl<'h> Total for HistogramCollector<'h> {
 
     fn bytes_of(part: &Self::Part) -> Option<usize> {
         let has_all = part.groups.cells(BEYOND).0.iter().all(|count| *count == 0);
-        has_all.then_some(part.groups.bytes)
+        (has_all && !part.groups.has_too_many_values())
+            .then(|| part.groups.bytes + part.groups.distinct.bytes())
     }
 
     fn merge(&mut self, part: Self::Part) {
@@ -363,13 +428,13 @@ impl<'h> Total for HistogramCollector<'h> {
 
 impl RowSink for HistogramCollector<'_> {
     fn wants(&mut self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        self.histogram.range().overlaps(time_min, time_max)
+        self.histogram.range().overlaps(time_min, time_max) && !self.groups.has_too_many_values()
     }
 
     fn take_summary(&mut self, shard: &SummarySource<'_>) -> bool {
         let load = shard.load;
         match (&self.histogram.predicate, &self.histogram.by) {
-            _ if self.histogram.integers.is_some() => false,
+            _ if self.histogram.measure.is_some() => false,
             (Predicate::Text(TextTest::Word(word)), None) => {
                 load().and_then(|summary| self.add_word(&summary, word)).is_some()
             }
@@ -382,7 +447,7 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn take_unseen(&mut self, time_min: UnixNanos, time_max: UnixNanos, rows: u64) -> bool {
-        let needs_no_column = self.histogram.by.is_none() && self.histogram.integers.is_none();
+        let needs_no_column = self.histogram.by.is_none() && self.histogram.measure.is_none();
         let bucket = self.bucket_of_all(time_min, time_max).filter(|_| needs_no_column);
         if let Some(bucket) = bucket {
             self.groups.count(WITHOUT, bucket, rows);
@@ -391,12 +456,7 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
-        let fields = self.histogram.integers.iter().chain(match &self.histogram.by {
-            Some(Facet::First(fields)) => Some(fields),
-            _ => None,
-        });
-        let needs_time = fields.flatten().any(Field::is_time);
-        !needs_time && self.bucket_of_all(time_min, time_max).is_some()
+        !self.needs_time && self.bucket_of_all(time_min, time_max).is_some()
     }
 
     fn take_between(
@@ -408,7 +468,8 @@ impl RowSink for HistogramCollector<'_> {
     ) {
         let bucket = self.histogram.buckets.of(time_min);
         let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
-        if self.histogram.integers.is_some() || values.as_texts().is_some() {
+        let measured = self.histogram.measure.as_ref().map(Measure::facet);
+        if !FacetValues::of(measured.as_ref(), view).is_absent() || values.as_texts().is_some() {
             return self.add_rows(view, rows, |_| bucket);
         }
         let mut found = Vec::new();

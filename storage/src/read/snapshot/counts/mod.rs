@@ -1,6 +1,7 @@
 //! Counts records, fields and values, without converting rows to records.
 
 pub(crate) mod compare;
+mod distinct;
 pub(crate) mod field_profiles;
 pub(crate) mod field_values;
 pub(crate) mod fields;

@@ -60,10 +60,10 @@ impl HiddenRows {
             return Ok(rows);
         };
         let (steps, mut visible) = (FilterSteps::of(filter), RowRanges::default());
-        let (candidates, decided) = steps.begin_shard(shard, filter);
+        let (candidates, filters) = steps.begin_shard(shard, filter);
         let columns = RequiredColumns::default().with(&[column::SERVICE_NAME]);
         let rows = rows.and(&candidates);
-        steps.read((shard, &decided), rows, &columns, &|| false, &mut |_, matching, numbers| {
+        steps.read((shard, &filters), rows, &columns, &|| false, &mut |_, matching, numbers| {
             let matching = matching.iter().map(|row| numbers[*row as usize]);
             matching.for_each(|row| visible.push(row..row + 1));
         })?;

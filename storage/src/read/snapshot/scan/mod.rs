@@ -1,8 +1,8 @@
 //! Finds matching rows in one batch in memory or one shard.
 
 pub(crate) mod batch;
+mod bodies;
 pub(crate) mod coverage;
-mod frequent_words;
 pub(crate) mod hidden;
 pub(crate) mod recording;
 pub(crate) mod segments;
@@ -24,7 +24,7 @@ use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSum
 
 use super::ReadError;
 use hidden::HiddenRows;
-use staged_filter::FilterSteps;
+use staged_filter::{FilterSteps, ShardFilters};
 
 /// Why a shard could not be scanned.
 pub(crate) enum ScanError {
@@ -52,7 +52,7 @@ pub(crate) trait RowSink {
     }
 
     /// Accepts all rows of a matching shard by its metadata alone. False if the rows must be read.
-    fn take_shard(&mut self, _shard: &ShardReader) -> bool {
+    fn take_shard(&mut self, _shard: &ShardReader, _cache: &ShardCache) -> bool {
         false
     }
     /// Accepts matching rows between two times without reading them. False if the rows must be
@@ -169,8 +169,7 @@ pub(super) struct Scan<'a> {
 struct ShardScan<'a> {
     scan: &'a Scan<'a>,
     reader: &'a ShardReader,
-    /// The filters that all candidates are known to pass.
-    decided: Vec<bool>,
+    filters: ShardFilters,
     cancelled: &'a dyn Fn() -> bool,
 }
 
@@ -211,15 +210,15 @@ impl<'a> Scan<'a> {
         let mut stopped = false;
         guarded(cache, meta, &mut |reader| {
             let is_all = matches_all(self.predicate, reader.meta.signal);
-            let (candidates, decided) = match is_all {
-                true => (reader.all(), Vec::new()),
+            let (candidates, filters) = match is_all {
+                true => (reader.all(), self.conditions.in_shard(&[])),
                 false => self.conditions.begin_shard(reader, self.predicate),
             };
             let candidates = self.hidden.visible_in_shard(reader, candidates)?;
-            if is_all && candidates.len() == reader.meta.rows && sink.take_shard(reader) {
+            if is_all && candidates.len() == reader.meta.rows && sink.take_shard(reader, cache) {
                 return Ok(());
             }
-            let within = ShardScan { scan: self, reader, decided, cancelled };
+            let within = ShardScan { scan: self, reader, filters, cancelled };
             let mut pages: Vec<&Page> = reader
                 .pages()
                 .iter()
@@ -276,7 +275,7 @@ impl ShardScan<'_> {
         sink: &mut dyn RowSink,
     ) -> Result<bool, ShardError> {
         let goes_on = self.scan.conditions.read(
-            (self.reader, &self.decided),
+            (self.reader, &self.filters),
             rows_of(pages),
             &self.scan.columns,
             self.cancelled,
@@ -296,7 +295,7 @@ impl ShardScan<'_> {
         pages.sort_unstable_by_key(|(page, _)| page.rows.start);
         let columns = self.scan.columns.clone().without(&TIME_COLUMNS);
         let goes_on = self.scan.conditions.read(
-            (self.reader, &self.decided),
+            (self.reader, &self.filters),
             rows_of(&pages),
             &columns,
             self.cancelled,

@@ -6,15 +6,16 @@
 //! remaining rows. A filter that most rows pass is evaluated together with reading the requested
 //! columns, because reading most rows of a page separately saves nothing.
 
+use std::cell::OnceCell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
-use super::frequent_words::{BodyMatches, by_bodies};
+use super::bodies::{BodyMatches, BodyTest};
 use crate::model::{RecordsView, Within};
 use crate::predicate::{
     Comparison, Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_rows,
 };
-use crate::shard::{OutlierRows, Projection, RowRanges, RowVisitor, ShardError, ShardReader};
+use crate::shard::{OutlierRows, Projection, ReadRows, RowRanges, ShardError, ShardReader};
 
 /// A filter that keeps at least one in this many rows is not selective enough for a separate step.
 const LEFT_OF: u64 = 8;
@@ -25,9 +26,6 @@ const SCANNED_ROWS_MAX: u64 = if cfg!(test) { 1 } else { 2_048 };
 
 /// Receives the matching rows of a view, and the numbers of all its rows.
 pub(crate) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;
-
-type ReadRows =
-    fn(&ShardReader, &RowRanges, Projection<'_>, &mut RowVisitor<'_>) -> Result<(), ShardError>;
 
 /// All filters that must match, and all that must not.
 pub(crate) struct FilterSteps<'a> {
@@ -49,6 +47,15 @@ struct FilterStep<'a> {
     is_unselective: AtomicBool,
 }
 
+/// What a scan knows of the filters with a separate step in one shard.
+pub(crate) struct ShardFilters(Vec<ShardFilter>);
+
+struct ShardFilter {
+    /// Whether all candidates are known to pass it.
+    is_decided: bool,
+    of_bodies: OnceCell<Option<BodyTest>>,
+}
+
 impl<'a> FilterSteps<'a> {
     pub(crate) fn of(predicate: &'a Predicate) -> FilterSteps<'a> {
         let all = predicate.conditions();
@@ -61,29 +68,35 @@ impl<'a> FilterSteps<'a> {
         FilterSteps { alone: alone.collect(), last, rows_read: AtomicU64::new(0) }
     }
 
-    /// Begins a shard, and returns its rows that may match. Only these may be read. It also tells
-    /// for the first filters whether all these rows are known to pass them.
+    /// Begins a shard, and returns its rows that may match. Only these may be read.
     pub(super) fn begin_shard(
         &self,
         reader: &ShardReader,
         predicate: &Predicate,
-    ) -> (RowRanges, Vec<bool>) {
+    ) -> (RowRanges, ShardFilters) {
         let candidates = reader.among_all(reader.narrow(predicate));
         if candidates.len() <= SCANNED_ROWS_MAX {
-            return (candidates, Vec::new());
+            return (candidates, self.in_shard(&[]));
         }
         let conditions = self.alone.iter().map(|step| step.predicate).chain(self.last.clone());
         let conditions: Vec<Predicate> = conditions.map(|one| reader.known(one)).collect();
         let Some(OutlierRows { rows, decided }) = reader.outlier_rows(&conditions) else {
-            return (candidates, Vec::new());
+            return (candidates, self.in_shard(&[]));
         };
-        (rows.and(&candidates), decided)
+        (rows.and(&candidates), self.in_shard(&decided))
+    }
+
+    /// The filters of a shard, whose candidates pass those that are `decided`.
+    pub(super) fn in_shard(&self, decided: &[bool]) -> ShardFilters {
+        let is_decided = (0..self.alone.len()).map(|at| decided.get(at) == Some(&true));
+        let filter = |is_decided| ShardFilter { is_decided, of_bodies: OnceCell::new() };
+        ShardFilters(is_decided.map(filter).collect())
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
     pub(crate) fn read(
         &self,
-        (reader, decided): (&ShardReader, &[bool]),
+        (reader, filters): (&ShardReader, &ShardFilters),
         rows: RowRanges,
         columns: &RequiredColumns,
         cancelled: &dyn Fn() -> bool,
@@ -93,22 +106,24 @@ impl<'a> FilterSteps<'a> {
         let around = reader.rows_around(&rows);
         let keeps_pages = self.rows_read.fetch_add(around, Relaxed) + around < KEPT_ROWS;
         let read = if keeps_pages { ShardReader::read } else { ShardReader::read_once };
-        let undecided =
-            self.alone.iter().enumerate().filter(|(at, _)| decided.get(*at) != Some(&true));
-        for (_, FilterStep { predicate, is_unselective }) in undecided {
+        let undecided = self.alone.iter().zip(&filters.0).filter(|(_, own)| !own.is_decided);
+        for (FilterStep { predicate, is_unselective }, own) in undecided {
             if rows.is_empty() {
                 return Ok(true);
             }
-            if let Some(BodyMatches { matching, undecided }) =
-                by_bodies(reader, predicate, &rows, cancelled)?
-            {
+            if let Some(test) = own.of_bodies.get_or_init(|| BodyTest::of(reader, predicate)) {
+                let found = test.run((reader, read), &rows, cancelled)?;
+                let Some(BodyMatches { matching, undecided }) = found else { return Ok(false) };
                 let Some(others) = left_by(predicate, reader, read, &undecided, cancelled)? else {
                     return Ok(false);
                 };
                 rows = matching.or(&others);
                 continue;
             }
-            if is_unselective.load(Relaxed) {
+            // The rows of a section are neighbours, so further steps save all that this one drops.
+            let finds_sections = reader.has_sections()
+                && matches!(predicate, Predicate::Field { field: Field::Service, .. });
+            if !finds_sections && is_unselective.load(Relaxed) {
                 together.push(predicate);
                 continue;
             }
@@ -116,7 +131,7 @@ impl<'a> FilterSteps<'a> {
             let Some(left) = left_by(predicate, reader, read, &rows, cancelled)? else {
                 return Ok(false);
             };
-            if rows.len() >= JUDGED_ROWS && left.len() * LEFT_OF > rows.len() {
+            if !finds_sections && rows.len() >= JUDGED_ROWS && left.len() * LEFT_OF > rows.len() {
                 is_unselective.store(true, Relaxed);
             }
             rows = left;

@@ -1,6 +1,7 @@
 //! Checks counts from columns against counts of the records.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::super::{Group, Histogram, Search, Snapshot, TimeBuckets};
 use crate::model::field_stats::FieldCounts;
@@ -126,7 +127,7 @@ fn fields_of(records: &[Record]) -> FieldCounts {
             (&mut fields.resource, &common.resource[..]),
         ] {
             for (key, value) in attributes {
-                *counts
+                *Arc::make_mut(counts)
                     .entry(key.clone())
                     .or_default()
                     .entry(char::from(value.kind().letter()))
@@ -160,20 +161,20 @@ fn add_parts(record: &Record, fields: &mut FieldCounts) {
     let Some(Value::Map(attributes)) = member("attributes").or(Some(Value::Map(Vec::new()))) else {
         panic!("a map")
     };
-    add(&mut fields.scope, &named.chain(attributes).collect::<Vec<_>>());
+    add(Arc::make_mut(&mut fields.scope), &named.chain(attributes).collect::<Vec<_>>());
     let Some(span) = span(record) else { return };
     let events = span
         .events
         .iter()
         .flat_map(|event| [vec![text("event.name", event.name.clone())], event.attributes.clone()]);
-    add(&mut fields.events, &events.flatten().collect::<Vec<_>>());
+    add(Arc::make_mut(&mut fields.events), &events.flatten().collect::<Vec<_>>());
     for link in &span.links {
         let ids = [
             link.trace_id.map(|id| text("link.trace_id", id.to_string())),
             link.span_id.map(|id| text("link.span_id", id.to_string())),
         ];
         add(
-            &mut fields.links,
+            Arc::make_mut(&mut fields.links),
             &ids.into_iter().flatten().chain(link.attributes.clone()).collect::<Vec<_>>(),
         );
     }
@@ -206,7 +207,7 @@ pub(super) fn assert_counted(snapshot: &Snapshot, predicate: &Predicate, number:
     let (fields, _) = snapshot.fields(predicate, start, end, &|| false).unwrap();
     assert_eq!(fields, fields_of(&found.records), "{predicate:?}");
     let histogram =
-        Histogram { predicate: predicate.clone(), start, end, buckets, by, integers: None };
+        Histogram { predicate: predicate.clone(), start, end, buckets, by, measure: None };
     let counts = snapshot.histogram(&histogram, &|| false).unwrap();
     assert_eq!(counts.coverage.failures, Vec::<String>::new());
     assert_eq!(counts.overflow, Vec::<u64>::new());

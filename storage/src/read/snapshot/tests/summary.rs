@@ -58,7 +58,7 @@ fn histograms(store: &Store, start: u64, bucket_seconds: u64, offset_ns: u64) ->
                     width_ns: bucket_seconds * SECOND_NS,
                     count: 90,
                 },
-                integers: None,
+                measure: None,
                 by: Some(Facet::First(vec![field])),
             };
             let counts =
@@ -101,7 +101,7 @@ fn whole_minutes_and_frequent_words_are_counted_without_the_columns() {
         start: None,
         end: None,
         buckets: TimeBuckets::ONE,
-        integers: None,
+        measure: None,
         by: Some(Facet::First(status)),
     };
     let counts = store.snapshot(&Tenant::default()).histogram(&of_spans, &|| false).unwrap();

@@ -1,9 +1,10 @@
-//! Keeps the parts of objects that queries read on the local disk, in pieces of one size. Objects
+//! Keeps the parts of objects that queries read on the local disk, in pieces. Objects
 //! never change, so a piece is valid for as long as it is there. Each has a checksum: a piece that
 //! was cut by a crash or damaged by the disk is read from the object store again.
 //!
 //! A request to an object store costs as much time as some megabytes do. So the reader of a shard
-//! names the ranges that it needs next, and a miss fetches all of them at the same time.
+//! names the ranges that it needs next, and a miss fetches all of them at the same time. A reader
+//! that needs a few pages of each column gets small pieces, unless the large ones are there.
 //!
 //! Only shards and runs of the id index that the catalog lists are on disk, so deleted records
 //! leave it with their shard. Queries that still read a removed shard keep its pieces in memory.
@@ -38,8 +39,9 @@ use crate::shard::ReadAhead;
 
 /// A column of a segment has about a hundred kilobytes.
 const PIECE_BYTES: u64 = 64 << 10;
+const SMALL_PIECE_BYTES: u64 = 8 << 10;
 const CHECKSUM_BYTES: usize = 4;
-/// A miss reads ahead at most this many pieces before and after it.
+/// A miss reads ahead at most this many large pieces before and after it.
 const READ_AHEAD_PIECES: u64 = 256;
 /// The same in the blocks of the id index, of which a lookup needs a single one.
 const ID_BLOCKS_AHEAD_PIECES: u64 = 8;
@@ -62,8 +64,8 @@ pub(super) struct CachedStore {
     folder: PathBuf,
     /// The cluster: another one has other objects under the same names.
     lineage: String,
-    /// The requests that are not answered yet, by object and missing pieces.
-    in_flight: Mutex<HashMap<(Path, Vec<u64>), SharedRead>>,
+    /// The requests that are not answered yet, by the names of their missing pieces.
+    in_flight: Mutex<HashMap<(String, Vec<u64>), SharedRead>>,
     /// The pieces on disk, with their length.
     pieces: Mutex<Pieces>,
     bytes_max: u64,
@@ -191,6 +193,12 @@ impl CachedStore {
         }
     }
 
+    /// Whether all pieces of a range are on disk.
+    fn has(&self, read: Read<'_>, range: &Range<u64>) -> bool {
+        let pieces = self.pieces.lock();
+        read.touched(range).all(|piece| pieces.by_name.contains(&read.name(piece)))
+    }
+
     /// Reads a piece; none if it is not there or does not match its checksum.
     fn read(&self, name: &str) -> Option<Bytes> {
         if let Some(piece) = self.pieces.lock().unlisted.get(name) {
@@ -247,16 +255,16 @@ impl CachedStore {
 
     /// Reads ranges of a shard or a run.
     async fn ranges(&self, read: Read<'_>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
-        let mut wanted: Vec<u64> = ranges.iter().flat_map(touched).collect();
+        let mut wanted: Vec<u64> = ranges.iter().flat_map(|range| read.touched(range)).collect();
         wanted.sort_unstable();
         wanted.dedup();
         let pieces = self.pieces(read, &wanted).await?;
         let of_range = |range: &Range<u64>| {
             let mut bytes = BytesMut::with_capacity((range.end - range.start) as usize);
-            for number in touched(range) {
+            for number in read.touched(range) {
                 let piece = wanted.binary_search(&number).map_or(&[][..], |at| &pieces[at]);
-                let start = range.start.saturating_sub(number * PIECE_BYTES) as usize;
-                let end = (range.end - number * PIECE_BYTES).min(piece.len() as u64) as usize;
+                let start = range.start.saturating_sub(number * read.piece_bytes) as usize;
+                let end = (range.end - number * read.piece_bytes).min(piece.len() as u64) as usize;
                 bytes.extend_from_slice(piece.get(start..end).unwrap_or_default());
             }
             bytes.freeze()
@@ -285,7 +293,7 @@ impl CachedStore {
     /// Queries that miss the same pieces at the same time share their requests. If one fails, each
     /// makes its own.
     async fn fetch_once(&self, read: Read<'_>, missing: Vec<u64>) -> Result<ReadPieces> {
-        let key = (read.location.clone(), missing);
+        let key = (read.name(0), missing);
         let shared = self.in_flight.lock().entry(key.clone()).or_default().clone();
         let mut own_error = None;
         let fetched = shared.get_or_init(|| async {
@@ -307,7 +315,7 @@ impl CachedStore {
         let runs = numbers.chunk_by(|one, next| next - one <= 1 + GAP_PIECES);
         let requests = runs.map(async |run| {
             // A range may reach beyond the end of the object (`object_store::GetRange::Bounded`).
-            let range = run[0] * PIECE_BYTES..(run[run.len() - 1] + 1) * PIECE_BYTES;
+            let range = run[0] * read.piece_bytes..(run[run.len() - 1] + 1) * read.piece_bytes;
             (run, self.store.get_range(read.location, range).await)
         });
         let is_missing = |number: &u64| missing.binary_search(number).is_ok();
@@ -317,7 +325,7 @@ impl CachedStore {
                 Err(error) if run.iter().any(is_missing) => return Err(error),
                 bytes => bytes.unwrap_or_default(),
             };
-            for (number, piece) in (run[0]..).zip(bytes.chunks(PIECE_BYTES as usize)) {
+            for (number, piece) in (run[0]..).zip(bytes.chunks(read.piece_bytes as usize)) {
                 if is_missing(&number) {
                     fetched.push((number, bytes.slice_ref(piece)));
                 } else if self.pieces.lock().by_name.contains(&read.name(number)) {
@@ -332,9 +340,9 @@ impl CachedStore {
     /// The pieces to read for these missing ones, ascending.
     fn with_read_ahead(&self, read: Read<'_>, missing: &[u64]) -> Vec<u64> {
         let around = |pieces: u64| missing[0].saturating_sub(pieces)..missing[0] + pieces;
-        let near = around(READ_AHEAD_PIECES);
+        let near = around(READ_AHEAD_PIECES * PIECE_BYTES / read.piece_bytes);
         let ahead: Vec<Range<u64>> = match read.location.extension() {
-            Some("parquet") => read.ahead.iter().map(touched).collect(),
+            Some("parquet") => read.ahead.iter().map(|range| read.touched(range)).collect(),
             // Every lookup reads somewhere in each run of the id index.
             Some("ids") => Vec::from([near.clone()]),
             _ => Vec::from([around(ID_BLOCKS_AHEAD_PIECES)]),
@@ -358,17 +366,19 @@ struct Read<'a> {
     stem: &'a str,
     /// The ranges that the reader needs next.
     ahead: &'a [Range<u64>],
+    piece_bytes: u64,
 }
 
 impl Read<'_> {
     fn name(&self, piece: u64) -> String {
-        format!("{}{piece}", self.stem)
+        let size = if self.piece_bytes == PIECE_BYTES { "" } else { "small-" };
+        format!("{}{size}{piece}", self.stem)
     }
-}
 
-/// The numbers of the pieces that a range touches.
-fn touched(range: &Range<u64>) -> Range<u64> {
-    range.start / PIECE_BYTES..range.end.div_ceil(PIECE_BYTES)
+    /// The numbers of the pieces that a range touches.
+    fn touched(&self, range: &Range<u64>) -> Range<u64> {
+        range.start / self.piece_bytes..range.end.div_ceil(self.piece_bytes)
+    }
 }
 
 impl fmt::Display for CachedStore {
@@ -383,7 +393,8 @@ impl ObjectStore for CachedStore {
         let Some(stem) = self.stem(location) else {
             return self.store.get_ranges(location, ranges).await;
         };
-        self.ranges(Read { location, stem: &stem, ahead: &[] }, ranges).await
+        self.ranges(Read { location, stem: &stem, ahead: &[], piece_bytes: PIECE_BYTES }, ranges)
+            .await
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
@@ -393,8 +404,12 @@ impl ObjectStore for CachedStore {
         else {
             return self.store.get_opts(location, options).await;
         };
-        let ahead = options.extensions.get().map_or(&[][..], |ReadAhead(ranges)| ranges);
-        let read = Read { location, stem: &stem, ahead };
+        let ahead = options.extensions.get::<ReadAhead>();
+        let ranges = ahead.map_or(&[][..], |ahead| &ahead.ranges);
+        let mut read = Read { location, stem: &stem, ahead: ranges, piece_bytes: PIECE_BYTES };
+        if ahead.is_some_and(|ahead| ahead.is_narrow) && !self.has(read, &range) {
+            read.piece_bytes = SMALL_PIECE_BYTES;
+        }
         let bytes = self.ranges(read, std::slice::from_ref(&range)).await?.remove(0);
         let range = range.start..range.start + bytes.len() as u64;
         Ok(GetResult {

@@ -56,13 +56,33 @@ fn a_miss_reads_the_ranges_ahead_and_no_others() {
     let in_bytes = |pieces: Range<u64>| pieces.start * PIECE_BYTES..pieces.end * PIECE_BYTES;
     let read = |piece: u64| {
         let mut options = GetOptions::new().with_range(Some(in_bytes(piece..piece + 1)));
-        options.extensions.insert(ReadAhead(ahead.clone().map(in_bytes).into()));
+        options.extensions.insert(ReadAhead::of(ahead.clone().map(in_bytes)));
         let read = block_on(async { cache.get_opts(&path, options).await?.bytes().await });
         assert_eq!(read.unwrap(), vec![piece as u8; PIECE_BYTES as usize]);
         (watched.gets.load(Ordering::Relaxed), fs::read_dir(folder.path()).unwrap().count())
     };
     assert_eq!([3, 2, 5, 20, 21].map(read), [(2, 6); 5], "one request has the gap");
     assert_eq!([far, 10].map(read), [(3, 7), (4, 8)]);
+}
+
+#[test]
+fn a_narrow_read_fetches_small_pieces_unless_the_large_ones_are_there() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, cache) = cache(folder.path(), u64::MAX);
+    let bytes: Vec<u8> = (0..9 * PIECE_BYTES).map(|at| (at % 251) as u8).collect();
+    let path = Path::from("a.parquet");
+    block_on(store.put(&path, bytes.clone().into())).unwrap();
+    let page = |piece: u64| piece * PIECE_BYTES + 9..piece * PIECE_BYTES + 99;
+    let read = |(piece, is_narrow)| {
+        let mut options = GetOptions::new().with_range(Some(page(piece)));
+        options.extensions.insert(ReadAhead { is_narrow, ..ReadAhead::of([page(piece + 4)]) });
+        let read = block_on(async { cache.get_opts(&path, options).await?.bytes().await });
+        assert_eq!(read.unwrap(), bytes[page(piece).start as usize..page(piece).end as usize]);
+        (cache.counts.misses.get(), cache.pieces.lock().bytes >> 10)
+    };
+    assert_eq!([(0, true), (4, true)].map(read), [(1, 16); 2]);
+    assert_eq!([(1, false), (1, true), (5, true)].map(read), [(2, 144); 3]);
+    assert!(cache.disk.list(folder.path()).unwrap().iter().all(is_piece));
 }
 
 #[tokio::test]

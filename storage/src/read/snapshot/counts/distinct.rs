@@ -1,0 +1,85 @@
+//! Collects the different values in each cell of a histogram.
+
+use std::collections::HashSet;
+
+use indexmap::IndexSet;
+
+use crate::model::RecordsView;
+use crate::predicate::{Facet, FacetValues};
+
+/// The approximate memory of a value besides its text, and of a pair.
+const VALUE_BYTES: usize = 64;
+const PAIR_BYTES: usize = 16;
+/// Stands for a row without a value.
+const ABSENT: u32 = u32::MAX;
+
+/// Each text is looked up once for each dictionary code, and rows only set bits or add pairs of
+/// numbers.
+#[derive(Clone, Default)]
+pub(super) struct DistinctValues {
+    texts: IndexSet<Box<str>, ahash::RandomState>,
+    /// For each text, a bit for each of the first cells.
+    first_cells: Vec<u64>,
+    /// Further cells, each with the number of a text.
+    pairs: HashSet<(u32, u32), ahash::RandomState>,
+    text_bytes: usize,
+}
+
+impl DistinctValues {
+    /// Adds the values of some rows, each to its cell.
+    pub(super) fn add(
+        &mut self,
+        facet: &Facet,
+        view: &RecordsView<'_>,
+        rows: &[u32],
+        cells: &[usize],
+    ) {
+        let mut values = FacetValues::of(Some(facet), view);
+        let numbers = values.numbers(rows, ABSENT, &mut |text| self.number(text));
+        let pairs = cells.iter().zip(numbers).filter(|(_, number)| *number != ABSENT);
+        pairs.for_each(|(cell, number)| self.insert(*cell, number));
+    }
+
+    /// Adds other values, whose cells are elsewhere here.
+    pub(super) fn add_all(&mut self, other: &DistinctValues, cell_of: impl Fn(usize) -> usize) {
+        let numbers: Vec<u32> = other.texts.iter().map(|text| self.number(text)).collect();
+        other.all().for_each(|(cell, at)| self.insert(cell_of(cell), numbers[at as usize]));
+    }
+
+    /// The number of values in each of so many cells.
+    pub(super) fn counts(&self, cells: usize) -> Vec<u64> {
+        let mut counts = vec![0; cells];
+        self.all().for_each(|(cell, _)| counts[cell] += 1);
+        counts
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.text_bytes + self.texts.len() * VALUE_BYTES + self.pairs.len() * PAIR_BYTES
+    }
+
+    #[inline]
+    fn insert(&mut self, cell: usize, number: u32) {
+        match 1_u64.checked_shl(cell as u32) {
+            Some(bit) => self.first_cells[number as usize] |= bit,
+            None => _ = self.pairs.insert((cell as u32, number)),
+        }
+    }
+
+    /// Each cell with the number of each of its texts.
+    fn all(&self) -> impl Iterator<Item = (usize, u32)> {
+        let first = self.first_cells.iter().zip(0..).flat_map(|(bits, number)| {
+            let rests = std::iter::successors(Some(*bits), |it| Some(it & it.wrapping_sub(1)));
+            rests.take_while(|it| *it != 0).map(move |it| (it.trailing_zeros() as usize, number))
+        });
+        first.chain(self.pairs.iter().map(|(cell, number)| (*cell as usize, *number)))
+    }
+
+    fn number(&mut self, text: &str) -> u32 {
+        let number = self.texts.get_index_of(text).unwrap_or_else(|| {
+            self.text_bytes += text.len();
+            self.first_cells.push(0);
+            self.texts.insert_full(text.into()).0
+        });
+        number as u32
+    }
+}
