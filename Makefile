@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages docs readme record-release
-.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
+.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -90,13 +90,13 @@ docs: tools ## generates the pages of settings and metrics, the sample settings,
 readme: tools build ## takes the screenshot and the terminal output of the README from the demo
 	node web/ui/e2e/readme.mjs "$(DEV_PROGRAM)"
 
-bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10; BASE=file names what is worse than in that program, PROGRAM=file is the new one
+bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10 DATA=folder; BASE=file names what is worse than in that program, PROGRAM=file is the new one
 ifeq ($(BASE)$(PROGRAM),)
-	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --times $(TIMES)
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --times $(TIMES) --data "$(DATA)"
 else
 	@sh tests/bench/check-programs.sh "$(BASE)" "$(PROGRAM)" "$(TARGET_DIR)/$(if $(PROGRAM),debug,release)/needle"
 	@$(if $(PROGRAM),$(DEV) $(CARGO) test --workspace --locked,$(CARGO) bench) --bench figures -- \
-		--records $(RECORDS) --spans $(SPANS) --seed $(SEED) \
+		--records $(RECORDS) --spans $(SPANS) --seed $(SEED) --data "$(DATA)" \
 		--base "$$(realpath "$(BASE)")" $(if $(PROGRAM),--program "$$(realpath "$(PROGRAM)")")
 endif
 
@@ -116,7 +116,7 @@ bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of 
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --journey $(or $(JOURNEY),100000)
 
 bench-lines: ## cost and size of text lines beside deflate, and their cost through other protocols
-	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines --data "$(DATA)"
 
 bench-pages: ## queries that read all of RECORDS logs and SPANS spans, and of TIMES=10 as many, on one core and on all
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --pages --times $(TIMES)
@@ -138,6 +138,9 @@ bench-shards: ## cost of an id over 10, 1,000 and 10,000 shards
 
 bench-tails: ## cost of 200 tails while RECORDS logs are sent, and delay until 50 tails receive a match
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --tails
+
+bench-teams: ## questions about one of 100 services, beside a store that has only this one; RECORDS=1000000
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --teams
 
 power-loss: ## simulated power cuts under the real storage; CUTS=10000 SEED=1 DURATION=600
 	@CUTS=$(or $(CUTS),10000) SEED=$(SEED) DURATION=$(DURATION) $(CARGO) test --release --test power_loss -- --include-ignored --nocapture --test-threads 1

@@ -21,34 +21,44 @@ const SCAN: &str = "a regular expression over all lines";
 pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
     let mut table = Table::default();
     for form in Form::ALL {
-        say(&format!("text lines: {form:?}"));
-        let program = Program::start("", core).expect("the program starts");
-        let bodies = bodies(form, seed, lines);
-        let mut floor_bytes = 0;
-        let floor_cpu =
-            timed(|| floor_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
-        let before = program.cpu();
-        send(&program, &bodies).expect("the program accepts text lines");
-        flush_and_merge(&program);
-        let (cpu, (bytes, _)) = (program.cpu().since(&before), program.disk_bytes());
-        let each = |bytes: f64| format!("{:.1}", bytes / lines as f64);
-        let (own, floor) = (microseconds_each(cpu, lines), microseconds_each(floor_cpu, lines));
-        table.add(&format!("{form:?}: CPU a line"), own, "", floor);
-        table.add(
-            &format!("{form:?}: bytes a line"),
-            each(bytes as f64),
-            "",
-            each(floor_bytes as f64),
-        );
-        let name = format!("{form:?}: {SCAN}");
-        table.add_cost(&name, &run_repeatedly(&program, &scan(form, &bodies)), "");
+        let (name, bodies) = (format!("{form:?}"), bodies(form, seed, lines));
+        let program = add_ingest(&mut table, &name, (lines, &bodies), core);
+        let cost = run_repeatedly(&program, &scan(form, &bodies));
+        table.add_cost(&format!("{name}: {SCAN}"), &cost, "");
     }
     table
 }
 
+/// Adds the cost of storing so many lines. Returns the program that has them.
+pub(crate) fn add_ingest(
+    table: &mut Table,
+    name: &str,
+    (lines, bodies): (usize, &[String]),
+    core: Option<usize>,
+) -> Program {
+    say(&format!("text lines: {name}"));
+    let program = Program::start("", core).expect("the program starts");
+    let mut floor_bytes = 0;
+    let floor_cpu =
+        timed(|| floor_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
+    let (before, (empty_bytes, _)) = (program.cpu(), program.disk_bytes());
+    send(&program, bodies).expect("the program accepts text lines");
+    flush_and_merge(&program);
+    let cpu = program.cpu().since(&before);
+    let bytes = program.disk_bytes().0.saturating_sub(empty_bytes);
+    let each = |bytes: f64| format!("{:.1}", bytes / lines as f64);
+    let (own, floor) = (microseconds_each(cpu, lines), microseconds_each(floor_cpu, lines));
+    table.add(&format!("{name}: CPU a line"), own, "", floor);
+    table.add(&format!("{name}: bytes a line"), each(bytes as f64), "", each(floor_bytes as f64));
+    program
+}
+
 /// The bodies of the requests for so many lines.
 pub(crate) fn bodies(form: Form, seed: u64, lines: usize) -> Vec<String> {
-    let lines: Vec<String> = (0..lines as u64).map(|at| form.line(seed, at)).collect();
+    in_requests(&Vec::from_iter((0..lines as u64).map(|at| form.line(seed, at))))
+}
+
+pub(crate) fn in_requests(lines: &[String]) -> Vec<String> {
     lines.chunks(REQUEST_LINES).map(|lines| lines.join("\n")).collect()
 }
 

@@ -21,12 +21,14 @@ mod paired_cost;
 mod protocols;
 mod queries;
 mod questions;
+mod real_logs;
 mod redaction;
 mod relations;
 mod server_process;
 mod shards;
 mod table;
 mod tails;
+mod teams;
 mod two_programs;
 
 use std::collections::BTreeSet;
@@ -87,6 +89,12 @@ struct Arguments {
     /// Measure only text lines.
     #[arg(long)]
     lines: bool,
+    /// Measure only the questions of one team among many.
+    #[arg(long)]
+    teams: bool,
+    /// The folder of the public data. Without it, real logs are left out.
+    #[arg(long)]
+    data: Option<PathBuf>,
     /// Measure only the cost of redaction.
     #[arg(long)]
     redaction: bool,
@@ -126,6 +134,7 @@ fn main() -> ExitCode {
         _ if arguments.tails => tails(&arguments, core),
         _ if arguments.redaction => redaction(&arguments, core),
         _ if arguments.lines => lines(&arguments, core),
+        _ if arguments.teams => teams(&arguments, core),
         _ if arguments.grafana => grafana(&arguments, core),
         _ if arguments.pages => pages(&arguments, core),
         _ if arguments.flood => flood(&arguments, core),
@@ -145,8 +154,8 @@ fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> ExitCode 
     let spans = arguments.spans.unwrap_or(logs);
     println!("Base: {}. New: {}. {logs} logs and {spans} spans.\n", base.display(), new.display());
     let files = pair::Pair { base: base.to_owned(), new };
-    let stages = comparison::STAGES;
-    let setup = two_programs::Setup { files, seed: arguments.seed, logs, spans, stages, core };
+    let (seed, stages, data) = (arguments.seed, comparison::STAGES, arguments.data.clone());
+    let setup = two_programs::Setup { files, seed, logs, spans, stages, core, data };
     let comparison = two_programs::compare(&setup);
     print!("{comparison}");
     if comparison.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -175,11 +184,21 @@ fn tails(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
 
 fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let lines = arguments.records.min(TEXT_LINES_MAX);
-    let table = lines::measure(arguments.seed, lines, core);
+    let mut table = lines::measure(arguments.seed, lines, core);
+    if let Some((lines, bodies)) = arguments.data.as_deref().and_then(real_logs::bodies) {
+        let name = format!("{lines} real lines of Train Ticket");
+        lines::add_ingest(&mut table, &name, (lines, &bodies), core);
+    }
     println!("{lines} lines of each form.\n\n{table}");
     let protocols = protocols::measure(arguments.seed, lines, core);
     println!("The lines of Java through other protocols.\n\n{protocols}");
     [table.wrong(), protocols.wrong()].concat()
+}
+
+fn teams(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let table = teams::measure(arguments.seed, arguments.records, core);
+    println!("{} lines. The floor is a store with one team.\n\n{table}", arguments.records);
+    table.wrong().to_vec()
 }
 
 fn redaction(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
@@ -242,6 +261,8 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     wrong.extend_from_slice(table.wrong());
     print!("### Text lines\n\n");
     wrong.extend(lines(arguments, core));
+    print!("### Teams\n\n");
+    wrong.extend(teams(arguments, core));
     print!("### Redaction\n\n");
     wrong.extend(redaction(arguments, core));
     print!("### LogQL and TraceQL\n\n");

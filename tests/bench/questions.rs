@@ -37,7 +37,7 @@ impl Question {
         Question { name: name.to_owned(), goal: "", asked: Asked::Repeatedly(query) }
     }
 
-    fn once(name: &str, queries: Vec<CheckedQuery>) -> Question {
+    pub(crate) fn once(name: &str, queries: Vec<CheckedQuery>) -> Question {
         Question { name: name.to_owned(), goal: "", asked: Asked::Once(queries) }
     }
 

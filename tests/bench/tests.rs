@@ -18,12 +18,14 @@ mod paired_cost;
 mod protocols;
 mod queries;
 mod questions;
+mod real_logs;
 mod redaction;
 mod relations;
 mod server_process;
 mod shards;
 mod table;
 mod tails;
+mod teams;
 mod two_programs;
 
 use std::os::unix::fs::PermissionsExt;
@@ -86,6 +88,7 @@ fn text_lines_and_pages_can_be_measured_with_correct_results() {
     for (table, row) in [
         (lines::measure(3, 600, None), "Java: bytes a line"),
         (protocols::measure(3, 600, None), "Loki push: CPU a line"),
+        (teams::measure(3, 3_000, None), "12 fields, a phrase"),
         (redaction::measure(3, 100, 1, None), "Spans by OTLP"),
         (pages::measure(3, (600, 600), None), "times as fast"),
     ] {
@@ -136,8 +139,15 @@ fn two_programs_are_compared_although_the_base_lacks_a_command() {
     std::fs::write(&base, script).unwrap();
     std::fs::set_permissions(&base, std::fs::Permissions::from_mode(0o755)).unwrap();
     let files = pair::Pair { base, new: harness::program().into() };
-    let setup =
-        two_programs::Setup { files, seed: 3, logs: 600, spans: 600, stages: &[1], core: None };
+    let setup = two_programs::Setup {
+        files,
+        seed: 3,
+        logs: 600,
+        spans: 600,
+        stages: &[1],
+        core: None,
+        data: None,
+    };
     let report = two_programs::compare(&setup).to_string();
     assert!(!report.contains("wrong answer"), "{report}");
     for row in report.lines().filter(|line| line.starts_with('|')) {

@@ -15,8 +15,9 @@ use crate::pair::{Failure, Pair};
 use crate::queries::{CheckedQuery, Expected, run_queries};
 use crate::questions::{Question, Sent};
 use crate::server_process::Program;
+use crate::teams::Teams;
 use crate::workload::{Signal, Workload};
-use crate::{lines, load, paired_cost};
+use crate::{lines, load, paired_cost, real_logs};
 
 const INGEST_CPU: &str = "ingest, CPU a record";
 const QUERY_MEMORY: &str = "peak memory, with queries";
@@ -31,6 +32,8 @@ pub(crate) struct Setup {
     /// The numbers of rounds, as in `comparison::STAGES`.
     pub(crate) stages: &'static [usize],
     pub(crate) core: Option<usize>,
+    /// The folder of the public data.
+    pub(crate) data: Option<PathBuf>,
 }
 
 /// The records of one folder, and the questions about them.
@@ -68,6 +71,11 @@ pub(crate) fn compare(setup: &Setup) -> Comparison {
     for form in Form::ALL.into_iter().chain(Form::JSON) {
         add(Dataset::of_lines(form, setup.seed, setup.logs.div_ceil(Form::ALL.len())));
     }
+    let teams = Teams::generate(setup.seed, setup.logs, 4);
+    add(Dataset::of_bodies("100 teams", (setup.logs, teams.bodies()), teams.questions()));
+    if let Some(lines) = setup.data.as_deref().and_then(real_logs::bodies) {
+        add(Dataset::of_bodies("Train Ticket", lines, Vec::new()));
+    }
     comparison
 }
 
@@ -95,13 +103,17 @@ impl Dataset {
 
     fn of_lines(form: Form, seed: u64, records: usize) -> Dataset {
         let bodies = lines::bodies(form, seed, records);
-        Dataset {
-            name: format!("{form:?} lines"),
-            records,
-            is_flushed: true,
-            questions: lines::questions(form, &bodies),
-            requests: Requests::Lines(bodies),
-        }
+        let questions = lines::questions(form, &bodies);
+        Dataset::of_bodies(&format!("{form:?} lines"), (records, bodies), questions)
+    }
+
+    fn of_bodies(
+        name: &str,
+        (records, bodies): (usize, Vec<String>),
+        questions: Vec<Question>,
+    ) -> Dataset {
+        let (name, requests) = (name.to_owned(), Requests::Lines(bodies));
+        Dataset { name, records, is_flushed: true, questions, requests }
     }
 
     /// Runs one round. If a program cannot start or store the records, that is the only sample.

@@ -6,6 +6,7 @@
 
 pub mod campaign;
 pub mod compat;
+pub mod csv;
 pub mod files;
 pub mod generated;
 pub mod grafana;
