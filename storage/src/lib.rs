@@ -13,6 +13,7 @@ mod format_page_tests;
 pub mod fuzzing;
 mod id_index;
 mod layout;
+pub mod line_forms;
 mod local_object_store;
 mod memtable;
 mod metadata;

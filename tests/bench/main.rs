@@ -18,6 +18,7 @@ mod measurements;
 mod pages;
 mod pair;
 mod paired_cost;
+mod parsers;
 mod protocols;
 mod queries;
 mod questions;
@@ -214,7 +215,10 @@ fn grafana(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let spans = arguments.spans.unwrap_or(arguments.records);
     let table = grafana::measure(arguments.seed, (arguments.records, spans), core);
     println!("{} logs and {spans} spans.\n\n{table}", arguments.records);
-    table.wrong().to_vec()
+    let lines = arguments.records.min(TEXT_LINES_MAX);
+    let of_parsers = parsers::measure(arguments.seed, lines, core);
+    println!("{lines} lines of each form, beside the query without its parser.\n\n{of_parsers}");
+    [table.wrong(), of_parsers.wrong()].concat()
 }
 
 fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {

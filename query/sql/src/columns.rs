@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     /// Stored columns that SQL shows under another name; without a name, as part of another column.
-    const OTHER_NAMES: [(&str, Option<&str>); 11] = [
+    const OTHER_NAMES: [(&str, Option<&str>); 12] = [
         ("original_time", None),
         ("more_ids", Some("request_ids")),
         ("service_name", Some("service")),
@@ -135,6 +135,7 @@ mod tests {
         ("severity_text", Some("severity")),
         ("body_type", None),
         ("app_line", None),
+        ("line_form", None),
         ("duration", Some("duration_ns")),
         ("original_end", None),
         ("kind", Some("span_kind")),

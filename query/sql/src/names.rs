@@ -112,6 +112,8 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         Field::Severity
         | Field::Body
         | Field::AppLine
+        | Field::LineForm
+        | Field::SeverityText
         | Field::EventName
         | Field::OfPlainLog(_) => signal == Signal::Logs,
         Field::Name | Field::Status | Field::StatusMessage | Field::SpanKind => {

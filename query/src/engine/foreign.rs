@@ -92,6 +92,6 @@ impl QueryContext {
         let reach_ns =
             LogQl::parse(query.text()).map_or(0, |logql| logql.reach_ns().unsigned_abs());
         let start = start.map(|start| UnixNanos(start.0.saturating_sub(reach_ns)));
-        Query::parse_with(query.text(), &self.known_keys((start, end))?)
+        self.known_keys((start, end))?.translate(|keys| Query::parse_with(query.text(), keys))
     }
 }

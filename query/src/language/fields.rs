@@ -10,6 +10,10 @@ use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 /// The name for a log as it was sent: its original, or else its message. A new name of a field
 /// begins with `needle.`, because any other may be the key of an attribute in a saved query.
 pub(super) const LINE: &str = "needle.line";
+/// The name for the form of the line of a log.
+pub(super) const LINE_FORM: &str = "needle.line_form";
+/// The name for the level of a log as its sender wrote it.
+pub(super) const SEVERITY_TEXT: &str = "needle.severity_text";
 /// The name in `*:word`, which stands for every value of a record.
 pub(super) const EVERY_VALUE: &str = "*";
 /// Before a key of [`SAME_ATTRIBUTE`], it leaves the other names out: `attr.exact.http.method`.
@@ -170,6 +174,8 @@ pub(super) fn target(name: &str) -> Target {
             Field::Body,
             Field::Name,
         ]),
+        LINE_FORM => one(Field::LineForm),
+        SEVERITY_TEXT => one(Field::SeverityText),
         "name" | "span.name" | "span_name" => one(Field::Name),
         "duration" | "duration_ns" | "needle.duration" => one(Field::Duration),
         "needle.status" => one(Field::Status),
@@ -335,7 +341,8 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
         Target::Id(_) | Target::Kind | Target::Status => true,
     };
     let lower = name.to_ascii_lowercase();
-    (is_attribute && lower != LINE && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
+    let is_own = [LINE, LINE_FORM, SEVERITY_TEXT].contains(&lower.as_str());
+    (is_attribute && !is_own && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
 }
 

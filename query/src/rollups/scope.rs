@@ -73,7 +73,7 @@ impl Dimensions {
             Predicate::Field { field, .. } => match field {
                 Field::Signal => true,
                 Field::Service => self.service,
-                Field::Severity => self.outcome || is_span,
+                Field::Severity | Field::SeverityText => self.outcome || is_span,
                 Field::Status => self.outcome || !is_span,
                 Field::SpanKind => self.kind || !is_span,
                 Field::Name => self.name || !is_span,

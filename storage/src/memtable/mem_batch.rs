@@ -12,6 +12,7 @@ use arrow::compute::concat_batches;
 use arrow::error::ArrowError;
 
 use super::word_filter::WordFilter;
+use crate::line_forms::with_forms;
 use crate::model::field_stats::FieldCounts;
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{
@@ -49,7 +50,7 @@ impl MemBatch {
         let DecodedRequest { signal, records, .. } = decoded;
         // Builders reserve capacity for many rows. Without this a request of one line would use,
         // and count as, the memory of a hundred.
-        let (schema, mut columns, _) = records.into_parts();
+        let (schema, mut columns, _) = with_forms(signal, records).into_parts();
         columns.iter_mut().for_each(Array::shrink_to_fit);
         let records = RecordBatch::try_new(schema, columns).expect("the columns keep their types");
         let view = RecordsView::new(signal, &records);

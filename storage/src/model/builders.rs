@@ -7,13 +7,14 @@ use arrow::array::{
     ArrayBuilder, ArrayRef, FixedSizeBinaryBuilder, Int32Builder, Int64Builder, ListBuilder,
     MapArray, RecordBatch, StringArray, StringBuilder, StringDictionaryBuilder, StructArray,
     TimestampNanosecondBuilder, UInt8Builder, UInt32Builder, UInt64Array, UInt64Builder,
+    new_null_array,
 };
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Int32Type};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::column_specs::{COMMON_COLUMNS, LOG_COLUMNS, SPAN_COLUMNS, column};
+use super::column_specs::{COMMON_COLUMNS, LOG_COLUMNS, SPAN_COLUMNS, column, dictionary_type};
 use super::ids::{SpanId, TraceId};
 use super::schema::Signal;
 use super::severity::Severity;
@@ -224,7 +225,7 @@ impl LogsBuilder {
         self.app_line.append_option(row.app_line);
     }
 
-    /// The batch; its record ids are zero until the records are committed.
+    /// The batch. The store gives its records their ids and the forms of their lines.
     pub fn finish(mut self) -> RecordBatch {
         let own: [ArrayRef; LOG_COLUMNS.len()] = [
             Arc::new(self.observed_timestamp.finish()),
@@ -234,6 +235,7 @@ impl LogsBuilder {
             Arc::new(self.body.finish()),
             Arc::new(self.body_type.finish()),
             Arc::new(self.app_line.finish()),
+            new_null_array(&dictionary_type(), self.common.rows),
         ];
         let columns = self.common.finish().into_iter().chain(own).collect();
         RecordBatch::try_new(Signal::Logs.schema(), columns)

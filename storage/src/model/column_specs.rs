@@ -59,6 +59,8 @@ pub mod column {
     /// Logs: what the application wrote, without any envelope. Null if that is the attribute
     /// `log.record.original`, or the body that a client of OTLP sent.
     pub const APP_LINE: &str = "app_line";
+    /// Logs: the [form](crate::line_forms) of the line; null if it is not known.
+    pub const LINE_FORM: &str = "line_form";
     /// Spans: end minus start, nanoseconds.
     pub const DURATION: &str = "duration";
     /// Spans: the end as sent, if start plus duration cannot store it.
@@ -172,6 +174,7 @@ pub(crate) const LOG_COLUMNS: &[ColumnSpec] = &[
     nullable(column::BODY, || DataType::Utf8, Some(RecordField::Body)),
     nullable(column::BODY_TYPE, dictionary_type, None),
     nullable(column::APP_LINE, || DataType::Utf8, None),
+    nullable(column::LINE_FORM, dictionary_type, None),
 ];
 
 /// The other columns of spans.

@@ -14,8 +14,18 @@ use crate::model::{
 /// Records by the kind of their value, each kind as its letter ([`ValueKind::letter`]).
 type ValueKindCounts = BTreeMap<char, u64>;
 
-/// Copies share them, because most queries ask for thousands of keys and change none.
-type KeyCounts = Arc<BTreeMap<String, ValueKindCounts>>;
+/// Counts by a name, and then by `K`. Copies share them, because most queries ask for thousands of
+/// keys and change none.
+type CountsBy<K> = Arc<BTreeMap<String, BTreeMap<K, u64>>>;
+
+/// Records by key, and then by the kind of their value.
+type KeyCounts = CountsBy<char>;
+
+/// Logs by their service, and then by each word of the forms of their lines.
+type WordCounts = CountsBy<String>;
+
+/// The word under which the logs without a form are counted.
+pub const UNKNOWN_LINE: &str = "unknown";
 
 /// How many records have each field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +45,9 @@ pub struct FieldCounts {
     /// Attributes of the links of spans, and their ids.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub links: KeyCounts,
+    /// The [forms](crate::line_forms) of lines. Logs that are missing here may have any form.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub forms: WordCounts,
     /// Whether there were more keys than the limit. The rarest are then left out, and the count of
     /// a key that was rare in some part of the records may be too low.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -96,7 +109,22 @@ impl FieldCounts {
                 add_each(&mut self.resource, entries, count);
             }
         }
+        self.add_forms(view, rows);
         self.add_parts(view, rows);
+    }
+
+    /// Counts the forms of some rows, if the view has them.
+    fn add_forms(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let Some((services, forms)) = view.services().zip(view.line_forms()) else { return };
+        let codes = |row: &u32| (services.code(*row as usize), forms.code(*row as usize));
+        let mut counted: HashMap<_, (usize, u64), ahash::RandomState> = HashMap::default();
+        for run in rows.chunk_by(|one, other| codes(one) == codes(other)) {
+            counted.entry(codes(&run[0])).or_insert((run[0] as usize, 0)).1 += run.len() as u64;
+        }
+        for (row, count) in counted.into_values() {
+            let words = forms.get(row).unwrap_or(UNKNOWN_LINE).split(' ');
+            words.for_each(|word| add(&mut self.forms, view.service(row), word.to_owned(), count));
+        }
     }
 
     /// Counts the fields of scopes, events and links of some rows.
@@ -124,10 +152,10 @@ impl FieldCounts {
         self.more || kinds.any(|kind| !needs_text || !numbers.contains(kind))
     }
 
-    /// Attributes of records, of resources, and of other parts of records.
+    /// Attributes of records, of resources, and of other parts of records, and services with forms.
     pub(crate) fn keys(&self) -> usize {
         let all = [&self.attributes, &self.resource, &self.scope, &self.events, &self.links];
-        all.iter().map(|known| known.len()).sum()
+        all.iter().map(|known| known.len()).sum::<usize>() + self.forms.len()
     }
 
     /// Whether a record may have a value in another part of it under one of the keys; also an
@@ -173,12 +201,16 @@ impl FieldCounts {
         for (known, more) in parts {
             merge(known, more);
         }
+        merge(&mut self.forms, other.forms);
         self.more |= other.more;
         self.keep_most_frequent();
     }
 
     /// Applies the limit. The first keys would not do: one service may have thousands.
     fn keep_most_frequent(&mut self) {
+        if self.forms.values().map(BTreeMap::len).sum::<usize>() > FIELDS_MAX {
+            self.forms = WordCounts::default();
+        }
         let FieldCounts { attributes, resource, scope, events, links, more, .. } = self;
         for counts in [attributes, resource, scope, events, links] {
             if counts.len() > FIELDS_MAX {
@@ -240,7 +272,7 @@ fn may_have_member(known: &BTreeMap<String, ValueKindCounts>, path: &str) -> boo
 }
 
 /// Adds other counts, in one walk over both.
-fn merge(counts: &mut KeyCounts, other: KeyCounts) {
+fn merge<K: Ord + Clone>(counts: &mut CountsBy<K>, other: CountsBy<K>) {
     if counts.is_empty() {
         *counts = other;
     } else if !other.is_empty() {
@@ -250,7 +282,12 @@ fn merge(counts: &mut KeyCounts, other: KeyCounts) {
             while known.next_if(|(own, _)| *own < key).is_some() {}
             match known.next_if(|(own, _)| *own == key) {
                 Some((_, own)) => {
-                    kinds.iter().for_each(|(it, n)| *own.entry(*it).or_default() += n);
+                    for (kind, count) in kinds {
+                        match own.get_mut(kind) {
+                            Some(known) => *known += count,
+                            None => _ = own.insert(kind.clone(), *count),
+                        }
+                    }
                 }
                 None => new.push((key.clone(), kinds.clone())),
             }
@@ -260,14 +297,14 @@ fn merge(counts: &mut KeyCounts, other: KeyCounts) {
 }
 
 /// Increases the count of a key and kind.
-fn add(counts: &mut KeyCounts, key: &str, kind: char, count: u64) {
+fn add<K: Ord + Clone>(counts: &mut CountsBy<K>, key: &str, kind: K, count: u64) {
     if count == 0 {
         return;
     }
     let counts = Arc::make_mut(counts);
     match counts.get_mut(key) {
         Some(kinds) => *kinds.entry(kind).or_default() += count,
-        None => _ = counts.insert(key.to_owned(), ValueKindCounts::from([(kind, count)])),
+        None => _ = counts.insert(key.to_owned(), BTreeMap::from([(kind, count)])),
     }
 }
 

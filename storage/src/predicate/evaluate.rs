@@ -15,7 +15,7 @@ use crate::model::{
 };
 
 /// Whether the record of a row matches.
-pub(super) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool {
+pub(crate) fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool {
     match predicate {
         Predicate::All => true,
         Predicate::And(all) => all.iter().all(|p| holds(p, view, row)),
@@ -129,6 +129,8 @@ pub(super) fn field_holds(
         Field::Service => text_field_holds(test, Some(view.service(row))),
         Field::Body => view.body(row).is_some_and(|body| body_holds(test, body)),
         Field::AppLine => text_field_holds(test, view.app_line(row)),
+        Field::LineForm => view.line_form(row).is_some_and(|form| form_holds(test, form)),
+        Field::SeverityText => text_field_holds(test, view.severity_text(row)),
         Field::Name => text_field_holds(test, view.name(row)),
         Field::Status => text_field_holds(test, view.status(row).map(StatusCode::name)),
         Field::StatusMessage => text_field_holds(test, view.status_message(row)),
@@ -241,6 +243,11 @@ pub(super) fn body_holds(test: &FieldTest, body: &str) -> bool {
 
 fn text_field_holds(test: &FieldTest, text: Option<&str>) -> bool {
     text.is_some_and(|text| word_holds(test, text))
+}
+
+/// Whether a word of the form of a line passes a test.
+pub(super) fn form_holds(test: &FieldTest, form: &str) -> bool {
+    form.split(' ').any(|word| word_holds(test, word))
 }
 
 /// Tests a text, or the name of a number.

@@ -296,6 +296,8 @@ fn add_places<'v, 'a>(
         Field::Service => places.extend(view.services().map(FacetColumn::Services)),
         Field::Name => places.extend(view.names().map(FacetColumn::Texts)),
         Field::EventName => places.extend(view.event_names().map(FacetColumn::Texts)),
+        Field::LineForm => places.extend(view.line_forms().map(FacetColumn::Texts)),
+        Field::SeverityText => places.extend(view.severity_texts().map(FacetColumn::Texts)),
         Field::Time => places
             .push(FacetColumn::Row(view, |view, row| Some(view.time(row).0.to_string().into()))),
         Field::Severity => {

@@ -42,14 +42,14 @@ use crate::model::{
 };
 
 pub use durations::{DurationReader, stated_duration};
-pub(crate) use evaluate::resource_test_holds;
-use evaluate::{severity_number_holds, word_holds};
+use evaluate::{form_holds, severity_number_holds, word_holds};
+pub(crate) use evaluate::{holds, resource_test_holds};
 pub(crate) use facet::FacetValues;
 pub use facet::{Facet, deciding};
 pub(crate) use id_values::identity;
 pub use literal::{Literal, duration_ns, length_of_time, number, quantity_in, time, unit_ns};
 pub(crate) use ranges::{NumberFilter, RangeMatch};
-pub(crate) use reader::FieldReader;
+pub use reader::FieldReader;
 pub use record_filter::RecordFilter;
 pub use record_set::RecordSet;
 pub(crate) use required_columns::{RequiredColumns, TIME_COLUMNS};
@@ -169,6 +169,11 @@ impl Predicate {
             Field::Service => column::SERVICE_NAME.to_owned(),
             Field::Name => column::NAME.to_owned(),
             Field::EventName => column::EVENT_NAME.to_owned(),
+            Field::SeverityText => column::SEVERITY_TEXT.to_owned(),
+            Field::LineForm => {
+                let holds = move |form: ColumnValue<'_>| form_holds(test, &form.text());
+                return Some((column::LINE_FORM.to_owned(), Box::new(holds)));
+            }
             Field::Attribute(keys) => match keys.as_slice() {
                 [key] => attribute_column(key),
                 _ => return None,
@@ -391,6 +396,10 @@ pub enum Field {
     Body,
     /// The column [`column::APP_LINE`].
     AppLine,
+    /// The [form](crate::line_forms) of a line. A test passes if one of its words does.
+    LineForm,
+    /// The level of a log as its sender wrote it.
+    SeverityText,
     /// Name of a span.
     Name,
     /// In nanoseconds: the duration of a span, or the one that a log states in an attribute such as

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use super::attributes::attribute;
 use super::evaluate::is_plain_log;
 use super::id_values::id_of;
+use super::value_test::is_plain;
 use super::within::WithinReader;
 use super::{DurationReader, Field};
 use crate::model::{
@@ -13,7 +14,7 @@ use crate::model::{
 
 /// Reads the first value that a row has in some fields. A resource is parsed once, however many
 /// rows have it.
-pub(crate) struct FieldReader<'v, 'a> {
+pub struct FieldReader<'v, 'a> {
     fields: &'v [Field],
     view: &'v RecordsView<'a>,
     resources: HashMap<usize, Option<Value>, ahash::RandomState>,
@@ -23,10 +24,16 @@ pub(crate) struct FieldReader<'v, 'a> {
 }
 
 impl<'v, 'a> FieldReader<'v, 'a> {
-    pub(crate) fn new(fields: &'v [Field], view: &'v RecordsView<'a>) -> FieldReader<'v, 'a> {
+    /// A reader of these fields, for the rows of a view.
+    pub fn new(fields: &'v [Field], view: &'v RecordsView<'a>) -> FieldReader<'v, 'a> {
         let within = fields.iter().map(|field| readers_within(field, view)).collect();
         let durations = fields.contains(&Field::Duration).then(|| DurationReader::new(view));
         FieldReader { fields, view, resources: HashMap::default(), within, durations }
+    }
+
+    /// The text of the row's value; none if the row has no value, or null.
+    pub fn text(&mut self, row: usize) -> Option<String> {
+        self.get(row, |value| Some(value.text().into_owned()))
     }
 
     /// Calls `of_value` with the row's value; none if the row has no value, or null.
@@ -76,6 +83,8 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             Field::OfPlainLog(field) => self.value(field, row).filter(|_| is_plain_log(view, row)),
             Field::Body => text(view.body(row)),
             Field::AppLine => text(view.app_line(row)),
+            Field::LineForm => text(view.line_form(row)),
+            Field::SeverityText => text(view.severity_text(row)),
             Field::Name => text(view.name(row)),
             Field::Duration => self.durations.as_ref()?.get(row).map(ColumnValue::Int),
             Field::Status => text(view.status(row).map(StatusCode::name)),
@@ -91,10 +100,13 @@ impl<'v, 'a> FieldReader<'v, 'a> {
     fn resource(&mut self, keys: &[String], row: usize) -> Option<&Value> {
         let resources = self.view.resource()?;
         let code = resources.code(row)?;
-        let parsed = self
-            .resources
-            .entry(code)
-            .or_insert_with(|| Value::from_json(resources.values().value(code)).ok());
+        let parsed = self.resources.entry(code).or_insert_with(|| {
+            let json = resources.values().value(code);
+            let mut all_keys = self.fields.iter().filter_map(Field::keys).flatten();
+            // Most resources can be skipped without parsing them.
+            let may_have_key = all_keys.any(|key| !is_plain(key) || json.contains(key.as_str()));
+            may_have_key.then(|| Value::from_json(json).ok()).flatten()
+        });
         keys.iter().find_map(|key| parsed.as_ref()?.get(key))
     }
 }

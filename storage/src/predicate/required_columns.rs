@@ -279,6 +279,8 @@ impl RequiredColumns {
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
             Field::Body => self.add(&[column::BODY]),
             Field::AppLine => self.add(&[column::APP_LINE]),
+            Field::LineForm => self.add(&[column::LINE_FORM]),
+            Field::SeverityText => self.add(&[column::SEVERITY_TEXT]),
             Field::Name => self.add(&[column::NAME]),
             Field::Duration => {
                 self.add(&[column::DURATION]);

@@ -4,13 +4,14 @@ use arrow::array::Array as _;
 
 use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_lines};
-use super::evaluate::{CachedIdTest, duration_holds, field_holds, holds, resource_test_holds};
+use super::evaluate::{
+    CachedIdTest, duration_holds, field_holds, form_holds, holds, resource_test_holds, word_holds,
+};
 use super::every_value::ValueSearch;
 use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
 use super::texts::some_text;
 use super::value_set::ValueSet;
-use super::value_test::value_holds;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
 use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
@@ -98,7 +99,8 @@ impl Selection<'_, '_> {
                 }
             }
             Predicate::Field { field, test } => {
-                let passes = dictionary_of(field, view).map(|texts| (texts, passing(texts, test)));
+                let passes =
+                    dictionary_of(field, view).map(|texts| (texts, passing(texts, field, test)));
                 self.retain(rows, |row| {
                     let known = passes
                         .as_ref()
@@ -333,6 +335,8 @@ fn test_of_same_attribute<'p>(first: &Predicate, other: &'p Predicate) -> Option
 fn dictionary_of<'a>(field: &Field, view: &RecordsView<'a>) -> Option<DictionaryView<'a>> {
     match field {
         Field::Service => view.services(),
+        Field::LineForm => view.line_forms(),
+        Field::SeverityText => view.severity_texts(),
         // The first key that a row has determines the value.
         Field::Attribute(keys) | Field::Any(keys) => {
             let first = keys.first()?;
@@ -353,12 +357,7 @@ fn numbers_of(field: &Field, view: &RecordsView<'_>) -> Option<NumberColumn> {
 }
 
 /// For each text of a dictionary, whether it passes the test.
-fn passing(texts: DictionaryView<'_>, test: &FieldTest) -> Vec<bool> {
-    texts
-        .values()
-        .iter()
-        .map(|text| {
-            text.is_some_and(|text| value_holds(test, ColumnValue::Text(ValueKind::String, text)))
-        })
-        .collect()
+fn passing(texts: DictionaryView<'_>, field: &Field, test: &FieldTest) -> Vec<bool> {
+    let holds = if *field == Field::LineForm { form_holds } else { word_holds };
+    texts.values().iter().map(|text| text.is_some_and(|text| holds(test, text))).collect()
 }

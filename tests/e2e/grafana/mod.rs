@@ -2,6 +2,7 @@
 
 mod clients;
 mod mixed;
+mod parsers;
 mod tail;
 
 use needle_test_support::grafana::{

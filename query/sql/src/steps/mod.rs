@@ -10,7 +10,7 @@ mod tree;
 use self::compile::Planner;
 pub(crate) use self::compute::{FoldFunction, OperationFunction};
 pub use self::compute::{
-    Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, stream_labels,
+    Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, parsed_labels, stream_labels,
 };
 pub use self::covered::covered_time;
 pub use self::journeys::*;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
+pub use needle_storage::line_forms::ERROR_LABEL;
 use needle_storage::model::{Scalar, Within};
 use needle_storage::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
 use needle_storage::{ColumnPredicate, RecordColumn, TableColumn};
@@ -270,9 +271,6 @@ impl TextFormat {
         Some(names.iter().flatten().map(String::as_str))
     }
 }
-
-/// The label that says why a line could not be read.
-pub const ERROR_LABEL: &str = "__error__";
 
 /// Reads labels from a line, as a parser of LogQL does.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

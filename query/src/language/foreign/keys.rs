@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use needle_sql::steps::label_name;
 use needle_storage::FieldCounts;
-use needle_storage::model::ValueKind;
+use needle_storage::line_forms::UNKNOWN_LINE;
+use needle_storage::model::{ValueKind, column};
 
+use super::forms::{FIRST_WORDS, FormCounts};
 use crate::language::fields::exact_key;
 
 /// The keys of the stored attributes. With them, a translation reads only the places that exist and
@@ -14,6 +16,9 @@ use crate::language::fields::exact_key;
 pub struct KnownKeys {
     counts: FieldCounts,
     is_complete: bool,
+    /// The results of probes, by their text.
+    probed: BTreeMap<String, FormCounts>,
+    ignores_forms: bool,
 }
 
 /// A guessed key has at most so many dots, unless it has no underscore left.
@@ -46,7 +51,50 @@ impl Place {
 impl KnownKeys {
     /// `is_complete` says that no record which the query reads has another key.
     pub(crate) fn of(counts: FieldCounts, is_complete: bool) -> KnownKeys {
-        KnownKeys { is_complete: is_complete && !counts.more, counts }
+        KnownKeys { is_complete: is_complete && !counts.more, counts, ..KnownKeys::default() }
+    }
+
+    /// Keeps the result of a probe: the number of lines with each form.
+    pub(in crate::language) fn add_probe(&mut self, probe: &str, rows: Vec<(Option<String>, u64)>) {
+        let mut forms = FormCounts::default();
+        for (form, lines) in rows {
+            forms.add(form.as_deref().unwrap_or(UNKNOWN_LINE), lines);
+        }
+        self.probed.insert(probe.to_owned(), forms);
+    }
+
+    pub(in crate::language) fn probed_forms(&self, probe: &str) -> Option<&FormCounts> {
+        self.probed.get(probe).filter(|_| !self.ignores_forms)
+    }
+
+    /// The forms of the lines of some services; none if a query may read other lines.
+    pub(in crate::language) fn forms(
+        &self,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Option<FormCounts> {
+        let mut forms = FormCounts::default();
+        let wanted = self.counts.forms.iter().filter(|(service, _)| is_wanted(service));
+        wanted.flat_map(|(_, words)| words).for_each(|(word, lines)| forms.add(word, *lines));
+        forms.add(UNKNOWN_LINE, self.uncounted_forms());
+        (self.is_complete && !self.ignores_forms).then_some(forms)
+    }
+
+    /// The number of logs whose shards do not count their forms.
+    pub(in crate::language) fn uncounted_forms(&self) -> u64 {
+        let with = |name| self.counts.columns.get(name).copied().unwrap_or(0);
+        let logs = with(column::SERVICE_NAME).saturating_sub(with(column::DURATION));
+        let words = self.counts.forms.values();
+        let counted = words.flat_map(|words| FIRST_WORDS.iter().filter_map(|it| words.get(*it)));
+        logs.saturating_sub(counted.sum())
+    }
+
+    /// Translates with these keys. Tests of forms make a query longer, so one that fails is
+    /// translated again without them.
+    pub(crate) fn translate<T, E>(
+        &self,
+        with: impl Fn(&KnownKeys) -> Result<T, E>,
+    ) -> Result<T, E> {
+        with(self).or_else(|_| with(&KnownKeys { ignores_forms: true, ..self.clone() }))
     }
 
     fn of_place(&self, place: Place) -> &BTreeMap<String, BTreeMap<char, u64>> {

@@ -3,11 +3,13 @@
 //! Both become the text of a query in needle's language, which needle's parser then reads. So the
 //! query that a note shows is the one that runs, and nothing else evaluates them.
 
+mod forms;
 mod go_regex;
 mod keys;
 mod scanner;
 mod writing;
 
+pub(super) use forms::FormCounts;
 pub(super) use go_regex::go_regex;
 pub use keys::KnownKeys;
 pub(super) use keys::Place;

@@ -109,6 +109,30 @@ impl Matcher {
         !self.operator.is_regex && !self.operator.is_negated && !self.value.is_empty()
     }
 
+    /// The test of a text.
+    pub(in crate::language) fn test(&self) -> Translated<impl Fn(&str) -> bool + use<>> {
+        let MatchOperator { is_regex, is_negated } = self.operator;
+        let regex =
+            is_regex.then(|| compile(&self.anchored(), false, self.position)).transpose()?;
+        let value = self.value.clone();
+        Ok(move |text: &str| {
+            regex.as_ref().map_or(text == value, |it| it.is_match(text)) != is_negated
+        })
+    }
+
+    /// An equal matcher whose term is a regular expression.
+    pub(in crate::language) fn as_regex(&self) -> Matcher {
+        // These are the characters that Go's `regexp.QuoteMeta` escapes.
+        let is_special = |letter| !self.operator.is_regex && r"\.+*?()|[]{}^$".contains(letter);
+        let escaped = |letter| is_special(letter).then_some('\\').into_iter().chain([letter]);
+        let value = format!("(?:{})", String::from_iter(self.value.chars().flat_map(escaped)));
+        Matcher {
+            value,
+            operator: MatchOperator { is_regex: true, ..self.operator },
+            ..self.clone()
+        }
+    }
+
     /// Whether the empty text is among those that it names, before its negation.
     fn names_empty(&self) -> Translated<bool> {
         if !self.operator.is_regex {
@@ -194,6 +218,11 @@ impl Filter {
             Some(last) => last.extend([" ", term]),
             None => self.steps.push(format!("where {term}")),
         }
+    }
+
+    /// Its terms on the stored record that another filter lacks.
+    pub(in crate::language) fn terms_beyond(&self, other: &Filter) -> Vec<String> {
+        self.terms.iter().filter(|term| !other.terms.contains(term)).cloned().collect()
     }
 
     pub(in crate::language) fn step(&mut self, step: String) {

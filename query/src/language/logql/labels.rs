@@ -4,11 +4,16 @@
 //! are its attributes, its ids and its level. Each stage that changes labels adds a *layer*. From
 //! the layers follow the expression for one label, that for all, and the labels of a found record.
 
-use needle_sql::steps::{ERROR_LABEL, Labels, SERVICE_LABEL, label_name, labels_of, stream_labels};
+use std::sync::Arc;
+
+use needle_sql::steps::{
+    ERROR_LABEL, Labels, SERVICE_LABEL, label_name, labels_of, parsed_labels, stream_labels,
+};
 use needle_storage::model::{Log, ORIGINAL_KEY, Value};
 
+use super::stored_labels::StoredLabels;
 use crate::language::fields::LINE;
-use crate::language::foreign::{KnownKeys, Place, name_text, single_quoted};
+use crate::language::foreign::{KnownKeys, Matcher, Place, Translated, name_text, single_quoted};
 
 pub(super) const LEVEL_LABEL: &str = "detected_level";
 pub(super) const LEVEL: &str = "coalesce(level, 'unknown')";
@@ -39,6 +44,8 @@ pub(super) enum Layer {
         can_fail: bool,
         replaces: bool,
     },
+    /// The labels of the first parsers, from the stored fields. No layer is before it.
+    Stored(Arc<StoredLabels>),
     /// The label is in a column, or absent if that is null.
     Set {
         name: String,
@@ -132,6 +139,11 @@ impl LabelPlan {
         if self.is_formatted { "body" } else { LINE }
     }
 
+    /// Whether the stored fields stand in the place of its parsers.
+    pub(super) fn is_stored(&self) -> bool {
+        matches!(self.layers.first(), Some(Layer::Stored(_)))
+    }
+
     /// The values of which the first is that of a label, and whether all of them are stored fields.
     pub(super) fn places(&self, name: &str, keys: &KnownKeys) -> (Vec<String>, bool) {
         let (mut made, mut has_stored) = (Vec::new(), true);
@@ -152,6 +164,15 @@ impl LabelPlan {
                         made.insert(place, format!("{column}.{name}"));
                     }
                 }
+                Layer::Stored(stored) => {
+                    let (places, has_all) = stored.places(name);
+                    if !places.is_empty() && name != ERROR_LABEL {
+                        // A parser gives the label another name if the stream has one like it.
+                        made.extend(stream_fields(name, keys));
+                    }
+                    made.extend(places);
+                    has_stored = !has_all;
+                }
                 Layer::Set { name: own, column, .. } if own == name => {
                     (made, has_stored) = (vec![column.clone()], false);
                 }
@@ -166,6 +187,23 @@ impl LabelPlan {
         made.extend(if has_stored { stored_fields(name, keys) } else { Vec::new() });
         let is_stored = is_stored && !made.iter().any(|value| value.ends_with(')'));
         (made, is_stored)
+    }
+
+    /// The term on the stored record for a label that a parser would take from another field than
+    /// its attribute.
+    pub(super) fn stored_term(
+        &self,
+        matcher: &Matcher,
+        keys: &KnownKeys,
+    ) -> Translated<Option<String>> {
+        let name = matcher.name.as_str();
+        let Some(first @ Layer::Stored(stored)) = self.layers.first() else { return Ok(None) };
+        let parsed = LabelPlan { layers: vec![first.clone()], is_formatted: false };
+        let (fields, are_stored) = LabelPlan::default().places(name, keys);
+        if !are_stored || self.places(name, keys) != parsed.places(name, keys) {
+            return Ok(None);
+        }
+        stored.term(matcher, &stream_fields(name, keys), &fields)
     }
 
     pub(super) fn value(&self, name: &str, keys: &KnownKeys) -> String {
@@ -185,6 +223,7 @@ impl LabelPlan {
                 }
                 Layer::Set { name, .. } | Layer::Drop(name) => names.push(name.clone()),
                 Layer::Keep(kept) => names.extend(kept.iter().cloned()),
+                Layer::Stored(_) => unreachable!("only a parser gives all labels of a line"),
             }
         }
         objects.splice(..0, kept.is_none().then(|| "stream_labels()".to_owned()));
@@ -220,6 +259,16 @@ impl LabelPlan {
                             *replaces || *name == ERROR_LABEL || !entry.parsed.contains_key(*name)
                         };
                         name.filter(is_new).inspect(|name| entry.set(name, Some(value.text())));
+                    }
+                }
+                Layer::Stored(stored) => {
+                    let stream = entry.stream.clone();
+                    for parser in &stored.parsers {
+                        for (name, value) in parsed_labels(*parser, &entry.line, &stream) {
+                            if !entry.parsed.contains_key(&name) {
+                                entry.set(&name, Some(value));
+                            }
+                        }
                     }
                 }
                 Layer::Set { name, column, keeps_category } => {

@@ -1,9 +1,13 @@
 //! Translates a metric query into aggregations. Each part becomes a [`Vector`].
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
 use needle_sql::steps::ERROR_LABEL;
 
 use super::labels::LEVEL;
 use super::metric_parser::COMPARISONS;
+use super::parser_choice::{self, Output};
 use super::pipeline::{Context, Pipeline, SAMPLE};
 use super::tree::{Binary, Grouping, Metric, RangeAggregation, VectorAggregation};
 use super::vector::{ALL, Vector, by_time_and, column};
@@ -17,13 +21,19 @@ use crate::language::writing::regex_text;
 const NO_RECORDS: &str = "kind:log kind:span";
 
 pub(super) struct MetricWriter<'k> {
-    pub(super) context: Context<'k>,
+    context: Context<'k>,
     /// The clause for the buckets, and their width.
-    pub(super) every: String,
-    pub(super) step_ns: i64,
+    every: String,
+    step_ns: i64,
+    /// Those of the pipelines that it has translated.
+    pub(super) probes: RefCell<BTreeSet<String>>,
 }
 
-impl MetricWriter<'_> {
+impl<'k> MetricWriter<'k> {
+    pub(super) fn new(context: Context<'k>, every: String, step_ns: i64) -> Self {
+        MetricWriter { context, every, step_ns, probes: RefCell::default() }
+    }
+
     /// `named` are the labels that the operations around it group by.
     pub(super) fn vector(&self, metric: &Metric, named: &[String]) -> Translated<Vector> {
         let vector = match metric {
@@ -61,14 +71,22 @@ impl MetricWriter<'_> {
         grouping: Option<&Grouping>,
         named: &[String],
     ) -> Translated<Vector> {
-        let mut pipeline = Pipeline::of(&range.logs, self.context, true)?;
         let is_absent = range.function == "absent_over_time";
+        let output = match grouping {
+            _ if is_absent => Output::Groups(&[]),
+            Some(Grouping { is_without: false, labels }) => Output::Groups(labels),
+            _ => Output::Series,
+        };
+        let mut pipeline = parser_choice::pipeline(&range.logs, self.context, output)?;
+        self.probes.borrow_mut().extend(pipeline.probe.take());
         let (keys, labels) = match grouping {
             _ if is_absent => (Vec::new(), Some(Vec::new())),
             Some(Grouping { is_without: false, labels }) => {
                 let values = labels.iter().map(|label| (pipeline.value(label), label.clone()));
+                // The table of a pasted query has a column for each label that a parser may give.
+                let shows_absent = self.context.is_pasted && pipeline.plan.is_stored();
                 let (keys, labels): (Vec<_>, _) =
-                    values.filter(|(value, _)| value != "null").unzip();
+                    values.filter(|(value, _)| value != "null" || shows_absent).unzip();
                 (keys, Some(labels))
             }
             _ => {
@@ -78,15 +96,13 @@ impl MetricWriter<'_> {
             }
         };
         // Loki runs no parser for a query that needs no label.
-        if pipeline.uses_labels || !keys.is_empty() {
+        if pipeline.uses_labels || !matches!(output, Output::Groups([])) {
             let is_grouped = labels.iter().flatten().any(|label| label == ERROR_LABEL);
             fail_at_errors(&mut pipeline, is_grouped);
         }
         let mut vector = Vector { text: pipeline.query.text(), labels, may_be_nan: false };
-        // A stored field is grouped faster than a function of it.
         let groups = keys.iter().zip(vector.columns());
-        let groups = groups
-            .map(|(key, name)| format!("{} as {name}", if key == LEVEL { "level" } else { key }));
+        let groups = groups.map(|(key, name)| format!("{} as {name}", group_key(key)));
         let groups = Vec::from_iter(groups).join(", ");
         let by = if groups.is_empty() { groups } else { format!(" by {groups}") };
         let over = format!(" over {}", duration_text(range.range_ns));
@@ -212,6 +228,17 @@ impl MetricWriter<'_> {
             vector.tidy();
         }
         Ok(vector)
+    }
+}
+
+/// What a query groups by for the value of a label.
+fn group_key(value: &str) -> String {
+    match value {
+        // A stored field is grouped faster than a function of it.
+        LEVEL => "level".to_owned(),
+        // The group of a stored field is its text. That of a function would show 1.0 as 1.
+        _ if value.starts_with("coalesce(") => format!("concat({value})"),
+        _ => value.to_owned(),
     }
 }
 

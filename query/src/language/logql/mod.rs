@@ -5,19 +5,25 @@ mod labels;
 mod metric;
 mod metric_parser;
 mod parser;
+mod parser_choice;
 mod pipeline;
+mod stored_labels;
 mod template;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod vector;
 
+use std::collections::BTreeSet;
+
+use needle_api::CompletenessState;
 use needle_sql::steps::Labels;
 
 pub(super) use self::embedded::{Embedded, embedded};
 pub use self::labels::{LabelPlan, LokiEntry};
 use self::metric::{MetricWriter, label_of};
 use self::parser::Parser;
+use self::parser_choice::Output;
 use self::pipeline::{Context, Pipeline};
 use self::tree::{Grouping, Logs, Metric, Stage, Tree};
 use super::error::LanguageError;
@@ -94,13 +100,15 @@ impl LogQl {
     }
 
     fn pipeline<'k>(&self, keys: &'k KnownKeys) -> Translated<Pipeline<'k>> {
-        Pipeline::of(self.logs()?, Context { keys, is_pasted: false }, false)
+        parser_choice::pipeline(self.logs()?, Context { keys, is_pasted: false }, Output::Entries)
     }
 
     /// The query for its lines, and how their labels are read.
     pub fn lines(&self, keys: &KnownKeys) -> Result<(Query, LabelPlan), QueryError> {
-        let pipeline = self.pipeline(keys).map_err(|error| in_query(error, &self.text))?;
-        Ok((query_of(Ok(pipeline.query.text()), &self.text)?, pipeline.plan))
+        keys.translate(|keys| {
+            let pipeline = self.pipeline(keys).map_err(|error| in_query(error, &self.text))?;
+            Ok((query_of(Ok(pipeline.query.text()), &self.text)?, pipeline.plan))
+        })
     }
 
     /// The queries for the lines whose messages can share a pattern. No pattern of Loki fits both a
@@ -135,21 +143,27 @@ impl LogQl {
         by: Option<&[String]>,
         has_bytes: bool,
     ) -> Result<Query, QueryError> {
-        let text = self.pipeline(keys).map(|pipeline| {
-            let bytes = format!(", sum(length(coalesce({}, ''))) as all.bytes", pipeline.line());
-            let calls = format!("count() as all.lines{}", if has_bytes { &bytes } else { "" });
-            let Some(by) = by else {
-                return format!("{} | {calls} by stream_labels() as labels", pipeline.query.text());
-            };
-            let stream = |label: &String| labels::first_of(&labels::stream_fields(label, keys));
-            let values = by.iter().map(|label| (stream(label), vector::column(label)));
-            let groups =
-                values.filter(|it| it.0 != "null").map(|(it, name)| format!("{it} as {name}"));
-            let groups = Vec::from_iter(groups).join(", ");
-            let by = if groups.is_empty() { groups } else { format!(" by {groups}") };
-            format!("{} | {calls}{by}", pipeline.query.text())
-        });
-        query_of(text, &self.text)
+        let text = |keys: &KnownKeys| {
+            self.pipeline(keys).map(|pipeline| {
+                let bytes =
+                    format!(", sum(length(coalesce({}, ''))) as all.bytes", pipeline.line());
+                let calls = format!("count() as all.lines{}", if has_bytes { &bytes } else { "" });
+                let Some(by) = by else {
+                    return format!(
+                        "{} | {calls} by stream_labels() as labels",
+                        pipeline.query.text()
+                    );
+                };
+                let stream = |label: &String| labels::first_of(&labels::stream_fields(label, keys));
+                let values = by.iter().map(|label| (stream(label), vector::column(label)));
+                let groups =
+                    values.filter(|it| it.0 != "null").map(|(it, name)| format!("{it} as {name}"));
+                let groups = Vec::from_iter(groups).join(", ");
+                let by = if groups.is_empty() { groups } else { format!(" by {groups}") };
+                format!("{} | {calls}{by}", pipeline.query.text())
+            })
+        };
+        keys.translate(|keys| query_of(text(keys), &self.text))
     }
 
     /// The metric query for the bytes of its lines in windows of a length, by some labels.
@@ -169,13 +183,37 @@ impl LogQl {
 
     /// The query for the table of its samples, which [`LogQl::series`] reads.
     pub fn samples(&self, keys: &KnownKeys, times: SampleTimes) -> Result<Query, QueryError> {
+        keys.translate(|keys| query_of(self.metric(keys, times).0, &self.text))
+    }
+
+    /// The queries that count the forms of its lines. After [`LogQl::add_probe`] has got their
+    /// tables, [`LogQl::samples`] may read the stored fields in the place of a parser.
+    pub fn probes(&self, keys: &KnownKeys, times: SampleTimes) -> Result<Vec<Query>, QueryError> {
+        let probes = self.metric(keys, times).1;
+        probes.into_iter().map(|probe| query_of(Ok(probe), &self.text)).collect()
+    }
+
+    /// Adds the result of a probe to what is known of the records.
+    pub fn add_probe(keys: &mut KnownKeys, probe: &Query, table: &Table) {
+        if table.completeness.state != CompletenessState::Partial {
+            let count = |row: Vec<Cell<'_>>| (row[0].text(), row[1].number().unwrap_or(0.0) as u64);
+            keys.add_probe(probe.text(), table.rows().map(count).collect());
+        }
+    }
+
+    /// The translation of a metric query, and its probes.
+    fn metric(
+        &self,
+        keys: &KnownKeys,
+        times: SampleTimes,
+    ) -> (Translated<String>, BTreeSet<String>) {
         let context = Context { keys, is_pasted: false };
-        let writer = MetricWriter { context, every: times.clause(), step_ns: times.step_ns };
+        let writer = MetricWriter::new(context, times.clause(), times.step_ns);
         let text = match &self.tree {
             Tree::Metric(metric) => writer.vector(metric, &[]).map(|vector| vector.text),
             Tree::Logs(_) => Err(LanguageError::new(0, "a metric query is expected here")),
         };
-        query_of(text, &self.text)
+        (text, writer.probes.into_inner())
     }
 
     /// The labels of a row of a table of samples or totals.
@@ -216,11 +254,13 @@ pub(super) fn pasted(text: &str, keys: &KnownKeys) -> Option<Translated<String>>
     let (mut parser, context) = (Parser::new(text), Context { keys, is_pasted: true });
     Some(match parser.query() {
         Ok(Tree::Logs(logs)) if logs.selector.is_empty() || is_traceql(&logs, keys) => return None,
-        Ok(Tree::Logs(logs)) => Pipeline::of(&logs, context, false).map(|it| it.query.text()),
+        Ok(Tree::Logs(logs)) => {
+            parser_choice::pipeline(&logs, context, Output::Records).map(|it| it.query.text())
+        }
         Ok(Tree::Metric(metric)) => {
             let step_ns = metric.range_ns().unwrap_or(PLAIN_STEP_NS);
             let every = format!("every {}", duration_text(step_ns));
-            let vector = MetricWriter { context, every, step_ns }.vector(&metric, &[]);
+            let vector = MetricWriter::new(context, every, step_ns).vector(&metric, &[]);
             // Only the aggregation of a range returns its rows by time.
             vector.map(
                 |it| if it.text.contains("by time") { it.text + " | sort time" } else { it.text },

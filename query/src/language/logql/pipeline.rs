@@ -1,11 +1,12 @@
 //! Translates a selector and its pipeline into a filter and steps on records.
 
 use needle_sql::steps::{ERROR_LABEL, SERVICE_LABEL};
-use needle_storage::model::TraceId;
+use needle_storage::model::{TraceId, ValueKind};
 
 use super::labels::{JOURNEY_LABEL, LEVEL, LabelPlan, Layer, first_of, stream_fields};
+use super::stored_labels::StoredLabels;
 use super::template;
-use super::tree::{LabelChoice, LabelFilter, LabelSource, Logs, Stage};
+use super::tree::{LabelChoice, LabelFilter, LabelSource, Stage};
 use crate::language::error::{LanguageError, within_limit};
 use crate::language::fields;
 use crate::language::foreign::{
@@ -18,6 +19,9 @@ use crate::language::writing::{quoted_text, regex_text};
 
 /// The column with the number that `unwrap` has read.
 pub(super) const SAMPLE: &str = "unwrapped.value";
+
+/// Loki compares doubles. Below this limit, that is the same as comparing integers.
+const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
 
 /// What a translation knows.
 #[derive(Clone, Copy)]
@@ -39,6 +43,8 @@ pub(super) struct Pipeline<'k> {
     pub(super) uses_labels: bool,
     /// Whether a filter names `__error__`.
     pub(super) tests_error: bool,
+    /// The query that counts the forms of its lines, if its result may give a faster translation.
+    pub(super) probe: Option<String>,
 }
 
 /// The term for a matcher of a selector that was typed into needle itself.
@@ -73,19 +79,29 @@ pub(super) fn line_term(line: &str, operator: &str, texts: &[String]) -> String 
 }
 
 impl<'k> Pipeline<'k> {
+    /// With `stored`, it reads these labels in the place of each parser.
     pub(super) fn of(
-        logs: &Logs,
+        selector: &[Matcher],
+        stages: &[(usize, Stage)],
+        stored: Option<StoredLabels>,
         context: Context<'k>,
         is_counted: bool,
     ) -> Translated<Pipeline<'k>> {
-        let (query, plan, keys) = (Filter::default(), LabelPlan::default(), context.keys);
-        let mut pipeline =
-            Pipeline { query, plan, keys, unwrapped: None, uses_labels: false, tests_error: false };
-        let is_search = logs.stages.iter().all(|(_, stage)| matches!(stage, Stage::Lines(..)));
+        let keys = context.keys;
+        let mut pipeline = Pipeline {
+            query: Filter::default(),
+            plan: LabelPlan::default(),
+            keys,
+            unwrapped: None,
+            uses_labels: false,
+            tests_error: false,
+            probe: None,
+        };
+        let is_search = stages.iter().all(|(_, stage)| matches!(stage, Stage::Lines(..)));
         if !context.is_pasted || is_counted || !is_search {
             pipeline.query.stored("kind:log".to_owned());
         }
-        for matcher in &logs.selector {
+        for matcher in selector {
             let is_any_service = matcher.name == SERVICE_LABEL && matcher.value == ".+";
             pipeline.query.stored(match matcher.operator {
                 it if is_any_service && it.is_regex && !it.is_negated => continue,
@@ -93,12 +109,23 @@ impl<'k> Pipeline<'k> {
                 _ => matcher.on_first_of(&stream_fields(&matcher.name, keys))?,
             });
         }
-        for (place, (position, stage)) in logs.stages.iter().enumerate() {
-            pipeline.stage(stage, *position)?;
-            pipeline.set_early_errors(&logs.stages, place)?;
+        let runs_parsers = stored.is_none();
+        if let Some(stored) = stored {
+            pipeline.query.stored(stored.without_errors());
+            pipeline.plan.layers.push(Layer::Stored(stored.into()));
+        }
+        for (place, (position, stage)) in stages.iter().enumerate() {
+            if runs_parsers || !stage.is_parser() {
+                pipeline.stage(stage, *position)?;
+            }
+            pipeline.set_early_errors(stages, place)?;
             within_limit(&pipeline.query.text())?;
         }
         Ok(pipeline)
+    }
+
+    pub(super) fn with_probe(self, probe: Option<String>) -> Pipeline<'k> {
+        Pipeline { probe, ..self }
     }
 
     pub(super) fn value(&self, name: &str) -> String {
@@ -282,6 +309,9 @@ impl<'k> Pipeline<'k> {
             both.operator.is_regex = true;
             return Ok((both.on_first_of(&[first_of(&places)])?, false));
         }
+        if let Some(term) = self.plan.stored_term(matcher, self.keys)? {
+            return Ok((term, true));
+        }
         let is_level = LEVELS.contains(&matcher.value.as_str()) && !matcher.operator.is_regex;
         match places.as_slice() {
             [only] if only == LEVEL && is_level => {
@@ -329,9 +359,14 @@ impl<'k> Pipeline<'k> {
             }
             LabelFilter::Number(name, operator, limit, unit) => {
                 let value = self.value(name);
+                let operator = if ["==", "="].contains(operator) { ":" } else { operator };
+                let is_plain = *unit == "number" && operator != "!=" && limit.abs() < EXACT_MAX;
+                if is_plain && self.is_stored_number(name, &value) {
+                    let passes = format!("{value}{operator}{}", number_text(*limit));
+                    return Ok(Tested { passes, fails: None, is_stored: true });
+                }
                 let number = format!("convert({value}, '{unit}')");
                 let fails = format!("(concat({value}):* -{number}:*)");
-                let operator = if ["==", "="].contains(operator) { ":" } else { operator };
                 let passes = format!("({number}{operator}{} OR {fails})", number_text(*limit));
                 return Ok(Tested { passes, fails: Some(fails), is_stored: false });
             }
@@ -352,6 +387,15 @@ impl<'k> Pipeline<'k> {
         }
         let passes = if is_or { any_of(passes) } else { all_of(passes) };
         Ok(Tested { passes, fails: (!fails.is_empty()).then(|| any_of(fails)), is_stored })
+    }
+
+    /// Whether the value of a label is one attribute, of which each stored value is a number.
+    fn is_stored_number(&self, label: &str, value: &str) -> bool {
+        let keys = self.keys.stored_as(label, Place::Record);
+        let [key] = keys.as_slice() else { return false };
+        let is_number = |kind: &ValueKind| matches!(kind, ValueKind::Int | ValueKind::Double);
+        value == name_text(&Place::Record.field(key))
+            && self.keys.kinds(key, Place::Record).is_some_and(|kinds| kinds.iter().all(is_number))
     }
 
     /// All templates of one stage see the labels as the first one does.

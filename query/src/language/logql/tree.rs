@@ -33,6 +33,16 @@ pub(super) enum Stage {
     Unwrap(String, &'static str),
 }
 
+impl Stage {
+    pub(super) fn is_parser(&self) -> bool {
+        matches!(self, Stage::Json(_) | Stage::Logfmt { .. } | Stage::Regexp(_) | Stage::Pattern(_))
+    }
+
+    pub(super) fn changes_line(&self) -> bool {
+        matches!(self, Stage::LineFormat(_) | Stage::Decolorize)
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) enum LabelSource {
     Renamed(String),

@@ -3,24 +3,13 @@
 use needle_sql::steps::{
     Condition, Expression, Function, LabelFormat, LabelParser, Step, StoredField, TextFormat,
 };
-use needle_storage::model::{ORIGINAL_KEY, Scalar, Signal};
-use needle_storage::predicate::{Field, FieldTest, Predicate};
+use needle_storage::line_forms::objects_without_line;
+use needle_storage::model::Scalar;
 
 use super::expression::StepParser;
 use super::pattern;
 use crate::language::error::LanguageError;
 use crate::language::fields::LINE;
-
-/// The keys that the protocols for objects give a resource.
-const CARRIER_KEYS: [&str; 7] = [
-    "fluent.tag",
-    "messaging.destination.name",
-    "elasticsearch.index",
-    "com.splunk.source",
-    "com.splunk.sourcetype",
-    "com.splunk.index",
-    "ddsource",
-];
 
 impl StepParser<'_> {
     /// `json from body as parsed with first = '/items/0'`
@@ -36,7 +25,8 @@ impl StepParser<'_> {
                 let written = Expression::Stored(StoredField::severity_text());
                 let level = vec![self.scope.value("attr.level", position)?, written, empty];
                 let level = Expression::Call(Function::Coalesce, level);
-                let level = Expression::If(Box::new((is_object_without_line(), level, null)));
+                let is_object = Condition::Stored(objects_without_line());
+                let level = Expression::If(Box::new((is_object, level, null)));
                 (self.scope.value(LINE, position)?, level)
             }
         };
@@ -86,22 +76,4 @@ impl StepParser<'_> {
         };
         Ok((name, path.split('/').map(|it| it.replace("~1", "/").replace("~0", "~")).collect()))
     }
-}
-
-/// Whether version 0.1.0 may have stored a log from a JSON object. It kept the fields of one, and
-/// not its line. Every log that a later version reads from a line or an object has its line.
-fn is_object_without_line() -> Condition {
-    let has = |field| Predicate::Field { field, test: FieldTest::Exists };
-    let not = |predicate| Predicate::Not(Box::new(predicate));
-    let carrier = has(Field::Resource(CARRIER_KEYS.map(str::to_owned).to_vec()));
-    // HEC may name only a host. With OTLP, a resource also names its service.
-    let [host, service] =
-        ["host.name", "service.name"].map(|key| has(Field::Resource(vec![key.to_owned()])));
-    let carrier = Predicate::Or(vec![carrier, Predicate::And(vec![host, not(service)])]);
-    Condition::Stored(Predicate::And(vec![
-        Predicate::Signal(Signal::Logs),
-        not(has(Field::AppLine)),
-        not(has(Field::Attribute(vec![ORIGINAL_KEY.to_owned()]))),
-        Predicate::Or(vec![not(Predicate::HasResource), carrier]),
-    ]))
 }

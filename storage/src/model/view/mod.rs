@@ -54,6 +54,7 @@ pub struct RecordsView<'a> {
     body: Option<&'a StringArray>,
     body_type: Option<DictionaryView<'a>>,
     app_line: Option<&'a StringArray>,
+    line_form: Option<DictionaryView<'a>>,
     duration: Option<&'a Int64Array>,
     parent_span_id: Option<&'a FixedSizeBinaryArray>,
     name: Option<DictionaryView<'a>>,
@@ -115,6 +116,7 @@ impl<'a> RecordsView<'a> {
             body: text(column::BODY),
             body_type: dictionary(column::BODY_TYPE),
             app_line: text(column::APP_LINE),
+            line_form: dictionary(column::LINE_FORM),
             duration: column(column::DURATION).map(|array| array.as_primitive::<Int64Type>()),
             parent_span_id: id(column::PARENT_SPAN_ID),
             name: dictionary(column::NAME),
@@ -245,6 +247,11 @@ impl<'a> RecordsView<'a> {
         self.severity_text
     }
 
+    /// The column of the forms of lines.
+    pub(crate) fn line_forms(&self) -> Option<DictionaryView<'a>> {
+        self.line_form
+    }
+
     /// The column of services.
     pub fn services(&self) -> Option<DictionaryView<'a>> {
         self.service
@@ -372,6 +379,11 @@ impl<'a> RecordsView<'a> {
     #[inline]
     pub fn app_line(&self, row: usize) -> Option<&'a str> {
         string(self.app_line, row)
+    }
+
+    /// The value of [`column::LINE_FORM`].
+    pub(crate) fn line_form(&self, row: usize) -> Option<&'a str> {
+        self.line_form?.get(row)
     }
 
     /// The span's name.

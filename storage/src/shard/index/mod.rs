@@ -214,8 +214,10 @@ impl ShardIndex {
     }
 
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
+        // The index lists the pages of each key only in a shard with sections.
+        let has_sections = self.cover.keys;
         let single_max =
-            if self.cover.keys { SINGLE_SEARCHES_IN_SECTIONS_MAX } else { SINGLE_SEARCHES_MAX };
+            if has_sections { SINGLE_SEARCHES_IN_SECTIONS_MAX } else { SINGLE_SEARCHES_MAX };
         self.find_among(key, self.searches.fetch_add(1, Ordering::Relaxed) >= single_max)
     }
 
@@ -385,6 +387,8 @@ impl ShardIndex {
             | Field::Id(..)
             | Field::OfPlainLog(_)
             | Field::AppLine
+            | Field::LineForm
+            | Field::SeverityText
             | Field::StatusMessage => Ok(Candidates::All),
         }
     }

@@ -120,7 +120,14 @@ pub(super) async fn series(
     query: LogQl,
     times: SampleTimes,
 ) -> Result<(Vec<LokiSeries>, Vec<String>), ApiError> {
-    let keys = call.keys(range_of(times, query.reach_ns())).await?;
+    let range = range_of(times, query.reach_ns());
+    let keys = call.keys(range).await?;
+    let with_probes = move || query.probes(&keys, times).map(|probes| (probes, query, keys));
+    let (probes, query, mut keys) = call.translate(with_probes).await?;
+    for probe in probes {
+        let table = call.table(probe.clone(), range).await?;
+        LogQl::add_probe(&mut keys, &probe, &table);
+    }
     let query = call.translate(move || query.samples(&keys, times)).await?;
     let table = call.samples(query, times).await?;
     call.translate(move || Ok((LogQl::series(&table, times), reasons(&table.completeness)))).await

@@ -1,9 +1,9 @@
 //! Computes with *labels*: named texts, as Loki and Prometheus have them. A set of them is a JSON
 //! object with sorted keys, so that equal sets are equal values.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+pub use needle_storage::line_forms::label_name;
 use needle_storage::model::{Number, Scalar, Value};
 
 use super::text_functions;
@@ -13,17 +13,6 @@ pub const SERVICE_LABEL: &str = "service_name";
 
 /// Values by the name of their label.
 pub type Labels = BTreeMap<String, String>;
-
-/// The name of the label for a key: letters, digits and `_`, with no digit at its start
-/// (Prometheus, "Data model").
-pub fn label_name(key: &str) -> Cow<'_, str> {
-    let (key, is_allowed) = (key.trim(), |c: char| c.is_ascii_alphanumeric() || c == '_');
-    let start = if key.starts_with(|c: char| c.is_ascii_digit()) { "_" } else { "" };
-    match start.is_empty() && key.chars().all(is_allowed) {
-        true => key.into(),
-        false => format!("{start}{}", key.replace(|c| !is_allowed(c), "_")).into(),
-    }
-}
 
 /// The labels of some attributes. Of two keys with one name, the first counts.
 pub fn labels_of<'a>(attributes: impl IntoIterator<Item = &'a (String, Value)>) -> Labels {

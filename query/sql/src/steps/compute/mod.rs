@@ -23,6 +23,7 @@ pub(super) use calendar::{Calendar, Windows};
 pub(super) use column::Values;
 pub(super) use fold::{Fold, Sample};
 pub(crate) use fold_function::FoldFunction;
+pub use label_parser::parsed_labels;
 pub use labels::{Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, stream_labels};
 pub(super) use operation::{Operation, Reading, RelatedValues, literal};
 pub(crate) use operation_function::OperationFunction;

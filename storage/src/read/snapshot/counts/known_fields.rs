@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::fields::Fields;
 use crate::memtable::ShardList;
-use crate::model::UnixNanos;
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
+use crate::model::{UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::hidden::HiddenRows;
 use crate::read::snapshot::scan::source::Source;
@@ -94,7 +94,7 @@ impl Snapshot {
         let empty = Fields { range: TimeRange(None, None), counts: Default::default(), of_parts };
         let mut sink = empty.clone();
         let mut coverage = self.coverage_of_parts();
-        let columns = RequiredColumns::default().with(&field_columns());
+        let columns = RequiredColumns::default().with(&field_columns()).with(&[column::LINE_FORM]);
         let columns = if of_parts { columns } else { columns.without(&PART_COLUMNS) };
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let all = Predicate::All;

@@ -199,7 +199,10 @@ fn weight(condition: &Predicate) -> u8 {
                 | Field::SpanKind
                 | Field::Severity
                 | Field::Signal
+                | Field::SeverityText
                 | Field::EventName => 2,
+                // Nearly all lines that a query selects have the form that it asks for.
+                Field::LineForm => 5,
                 Field::Within(Within::Scope, _) => 2,
                 Field::Attribute(_) | Field::Any(_) | Field::Anywhere(_) | Field::Resource(_)
                     if is_exact =>

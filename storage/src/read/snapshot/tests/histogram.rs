@@ -205,6 +205,8 @@ pub(super) fn assert_counted(snapshot: &Snapshot, predicate: &Predicate, number:
     };
     let found = snapshot.search(&search, &|| false).unwrap();
     let (fields, _) = snapshot.fields(predicate, start, end, &|| false).unwrap();
+    // A record does not have the form of its line.
+    let fields = FieldCounts { forms: Arc::default(), ..fields };
     assert_eq!(fields, fields_of(&found.records), "{predicate:?}");
     let histogram =
         Histogram { predicate: predicate.clone(), start, end, buckets, by, measure: None };
