@@ -1,25 +1,28 @@
-//! Counts which fields records have and which values, with two tables of a rollup. They serve
-//! queries that test only the environment, the level and the status.
+//! Counts which fields records have and which values, with tables of a rollup. They serve queries
+//! that test the environment, and either the level and the status or the service.
 
 use std::collections::BTreeMap;
 
 use needle_storage::predicate::Predicate;
 use needle_storage::{
-    ComparedPlace, Coverage, FieldComparison, FieldCounts, ReadError, RecordSets, RollupContent,
-    SkipReason, ValueCounts,
+    ComparedPlace, Coverage, FieldComparison, FieldCounts, FieldProfile, ReadError, RecordSets,
+    RollupContent, SkipReason, ValueCounts,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
-/// Its payload is [`FieldCounts`] as JSON, like the entry in the footer of a shard.
-const FIELDS_FILE: &str = "fields.1";
-const VALUES_FILE: &str = "values.1";
+/// The files for each of [`DIMENSIONS`]. The payloads of the first two are [`FieldCounts`] as JSON,
+/// like the entry in the footer of a shard.
+const FIELDS_FILES: [&str; 2] = ["fields.1", "service_fields.1"];
+const VALUES_FILES: [&str; 2] = ["values.1", "service_values.1"];
 
-/// Each cell has up to a thousand values of each field, so there are none by service.
-const DIMENSIONS: Dimensions =
-    Dimensions { service: false, outcome: true, kind: false, name: false };
+/// Each cell has up to a thousand values of each field, so no table has both dimensions.
+const DIMENSIONS: [Dimensions; 2] = [
+    Dimensions { service: false, outcome: true, kind: false, name: false },
+    Dimensions { service: true, outcome: false, kind: false, name: false },
+];
 /// A cell takes much memory while it is counted.
 const CELLS_MAX: usize = 512;
 
@@ -40,32 +43,38 @@ struct StoredField<'a> {
     values: Vec<(&'a str, u64)>,
 }
 
-/// Adds both tables to the files of a rollup.
+/// Adds the tables to the files of a rollup.
 pub(crate) fn write(
     reader: &Reader<'_>,
     slots: Slots,
     files: &mut RollupContent,
 ) -> Result<(), ReadError> {
-    let mut cells = Cells::new(DIMENSIONS, slots);
+    let mut tables = DIMENSIONS.map(|dimensions| Cells::new(dimensions, slots));
     let (profiles, coverage) =
         reader.snapshot.field_profiles(reader.cancelled, &mut |view, rows| {
-            let numbers = cells.of_rows(view, rows);
-            if cells.len() > CELLS_MAX {
-                cells.give_up();
-                return None;
-            }
-            numbers
+            tables.each_mut().map(|cells| {
+                let numbers = cells.of_rows(view, rows);
+                if cells.len() > CELLS_MAX {
+                    cells.give_up();
+                    return None;
+                }
+                numbers
+            })
         })?;
     reader.include(coverage);
     // Which fields are above a limit depends on the order of the records.
     let fields =
-        profiles.iter().map(|(fields, _)| serde_json::to_vec(fields).ok().filter(|_| !fields.more));
-    let values = profiles.iter().map(|(_, values)| (!values.more).then(|| stored_values(values)));
-    let tables: [(&str, Option<Vec<Vec<u8>>>); 2] =
-        [(FIELDS_FILE, fields.collect()), (VALUES_FILE, values.collect())];
-    for (name, payloads) in tables {
-        let file = payloads.and_then(|payloads| cells.clone().finish(&payloads));
-        files.extend(file.map(|file| (name.to_owned(), file)));
+        |(fields, _): &FieldProfile| serde_json::to_vec(fields).ok().filter(|_| !fields.more);
+    let values = |(_, values): &FieldProfile| (!values.more).then(|| stored_values(values));
+    for (at, (cells, profiles)) in tables.into_iter().zip(profiles).enumerate() {
+        let payloads: [(&str, Option<Vec<Vec<u8>>>); 2] = [
+            (FIELDS_FILES[at], profiles.iter().map(fields).collect()),
+            (VALUES_FILES[at], profiles.iter().map(values).collect()),
+        ];
+        for (name, payloads) in payloads {
+            let file = payloads.and_then(|payloads| cells.clone().finish(&payloads));
+            files.extend(file.map(|file| (name.to_owned(), file)));
+        }
     }
     Ok(())
 }
@@ -88,7 +97,7 @@ pub(crate) fn fields(
     predicate: &Predicate,
 ) -> Result<(FieldCounts, Coverage), ReadError> {
     let (mut all, predicates) = (FieldCounts::default(), [predicate]);
-    let question = Question::new(&[FIELDS_FILE], &predicates, reader.range());
+    let question = Question::new(&FIELDS_FILES, &predicates, reader.range());
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
         all.add_all(serde_json::from_slice(cell.payload).expect("the file has such payloads"));
     })?;
@@ -109,7 +118,7 @@ pub(crate) fn compare(
     let others = Predicate::Not(Box::new(sets.selected.clone()));
     let predicates = [&sets.selected, sets.baseline.as_ref().unwrap_or(&others)];
     let mut all = ValueCounts::default();
-    let question = Question::new(&[VALUES_FILE], &predicates, reader.range());
+    let question = Question::new(&VALUES_FILES, &predicates, reader.range());
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
         let stored: StoredValues<'_> = decode(cell.payload);
         (0..2).filter(|side| cell.matches[*side]).for_each(|side| stored.add_to(&mut all, side));
