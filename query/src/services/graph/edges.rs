@@ -76,6 +76,9 @@ struct Counts {
     calls: u64,
     errors: u64,
     durations: Durations,
+    /// Those of rollups. The sketches of all edges fit no cache of the CPU, so a single duration is
+    /// cheaper in a list.
+    counted: Durations,
     confidence: f64,
 }
 
@@ -116,7 +119,7 @@ impl Edges {
 
     pub(super) fn add_total(&mut self, pair: Pair, total: CallTotal<'_>) {
         if let Some((counts, budget)) = self.count(pair, total.calls, total.errors) {
-            counts.durations.add_sketch(total.sketch, budget);
+            counts.counted.add_sketch(total.sketch, budget);
         }
     }
 
@@ -205,7 +208,8 @@ impl Edges {
         edges
     }
 
-    fn edge(&self, pair: Pair, counts: Counts) -> GraphEdge {
+    fn edge(&self, pair: Pair, mut counts: Counts) -> GraphEdge {
+        counts.durations.add_all(counts.counted);
         let Percentiles { p50_ns, p95_ns, p99_ns, exact } = counts.durations.percentiles();
         let inferred = matches!(pair.callee, Target::Inferred(_));
         GraphEdge {

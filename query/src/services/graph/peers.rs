@@ -38,6 +38,8 @@ pub(super) struct PeerReader<'v, 'a> {
     view: &'v RecordsView<'a>,
     /// Each with the position of its key in [`KEYS`], ascending.
     columns: Vec<(usize, AttributeColumn<'a>)>,
+    /// So many of [`KEYS`] name a peer.
+    names: usize,
     numbers: HashMap<PeerTexts<'a>, Option<u32>, ahash::RandomState>,
 }
 
@@ -46,7 +48,8 @@ impl<'v, 'a> PeerReader<'v, 'a> {
         let column_of = |key| view.attribute_columns().iter().find(|column| column.key == key);
         let columns =
             KEYS.iter().copied().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
-        PeerReader { view, columns: columns.collect(), numbers: HashMap::default() }
+        let names = PEER.keys().count() + DATABASE.keys().count();
+        PeerReader { view, columns: columns.collect(), names, numbers: HashMap::default() }
     }
 
     /// The number of the peer that the span of a row names.
@@ -57,7 +60,7 @@ impl<'v, 'a> PeerReader<'v, 'a> {
     ) -> Option<u32> {
         let (mut texts, mut best) = (PeerTexts::default(), [KEYS.len(); 2]);
         let mut offer = |at: usize, value: ColumnValue<'a>| {
-            let part = usize::from(at >= PEER.keys().count() + DATABASE.keys().count());
+            let part = usize::from(at >= self.names);
             if at < best[part]
                 && let Some(text) = text_of(KEYS[at], value)
             {
