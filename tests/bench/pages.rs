@@ -23,7 +23,9 @@ pub(crate) fn measure(seed: u64, (logs, spans): (usize, usize), core: Option<usi
     let exact = [
         ("why", ""),
         ("patterns", ""),
+        ("errors", ""),
         ("compare", "status:error"),
+        ("compare", "service:cart"),
         ("fields", "level:error"),
         ("histogram", "duration>100ms"),
         ("search", &expression),

@@ -77,6 +77,13 @@ impl Report {
         self.0.lock().coverage.add_failures(failures);
     }
 
+    /// Takes the failures and the error of another report, without its notes.
+    pub(super) fn add_problems_of(&self, other: &Report) {
+        let Entries { coverage, error, .. } = std::mem::take(&mut *other.0.lock());
+        self.add_failures(coverage.failures);
+        error.into_iter().for_each(|error| _ = self.stop(error));
+    }
+
     /// Keeps memory charged until the query ends.
     pub(super) fn keep(&self, charge: MemoryCharge) {
         self.0.lock().charges.push(charge);

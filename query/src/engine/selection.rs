@@ -137,7 +137,15 @@ impl Selection {
         if self.query.steps.is_empty() {
             return (Arc::new(self.context.until_deadline()), self.filter);
         }
+        self.derived_without_deadline()
+    }
+
+    /// What [`Selection::derived`] returns, for one of several scans of a query.
+    pub(super) fn derived_without_deadline(self) -> (Arc<Snapshot>, Predicate) {
         let snapshot = self.context.snapshot.clone();
+        if self.query.steps.is_empty() {
+            return (snapshot, self.filter);
+        }
         (Arc::new(snapshot.derived(Arc::new(self))), Predicate::All)
     }
 

@@ -9,7 +9,7 @@ use needle_storage::{ReadError, RollupContent, Snapshot};
 use crate::rollups::Slots;
 use crate::rollups::reader::Reader;
 use crate::rollups::totals;
-use crate::search::{field_rollups, patterns};
+use crate::search::{error_records, field_rollups, patterns};
 use crate::services::{graph, requests};
 
 /// The [`Summarizer`](needle_storage::Summarizer) of a store whose queries this crate answers.
@@ -23,6 +23,7 @@ pub fn summarize(
     let mut files = RollupContent::new();
     totals::write(&reader, signal, slots, &mut files)?;
     field_rollups::write(&reader, slots, &mut files)?;
+    error_records::write(&reader, slots, &mut files)?;
     match signal {
         Signal::Logs => {
             patterns::rollup::write(&reader, slots, &mut files)?;

@@ -55,6 +55,11 @@ impl Slots {
         Slots { width_ns: MINUTE_NS, ..self }
     }
 
+    /// One slot for all of the same records.
+    pub(crate) fn whole(self) -> Slots {
+        Slots { width_ns: u64::MAX, ..self }
+    }
+
     /// The number of the slot of a time.
     pub(crate) fn of(self, time: UnixNanos) -> u64 {
         time.0 / self.width_ns

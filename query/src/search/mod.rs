@@ -1,6 +1,7 @@
 //! Converts search requests into searches of the storage crate, and the results into responses.
 
 pub(crate) mod compare;
+pub(crate) mod error_records;
 pub(crate) mod field_rollups;
 pub(crate) mod fields;
 pub(crate) mod histogram;

@@ -138,10 +138,11 @@ impl Pages<'_> {
     }
 
     /// The answers that have only counts.
-    fn counts(&self) -> [String; 3] {
+    fn counts(&self) -> [String; 4] {
         let (engine, tenant) = (self.store.engine(), Tenant::default());
         let ((start, end), runtime) = (self.range, &self.store.runtime);
         let fields = Scope { query: self.query(), start, end };
+        let errors = engine.errors(&tenant, fields.clone(), Some(1_000), None);
         let patterns = PatternsRequest { query: self.query(), start, end, ..Default::default() };
         let query = if self.query.is_empty() { "status:error" } else { self.query };
         let query = Query::parse(query).unwrap();
@@ -150,6 +151,7 @@ impl Pages<'_> {
             format!("{:#?}", runtime.block_on(engine.fields(&tenant, fields)).unwrap()),
             format!("{:#?}", runtime.block_on(engine.patterns(&tenant, patterns)).unwrap()),
             format!("{:#?}", runtime.block_on(engine.compare(&tenant, compare)).unwrap()),
+            format!("{:#?}", runtime.block_on(errors).unwrap()),
         ]
     }
 
@@ -295,7 +297,7 @@ fn the_pages_read_no_record_that_a_rollup_stands_for() {
         (pages.counts(), pages.approximate(), texts(&pages.table(PIPES[0], false)))
     };
     // The status of an access line is a number, so `status:error` needs none of them.
-    let queries = ["", "env:prod", "status:error"];
+    let queries = ["", "env:prod", "status:error", "service:nginx"];
     let expected = queries.map(|query| answers(&store, query));
     let store = store.reopened_with_damaged_segments();
     assert_eq!(store.count("tag:a").completeness.state, CompletenessState::Partial);
@@ -307,6 +309,10 @@ fn the_pages_read_no_record_that_a_rollup_stands_for() {
         assert_eq!(found.2, expected.2, "{query}");
         // Patterns read their sample records.
         [0, 2].into_iter().for_each(|at| assert_same_text(&found.0[at], &expected.0[at], query));
+        // So do the groups of errors.
+        let total =
+            |errors: &str| errors.lines().find(|it| it.contains(" total: ")).map(str::to_owned);
+        assert_eq!(total(&found.0[3]).unwrap(), total(&expected.0[3]).unwrap(), "{query}");
     }
     let pages = Pages { store: &store, query: "", range: (None, None) };
     assert!(pages.services(true).services.iter().all(|it| !it.request_percentiles_exact));

@@ -4,79 +4,80 @@
 //! has no level. If it has a stack trace, it has the whole text so far, and stands for the parts
 //! before it.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
-use needle_sql::steps::{RecordPage, RecordRow};
-use needle_storage::model::{CONTINUES_KEY, RecordId, STACK_TRACE_KEY, UnixNanos};
+use needle_storage::model::{RecordId, UnixNanos, column};
 
-use super::field_values::first_text;
 use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::response::Scope;
+use crate::rollups::reader::Reader;
+use crate::search::error_records::{Place, Shape, continues_trace};
 
-const IS_ERROR: &str = "has:error OR has:exception";
-
-/// The records of a scope that are errors or parts of errors.
-pub(super) struct ErrorRecords {
-    pub(super) scope: Scope,
-    /// Those of them that do not count.
-    pub(super) repeats: HashSet<RecordId>,
+/// The records at the times at which a service has continuations.
+#[derive(Default)]
+pub(super) struct ContinuedErrors {
+    moments: HashMap<UnixNanos, HashMap<String, BTreeMap<RecordId, Part>>>,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Part {
-    is_error: bool,
     is_continuation: bool,
+    /// None until the errors are read.
+    shape: Option<Shape>,
 }
 
-impl ErrorRecords {
-    pub(super) fn of(context: &QueryContext, all: &Scope) -> Result<ErrorRecords, QueryError> {
-        let has_trace = format!("attr.{CONTINUES_KEY}:* attr.{STACK_TRACE_KEY}:*");
-        let moment = |row: &RecordRow| {
-            (row.time, first_text(&row.fields, &["__service"]).unwrap_or_default().1)
-        };
-        let visit = |scope: Scope, visit: &mut dyn FnMut(&RecordRow)| {
-            let query = scope.table("set __service = service")?.query;
-            context.select(&query, scope.start, scope.end)?.run(RecordPage::All, &mut |rows| {
-                rows.iter().for_each(&mut *visit);
-                Ok(())
-            })
-        };
-        let mut moments: HashMap<(UnixNanos, String), BTreeMap<RecordId, Part>> = HashMap::new();
-        visit(all.narrowed(&has_trace)?, &mut |row| {
-            let part = Part { is_continuation: true, is_error: false };
-            moments.entry(moment(row)).or_default().insert(row.record_id, part);
-        })?;
-        let errors = all.narrowed(IS_ERROR)?;
-        let times = || moments.keys().map(|(time, _)| *time);
-        let Some(last) = times().max() else {
-            return Ok(ErrorRecords { scope: errors, repeats: HashSet::new() });
-        };
-        let end = Some(UnixNanos(last.0.saturating_add(1)));
-        visit(Scope { start: times().min(), end, ..errors }, &mut |row| {
-            if let Some(parts) = moments.get_mut(&moment(row)) {
-                parts.entry(row.record_id).or_default().is_error = true;
+impl ContinuedErrors {
+    /// Finds the continuations of a scope.
+    pub(super) fn of(context: &QueryContext, all: &Scope) -> Result<ContinuedErrors, QueryError> {
+        let Scope { query, start, end } = all.narrowed(&continues_trace())?;
+        let (snapshot, predicate) = context.select(&query, start, end)?.derived_without_deadline();
+        let cancelled = context.cancelled();
+        let reader = Reader::new(&snapshot, &cancelled, (start, end));
+        let mut errors = ContinuedErrors::default();
+        let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME];
+        reader.scan(&predicate, &columns, None, &mut |view, rows| {
+            for row in rows.iter().map(|row| *row as usize) {
+                let services = errors.moments.entry(view.time(row)).or_default();
+                let parts = services.entry(view.service(row).to_owned()).or_default();
+                parts.insert(view.record_id(row), Part { is_continuation: true, shape: None });
             }
         })?;
-        Ok(ErrorRecords {
-            scope: all.narrowed(&format!("{IS_ERROR} OR ({has_trace})"))?,
-            repeats: moments.into_values().flat_map(repeats).collect(),
-        })
+        context.report.add_failures(reader.coverage().failures);
+        Ok(errors)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.moments.is_empty()
+    }
+
+    /// Keeps a record if a later one may stand for it, or if it is a continuation.
+    pub(super) fn keep(&mut self, service: &str, shape: &Shape, (time, id): Place) -> bool {
+        let parts = self.moments.get_mut(&time).and_then(|services| services.get_mut(service));
+        parts.map(|parts| parts.entry(id).or_default().shape = Some(shape.clone())).is_some()
+    }
+
+    /// Visits the kept records that count: the last part of each error.
+    pub(super) fn for_each_counted(self, mut visit: impl FnMut(&str, &Shape, Place)) {
+        for (time, services) in self.moments {
+            for (service, parts) in services {
+                for (id, shape) in counted(parts) {
+                    visit(&service, &shape, (time, id));
+                }
+            }
+        }
     }
 }
 
-/// The parts of one moment for which a later part stands, or that continue no error.
-fn repeats(parts: BTreeMap<RecordId, Part>) -> Vec<RecordId> {
-    let mut repeats = Vec::new();
-    let mut counted = None;
-    for (record, part) in parts {
-        if !part.is_continuation {
-            counted = Some(record);
-        } else if part.is_error || counted.is_some() {
-            repeats.extend(counted.replace(record));
-        } else {
-            repeats.push(record);
+/// The parts of one moment for which no later part stands, unless they continue no error.
+fn counted(parts: BTreeMap<RecordId, Part>) -> Vec<(RecordId, Shape)> {
+    let mut counted = Vec::new();
+    for (id, Part { is_continuation, shape }) in parts {
+        let Some(shape) = shape else { continue };
+        let continues_error = is_continuation && counted.pop().is_some();
+        if shape.is_error || continues_error {
+            counted.push((id, shape));
         }
     }
-    repeats
+    counted
 }

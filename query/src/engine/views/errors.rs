@@ -5,21 +5,21 @@
 //! differ only in words that vary. Those of earlier errors take part, so that a group is the same
 //! in a short time range.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
-use needle_sql::steps::{RecordPage, RecordRow};
-use needle_sql::{ErrorText, FRAME_START, MemoryCharge};
-use needle_storage::model::conventions::VERSION;
+use needle_sql::{ErrorText, FRAME_START, MemoryCharge, SqlError};
 use needle_storage::model::{Record, RecordId, Tenant, UnixNanos};
 use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, VariableKind, readable};
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
-use super::continued::ErrorRecords;
+use super::continued::ContinuedErrors;
 use super::field_values::first_text;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
+use crate::engine::sql::query_error;
 use crate::error::QueryError;
 use crate::language::{listed, regex_text};
 use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
@@ -27,6 +27,8 @@ use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
 use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
+use crate::rollups::reader::Reader;
+use crate::search::error_records::{self, IS_ERROR, Place, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
 use crate::search::patterns::templates::templates;
 
@@ -46,12 +48,15 @@ impl QueryEngine {
         let range = AskedRange::of(&scope.query, start, end);
         self.answer_in_time("errors", tenant, range, move |context, start| {
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
-            let records = ErrorRecords::of(context, &Scope { start, ..scope.clone() })?;
-            let mut shapes = shapes(context, &records, buckets.unwrap_or(TimeBuckets::ONE))?;
-            let errors = records.scope;
+            let all = Scope { start, ..scope.clone() };
+            let continued = ContinuedErrors::of(context, &all)?;
+            let has_parts = !continued.is_empty();
+            let errors = all.narrowed(&if has_parts { may_be_error() } else { IS_ERROR.into() })?;
             context.select(&errors.query, start, end)?.noting_skipped();
-            add_history(context, &errors, &mut shapes)?;
-            let mut groups = merged(shapes);
+            let mut shapes = ShapeCounter::new(context, has_parts);
+            shapes.count(context, &all, continued, buckets.unwrap_or(TimeBuckets::ONE))?;
+            shapes.add_history(context, &all)?;
+            let mut groups = merged(shapes.finish());
             let (total_groups, total) =
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
             groups.truncate(limit);
@@ -77,11 +82,11 @@ struct Tally {
     first: Option<UnixNanos>,
     first_version: Option<(UnixNanos, String)>,
     /// The newest first.
-    newest: Vec<(UnixNanos, RecordId)>,
+    newest: Vec<Place>,
 }
 
 impl Tally {
-    fn add(&mut self, place: (UnixNanos, RecordId), bucket: usize) {
+    fn add(&mut self, place: Place, bucket: usize) {
         self.count += 1;
         *self.trend.entry(bucket).or_default() += 1;
         self.see(place);
@@ -96,8 +101,15 @@ impl Tally {
             self.first_version.take().into_iter().chain(other.first_version.clone()).min();
     }
 
-    fn see(&mut self, place: (UnixNanos, RecordId)) {
-        self.first = self.first.into_iter().chain([place.0]).min();
+    fn see_first(&mut self, time: UnixNanos, version: Option<&str>) {
+        self.first = self.first.into_iter().chain([time]).min();
+        let known = self.first_version.as_ref().map(|(time, version)| (*time, version.as_str()));
+        if let Some(version) = version.filter(|it| known.is_none_or(|known| (time, *it) < known)) {
+            self.first_version = Some((time, version.to_owned()));
+        }
+    }
+
+    fn see(&mut self, place: Place) {
         self.newest.insert(self.newest.partition_point(|known| *known > place), place);
         self.newest.truncate(ERROR_EXAMPLES);
     }
@@ -133,32 +145,98 @@ impl Group {
     }
 }
 
-fn shapes(
-    context: &QueryContext,
-    records: &ErrorRecords,
-    buckets: TimeBuckets,
-) -> Result<Shapes, QueryError> {
-    /// Of a shape beside its text, with the entries of some buckets.
-    const SHAPE_BYTES: usize = 512;
-    let ErrorRecords { scope: errors, repeats } = records;
-    let query = errors.table("set __group = error_group(), __service = service")?.query;
-    let (mut shapes, charge) = (Shapes::new(), MemoryCharge::new(&context.executor));
-    let text = |row: &RecordRow, name| first_text(&row.fields, &[name]).unwrap_or_default().1;
-    context.select(&query, errors.start, errors.end)?.run(RecordPage::All, &mut |rows| {
-        for row in rows.into_iter().filter(|row| !repeats.contains(&row.record_id)) {
-            let group = text(&row, "__group");
-            let bytes = SHAPE_BYTES + 2 * group.len();
-            let tally =
-                shapes.entry(text(&row, "__service")).or_default().entry(group).or_default();
-            if tally.count == 0 {
-                charge.grow(bytes)?;
-            }
-            tally.add((row.time, row.record_id), buckets.of(row.time));
-        }
-        Ok(())
-    })?;
-    Ok(shapes)
+/// Counts the errors of each shape.
+struct ShapeCounter {
+    shapes: Shapes,
+    charge: MemoryCharge,
+    /// Whether records count that are no errors, but continue one.
+    has_parts: bool,
 }
+
+impl ShapeCounter {
+    fn new(context: &QueryContext, has_parts: bool) -> ShapeCounter {
+        let charge = MemoryCharge::new(&context.executor);
+        ShapeCounter { shapes: Shapes::new(), charge, has_parts }
+    }
+
+    /// Counts the errors of a scope.
+    fn count(
+        &mut self,
+        context: &QueryContext,
+        scope: &Scope,
+        mut continued: ContinuedErrors,
+        buckets: TimeBuckets,
+    ) -> Result<(), QueryError> {
+        self.read(context, scope, &mut |tally, service, shape, records| {
+            for place in records.filter(|place| !continued.keep(service, shape, *place)) {
+                tally.add(place, buckets.of(place.0));
+            }
+        })?;
+        continued.for_each_counted(|service, shape, place| {
+            let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
+            tally.expect("its record was read").add(place, buckets.of(place.0));
+        });
+        Ok(())
+    }
+
+    /// Adds the first error of each shape before the time range of a scope.
+    fn add_history(&mut self, context: &QueryContext, scope: &Scope) -> Result<(), QueryError> {
+        let Some(end) = scope.start.filter(|_| !self.shapes.is_empty()) else { return Ok(()) };
+        let start = Some(end.saturating_add_signed(-FIRST_SEEN_HISTORY_NS));
+        let before = Scope { start, end: Some(end), ..scope.clone() };
+        let unreported = context.unreported();
+        let read = self.read(&unreported, &before, &mut |_, _, _, _| {});
+        context.report.add_problems_of(&unreported.report);
+        read
+    }
+
+    /// Notes the first time of each shape in a scope, and passes its records to `visit`.
+    fn read(
+        &mut self,
+        context: &QueryContext,
+        scope: &Scope,
+        visit: &mut TallyVisitor<'_>,
+    ) -> Result<(), QueryError> {
+        // Steps read only the errors. A rollup needs the filter as the user wrote it.
+        let narrowed = scope.query.has_steps().then(|| scope.narrowed(&may_be_error()));
+        let Scope { query, start, end } = narrowed.transpose()?.unwrap_or_else(|| scope.clone());
+        let (snapshot, filter) = context.select(&query, start, end)?.derived_without_deadline();
+        let cancelled = context.cancelled();
+        let reader = Reader::new(&snapshot, &cancelled, (start, end));
+        let mut charged = Ok(());
+        error_records::for_each(&reader, &filter, &mut |service, shape, records| {
+            let is_wanted = charged.is_ok() && (shape.is_error || self.has_parts);
+            let Some(first) = records.next().filter(|_| is_wanted) else { return };
+            charged = self.tally(service, &shape.text).map(|tally| {
+                tally.see_first(first.0, shape.version.as_deref());
+                visit(tally, service, shape, &mut std::iter::once(first).chain(records));
+            });
+        })?;
+        context.report.add_failures(reader.coverage().failures);
+        charged.map_err(|error| query_error(error, query.text()))
+    }
+
+    fn tally(&mut self, service: &str, text: &str) -> Result<&mut Tally, SqlError> {
+        /// Of a shape beside its text, with the entries of some buckets.
+        const SHAPE_BYTES: usize = 512;
+        match self.shapes.entry(service.to_owned()).or_default().entry(text.to_owned()) {
+            Entry::Occupied(known) => Ok(known.into_mut()),
+            Entry::Vacant(new) => {
+                self.charge.grow(SHAPE_BYTES + 2 * text.len())?;
+                Ok(new.insert(Tally::default()))
+            }
+        }
+    }
+
+    /// The shapes of the services that have errors in the time range.
+    fn finish(&mut self) -> Shapes {
+        self.shapes.retain(|_, shapes| shapes.values().any(|tally| tally.count > 0));
+        std::mem::take(&mut self.shapes)
+    }
+}
+
+/// Receives the tally of a service and a shape, and some of its records.
+type TallyVisitor<'v> = dyn FnMut(&mut Tally, &str, &Shape, &mut dyn Iterator<Item = Place>) + 'v;
 
 /// The groups that have errors in the time range, the most frequent first.
 fn merged(shapes: Shapes) -> Vec<Group> {
@@ -201,34 +279,6 @@ fn patterns(service: &str, shapes: &HashMap<String, Tally>) -> Vec<(Regex, Group
         texts.map(|text| Group { service: service.to_owned(), text, tally: Tally::default() });
     let groups = groups.filter(|group| group.is_merged() && group.is_specific());
     groups.filter_map(|group| Some((Regex::new(&group.pattern()).ok()?, group))).collect()
-}
-
-/// Adds the first error of each shape, also before the time range.
-fn add_history(
-    context: &QueryContext,
-    errors: &Scope,
-    shapes: &mut Shapes,
-) -> Result<(), QueryError> {
-    if shapes.is_empty() {
-        return Ok(());
-    }
-    let start = errors.start.map(|start| start.saturating_add_signed(-FIRST_SEEN_HISTORY_NS));
-    let versions = Vec::from_iter(VERSION.keys()).join(", ");
-    let steps = &format!("min(timestamp), first(coalesce({versions})) by service, error_group()");
-    let table = context.unreported().table(&Scope { start, ..errors.clone() }.table(steps)?)?;
-    context.report.add_failures(table.completeness.reasons.clone());
-    for row in table.rows() {
-        let [service, text, first, version] = row.as_slice() else { continue };
-        let Some(shapes) = shapes.get_mut(&service.text().unwrap_or_default()) else { continue };
-        let (first, tally) =
-            (first.time(), shapes.entry(text.text().unwrap_or_default()).or_default());
-        tally.include(&Tally {
-            first,
-            first_version: first.zip(version.text()),
-            ..Tally::default()
-        });
-    }
-    Ok(())
 }
 
 /// The groups with their examples. A group whose records cannot be read is left out, and the

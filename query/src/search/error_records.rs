@@ -1,0 +1,204 @@
+//! Reads the errors of a time range, each with the text of its group.
+//!
+//! A table of a rollup lists the time and the id of each error. So it serves any time range and any
+//! buckets, and only records without a rollup are scanned.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use needle_sql::ErrorText;
+use needle_storage::model::conventions::VERSION;
+use needle_storage::model::{
+    CONTINUES_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+};
+use needle_storage::predicate::{Field, FieldReader, FieldTest, Predicate};
+use needle_storage::{ColumnScan, ReadError, RollupContent};
+use serde::{Deserialize, Serialize};
+
+use crate::language::{Query, places};
+use crate::rollups::reader::Reader;
+use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
+
+/// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
+const FILE: &str = "errors.1";
+const DIMENSIONS: Dimensions =
+    Dimensions { service: true, outcome: true, kind: false, name: false };
+/// The memory for the texts of one rollup. With more, it gets no table.
+const TEXT_BYTES_MAX: usize = 32 << 20;
+const SHAPE_BYTES: usize = 160;
+const COLUMNS: [&str; 3] = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME];
+
+/// The condition for an error.
+pub(crate) const IS_ERROR: &str = "has:error OR has:exception";
+
+/// The condition for a record that continues another one, and has its whole stack trace.
+pub(crate) fn continues_trace() -> String {
+    format!("attr.{CONTINUES_KEY}:* attr.{STACK_TRACE_KEY}:*")
+}
+
+/// The condition for an error, or for a record that may be a part of one.
+pub(crate) fn may_be_error() -> String {
+    format!("{IS_ERROR} OR ({})", continues_trace())
+}
+
+/// What some records have in common.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Shape {
+    /// The value of `error_group()`.
+    pub(crate) text: String,
+    pub(crate) version: Option<String>,
+    /// False if they only continue other records.
+    pub(crate) is_error: bool,
+}
+
+/// The time and the id of a record.
+pub(crate) type Place = (UnixNanos, RecordId);
+
+/// Receives a service, a shape, and some of its records in order of time.
+pub(crate) type ErrorVisitor<'v> = dyn FnMut(&str, &Shape, &mut dyn Iterator<Item = Place>) + 'v;
+
+/// The payload of a cell is a list of them.
+#[derive(Serialize, Deserialize)]
+struct StoredShape<'a> {
+    shape: Shape,
+    /// For each record, the differences of its time and of its id to those of the one before.
+    records: &'a [u8],
+}
+
+/// Where the parts of a shape are.
+struct ShapeFields {
+    is_error: Predicate,
+    may_be_error: Predicate,
+    /// For each part of an [`ErrorText`], the places of each of its names.
+    text: [Vec<Vec<Field>>; 6],
+    version: Vec<Vec<Field>>,
+    /// It needs the columns of all of them.
+    columns: Predicate,
+}
+
+static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
+    let filter = |text: &str| Query::parse(text).expect("a constant query").filter;
+    let of_names = |names: Vec<&str>| {
+        Vec::from_iter(names.into_iter().map(|name| places(name).expect("the name of a field")))
+    };
+    let text = ErrorText::fields().map(of_names);
+    let version = of_names(VERSION.keys().collect());
+    let all = text.iter().chain([&version]).flatten().flatten().cloned();
+    let columns = Predicate::Or(
+        all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
+            .chain([filter(IS_ERROR)])
+            .collect(),
+    );
+    let is_error = filter(IS_ERROR);
+    ShapeFields { is_error, may_be_error: filter(&may_be_error()), text, version, columns }
+});
+
+/// The shape of each of some rows.
+fn shapes<'v>(view: &'v RecordsView<'_>, rows: &'v [u32]) -> impl Iterator<Item = Shape> {
+    let readers = |names: &'static Vec<Vec<Field>>| {
+        Vec::from_iter(names.iter().map(|places| FieldReader::new(places, view)))
+    };
+    let mut text = FIELDS.text.each_ref().map(readers);
+    let mut version = readers(&FIELDS.version);
+    let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
+    rows.iter().map(move |row| {
+        let first = |names: &mut Vec<FieldReader<'_, '_>>| {
+            names.iter_mut().find_map(|name| name.text(*row as usize))
+        };
+        let parts = text.each_mut().map(|names| first(names).unwrap_or_default());
+        Shape {
+            text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
+            version: first(&mut version),
+            is_error: errors.next_if_eq(row).is_some(),
+        }
+    })
+}
+
+fn place(view: &RecordsView<'_>, row: u32) -> Place {
+    (view.time(row as usize), view.record_id(row as usize))
+}
+
+/// Adds the table to the files of a rollup.
+pub(crate) fn write(
+    reader: &Reader<'_>,
+    slots: Slots,
+    files: &mut RollupContent,
+) -> Result<(), ReadError> {
+    let mut cells = Cells::new(DIMENSIONS, slots.whole());
+    let mut by_cell: Vec<BTreeMap<Shape, Vec<Place>>> = Vec::new();
+    let mut bytes = 0;
+    let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
+        by_cell.resize_with(cells.len(), BTreeMap::new);
+        for ((row, cell), shape) in rows.iter().zip(numbers).zip(shapes(view, rows)) {
+            let shape_bytes = shape.text.len() + shape.version.as_ref().map_or(0, String::len);
+            let records = by_cell[*cell as usize].entry(shape).or_default();
+            bytes += if records.is_empty() { SHAPE_BYTES + shape_bytes } else { 0 };
+            records.push(place(view, *row));
+        }
+        if bytes > TEXT_BYTES_MAX {
+            cells.give_up();
+        }
+    };
+    cells.scan(reader, &FIELDS.may_be_error, (&COLUMNS, Some(&FIELDS.columns)), &mut add)?;
+    let payloads = Vec::from_iter(by_cell.into_iter().map(payload));
+    files.extend(cells.finish(&payloads).map(|file| (FILE.to_owned(), file)));
+    Ok(())
+}
+
+fn payload(mut shapes: BTreeMap<Shape, Vec<Place>>) -> Vec<u8> {
+    let lists = Vec::from_iter(shapes.values_mut().map(|records| differences(records)));
+    let stored = shapes.into_keys().zip(&lists);
+    encode(&Vec::from_iter(stored.map(|(shape, records)| StoredShape { shape, records })))
+}
+
+fn differences(records: &mut [Place]) -> Vec<u8> {
+    records.sort_unstable();
+    let mut bytes = Vec::new();
+    let mut last = (UnixNanos(0), RecordId(0));
+    for (time, id) in records.iter().copied() {
+        bytes.extend(encode(&(time.0 - last.0.0, id.0.wrapping_sub(last.1.0).cast_signed())));
+        last = (time, id);
+    }
+    bytes
+}
+
+/// Reads the result of [`differences`].
+fn stored_places(mut bytes: &[u8]) -> impl Iterator<Item = Place> {
+    let mut last = (UnixNanos(0), RecordId(0));
+    std::iter::from_fn(move || {
+        let ((time, id), rest) = postcard::take_from_bytes::<(u64, i64)>(bytes).ok()?;
+        bytes = rest;
+        last = (UnixNanos(last.0.0 + time), RecordId(last.1.0.wrapping_add_signed(id)));
+        Some(last)
+    })
+}
+
+/// Visits the matching records that [may be errors](may_be_error).
+pub(crate) fn for_each(
+    reader: &Reader<'_>,
+    filter: &Predicate,
+    visit: &mut ErrorVisitor<'_>,
+) -> Result<(), ReadError> {
+    let (start, end) = reader.range();
+    let predicates = [filter];
+    // The times are in the payloads, so no slot is cut.
+    let question = Question::new(&[FILE], &predicates, (None, None));
+    let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
+        for StoredShape { shape, records } in decode::<Vec<StoredShape<'_>>>(cell.payload) {
+            let later = stored_places(records).skip_while(|(time, _)| Some(*time) < start);
+            let mut within = later.take_while(|(time, _)| end.is_none_or(|end| *time < end));
+            visit(&cell.scope.service, &shape, &mut within);
+        }
+    })?;
+    let predicate = &Predicate::And(vec![filter.clone(), FIELDS.may_be_error.clone()]);
+    let also = Some(&FIELDS.columns);
+    let scan = ColumnScan { predicate, start, end, columns: &COLUMNS, attributes: &[], also };
+    reader.include(rest.scan(|part| {
+        part.snapshot.scan_columns(&scan, reader.cancelled, &mut |view, rows| {
+            for (row, shape) in rows.iter().zip(shapes(view, rows)) {
+                visit(view.service(*row as usize), &shape, &mut [place(view, *row)].into_iter());
+            }
+        })
+    })?);
+    Ok(())
+}
