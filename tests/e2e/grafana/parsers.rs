@@ -192,3 +192,19 @@ fn a_parser_gives_the_same_answer_from_the_stored_fields_as_from_the_line() {
     let in_shards = differences(&server, !seed, 150);
     assert!(in_memory.is_empty() && in_shards.is_empty(), "{in_memory}{in_shards}");
 }
+
+#[test]
+fn a_label_is_found_whatever_its_name_and_the_sign_of_its_zero() {
+    let server = Server::start();
+    let lines = [r#"{"msg":"m","body":5,"n":0}"#, r#"{"msg":"hello","n":1}"#];
+    let lines = (1_000..).map(nanos).zip(lines.map(str::to_owned));
+    let (path, body) = request("api", "push", lines.collect());
+    assert!(server.post(path, "application/json", body.to_string()).status < 300);
+    server.flush();
+    for stages in
+        ["| json | n == -0", r#"| decolorize | json | body!="""#, r#"| line_format "x" | body="5""#]
+    {
+        let query = format!(r#"sum(count_over_time({{service_name="api"}} {stages} [1m]))"#);
+        assert_eq!(answer(&server, &query).unwrap()[0]["values"][0][1], "1", "{stages}");
+    }
+}

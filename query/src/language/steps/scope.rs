@@ -92,13 +92,15 @@ impl Scope {
         let has_exact = self.is_table && self.columns().contains(&name);
         let is_meant =
             |other: &str| other == name || (!has_exact && usual_name(other) == usual_name(name));
+        // `set body = ...` replaces the message, and not the attribute with that name.
+        let is_attribute_body = !self.is_table && name != "body" && attribute_key(name) == "body";
         let mut places = Places { made: Vec::new(), is_stored: !self.is_table };
         let member = |column: &ColumnId, key: &str| {
             Expression::Call(Function::Member(key.to_owned()), vec![Expression::Column(*column)])
         };
         for made in self.made.iter().rev() {
             match made {
-                Made::Column(other, column) if is_meant(other) => {
+                Made::Column(other, column) if is_meant(other) && !is_attribute_body => {
                     places.made.push(Expression::Column(*column));
                     return Places { is_stored: false, ..places };
                 }

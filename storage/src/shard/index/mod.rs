@@ -457,7 +457,8 @@ impl ShardIndex {
         let mut spellings = vec![literal.text.clone()];
         if let Some(number) = literal.number {
             spellings.push(Value::Double(number).text());
-            spellings.push(format!("{number:.0}"));
+            // The sum makes 0 of -0.
+            spellings.push(format!("{:.0}", number + 0.0));
         }
         let lower = literal.text.to_ascii_lowercase();
         if lower == "true" || lower == "false" {
