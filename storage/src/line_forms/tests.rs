@@ -39,6 +39,11 @@ fn a_form_lists_the_labels_that_are_not_their_attributes() {
         (r#"{"a":1,"a":2}"#, r#"{"a":2}"#, "json json.a"),
         (r#"{"a":"WARN","a":"slow"}"#, "{}", "json json?"),
         (r#"{"__error__":"x"}"#, r#"{"__error__":"x"}"#, "json json?"),
+        (
+            r#"{"p95":1.50,"k1234":1.50}"#,
+            r#"{"p95":1.5,"k1234":1.5}"#,
+            "json json.p95=number json.*",
+        ),
         (r#"{"a":-0}"#, r#"{"a":0}"#, "json json.a"),
         (r#"{"a":1,"b":"cut o"#, "{}", "broken"),
         (&format!(r#"{{"trace_id":"{TRACE}"}}"#), "{}", "json"),

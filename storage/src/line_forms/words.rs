@@ -12,8 +12,9 @@ pub const TEXT_LINE: &str = "text";
 /// The label that says why a line could not be read.
 pub const ERROR_LABEL: &str = "__error__";
 
-/// A longer name of a label is [odd](is_odd).
+/// A name of a label with more bytes or digits is [odd](is_odd).
 const LABEL_BYTES_MAX: usize = 40;
+const LABEL_DIGITS_MAX: usize = 3;
 
 /// A parser whose labels a form describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +81,7 @@ impl LineParser {
 /// Such names would give each line its own form.
 fn is_odd(label: &str) -> bool {
     label.len() > LABEL_BYTES_MAX
-        || label.bytes().filter(u8::is_ascii_digit).count() > 1
+        || label.bytes().filter(u8::is_ascii_digit).count() > LABEL_DIGITS_MAX
         || label.as_bytes().windows(2).any(|pair| pair == b"__")
         || label.strip_prefix('_').is_some_and(|rest| rest.contains('_'))
 }
