@@ -25,6 +25,9 @@ const DIMENSIONS: [Dimensions; 2] = [
 ];
 /// A cell takes much memory while it is counted.
 const CELLS_MAX: usize = 512;
+/// The values that the cells of each table may hold, at about 80 bytes each. Only the table by
+/// service usually has hundreds of full cells.
+const VALUES_MAX: [usize; 2] = [usize::MAX, 1 << 20];
 
 /// The values that the records of a cell have.
 #[derive(Serialize, Deserialize)]
@@ -51,7 +54,7 @@ pub(crate) fn write(
 ) -> Result<(), ReadError> {
     let mut tables = DIMENSIONS.map(|dimensions| Cells::new(dimensions, slots));
     let (profiles, coverage) =
-        reader.snapshot.field_profiles(reader.cancelled, &mut |view, rows| {
+        reader.snapshot.field_profiles(reader.cancelled, VALUES_MAX, &mut |view, rows| {
             tables.each_mut().map(|cells| {
                 let numbers = cells.of_rows(view, rows);
                 if cells.len() > CELLS_MAX {
@@ -67,6 +70,7 @@ pub(crate) fn write(
         |(fields, _): &FieldProfile| serde_json::to_vec(fields).ok().filter(|_| !fields.more);
     let values = |(_, values): &FieldProfile| (!values.more).then(|| stored_values(values));
     for (at, (cells, profiles)) in tables.into_iter().zip(profiles).enumerate() {
+        let Some(profiles) = profiles else { continue };
         let payloads: [(&str, Option<Vec<Vec<u8>>>); 2] = [
             (FIELDS_FILES[at], profiles.iter().map(fields).collect()),
             (VALUES_FILES[at], profiles.iter().map(values).collect()),

@@ -130,6 +130,11 @@ impl<'c> ComparisonCollector<'c> {
         }
     }
 
+    /// The number of different values that it holds.
+    pub(super) fn values(&self) -> usize {
+        self.counts.all_values
+    }
+
     pub(crate) fn finish(mut self) -> FieldComparison {
         self.add_resources();
         self.counts.finish()
