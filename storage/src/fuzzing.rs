@@ -20,7 +20,7 @@ use crate::memtable::MemBatch;
 use crate::model::{IdHash, RecordId, Tenant};
 use crate::shard;
 use crate::shard::FlushIdSet;
-use crate::wal::{DecodedRequest, RawRequest, ScannedRegion, SeqNo, for_each_region};
+use crate::wal::{DecodedRequest, RawRequest, ScannedRegion, SegmentFile, SeqNo, for_each_region};
 
 /// A region of a log file.
 #[derive(Debug)]
@@ -36,7 +36,8 @@ pub enum LogPiece {
 /// The regions of a log file in order, and the offset for the next frame.
 pub fn log(bytes: &Bytes) -> (Vec<LogPiece>, usize) {
     let mut pieces = Vec::new();
-    let Ok(end) = for_each_region::<Infallible>(bytes, SeqNo(0), &mut |piece| {
+    let file = SegmentFile { bytes: bytes.clone(), is_newest: true };
+    let Ok(end) = for_each_region::<Infallible>(&file, SeqNo(0), &mut |piece| {
         pieces.push(match piece {
             ScannedRegion::Frame(frame) => {
                 LogPiece::Frame(frame.bytes(), frame.request().map_err(|error| error.to_string()))

@@ -177,11 +177,11 @@ fn refuse_unlisted_shard(
 fn frames_in(folder: &Path) -> Result<BTreeMap<SeqNo, Frame>, OpenError> {
     let mut frames = BTreeMap::new();
     for (path, file) in SegmentFile::list(&LocalDisk, folder).map_err(unusable("list", folder))? {
-        let bytes = match file {
+        let file = match file {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
-            file => file.map_err(unusable("read", path))?.bytes,
+            file => file.map_err(unusable("read", path))?,
         };
-        let Ok(_) = for_each_region::<Infallible>(&bytes, SeqNo(0), &mut |region| {
+        let Ok(_) = for_each_region::<Infallible>(&file, SeqNo(0), &mut |region| {
             if let ScannedRegion::Frame(frame) = region {
                 frames.insert(frame.sequence, *frame);
             }

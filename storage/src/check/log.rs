@@ -93,7 +93,7 @@ impl Check<'_> {
                 "nothing: its frames can still be read",
             );
         }
-        let Ok(_) = for_each_region::<Infallible>(&file.bytes, progress.last, &mut |piece| {
+        let Ok(_) = for_each_region::<Infallible>(file, progress.last, &mut |piece| {
             match piece {
                 ScannedRegion::Frame(frame)
                     if progress.flushed.is_some_and(|flushed| frame.sequence <= flushed) => {}

@@ -21,7 +21,7 @@ impl LoggedFrames {
     pub(super) fn read(disk: &dyn Disk, folder: &Path) -> std::io::Result<LoggedFrames> {
         let mut logged = LoggedFrames::default();
         for (_, file) in SegmentFile::list(disk, folder)? {
-            let Ok(_) = for_each_region::<Infallible>(&file?.bytes, SeqNo(0), &mut |piece| {
+            let Ok(_) = for_each_region::<Infallible>(&file?, SeqNo(0), &mut |piece| {
                 if let ScannedRegion::Frame(frame) = piece {
                     logged.add(&frame);
                 }

@@ -14,7 +14,7 @@
 //!     36     4  CRC-32 of the compressed payload
 //!     40     8  arrival, nanoseconds since the epoch
 //!     48    16  digest for deduplication; zero: exempt
-//!     64     4  zero
+//!     64     4  number of earlier frames in the same write
 //!     68     4  CRC-32 of bytes 0 to 67
 //!     72        payload, zstd: u16 length and tenant, u16 length and service (0xffff: none),
 //!               u16 length and time zone (0xffff: none), u32 number of options, for each a u32
@@ -193,6 +193,23 @@ impl Frame {
 
     /// Appends the frame's bytes.
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        self.write_as_part(0, out);
+    }
+
+    /// The bytes of frames that the log writes and syncs at once.
+    pub(super) fn one_write(frames: &[Frame]) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(frames.iter().map(Frame::bytes).sum());
+        (0..).zip(frames).for_each(|(earlier, frame)| frame.write_as_part(earlier, &mut bytes));
+        bytes
+    }
+
+    /// The first frame of the write that has the frame with this valid header.
+    pub(super) fn first_of_write(header: &[u8]) -> SeqNo {
+        let earlier = u32::from_le_bytes(field(header, 64));
+        SeqNo(u64::from_le_bytes(field(header, 8)).saturating_sub(earlier.into()))
+    }
+
+    fn write_as_part(&self, earlier_frames: u32, out: &mut Vec<u8>) {
         let start = out.len();
         out.extend(MAGIC);
         out.extend([self.version, self.format as u8, 0, 0]);
@@ -204,7 +221,7 @@ impl Frame {
         out.extend(crc32fast::hash(&self.payload).to_le_bytes());
         out.extend(self.arrival.0.to_le_bytes());
         out.extend(self.digest.unwrap_or_default());
-        out.extend([0; 4]);
+        out.extend(earlier_frames.to_le_bytes());
         let crc = crc32fast::hash(&out[start..]);
         out.extend(crc.to_le_bytes());
         out.extend(&self.payload);

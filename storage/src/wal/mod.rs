@@ -18,8 +18,8 @@ pub(crate) use frame::{
 pub(crate) use postponed::{PostponedFolder, PostponedFrame};
 pub(crate) use replay::ReplayReader;
 pub use request::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
-pub(crate) use scan::{ScannedRegion, for_each_region};
-pub(crate) use segments::{RecoveredLog, RecoveryReport, SegmentFile, SegmentedWal, WalConfig};
+pub(crate) use scan::{ScannedRegion, SegmentFile, for_each_region};
+pub(crate) use segments::{RecoveredLog, RecoveryReport, SegmentedWal, WalConfig};
 
 /// The number of a frame in the log: consecutive, from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

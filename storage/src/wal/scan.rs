@@ -9,6 +9,24 @@ use crate::wal::frame::{Frame, FrameReadResult};
 
 pub(super) const HEADER: &[u8; 8] = b"NDLWAL01";
 pub(super) const HEADER_BYTES: usize = HEADER.len();
+/// The smallest unit that a disk stores or loses in a power cut. Larger units are its multiples
+/// (SQLite, "Atomic Commit In SQLite", section 2).
+const SECTOR_BYTES: usize = 512;
+
+/// The content of a log file.
+#[derive(Debug)]
+pub(crate) struct SegmentFile {
+    pub(crate) bytes: Bytes,
+    /// Whether no file follows it. Only the last write of that file can be unfinished.
+    pub(crate) is_newest: bool,
+}
+
+impl SegmentFile {
+    /// Whether it begins with the header of a log file.
+    pub(crate) fn has_header(&self) -> bool {
+        self.bytes.starts_with(HEADER)
+    }
+}
 
 /// One region of a log file.
 #[derive(Debug)]
@@ -17,32 +35,40 @@ pub(crate) enum ScannedRegion {
     Frame(Box<Frame>),
     /// These bytes are no frame, but frames follow.
     Damaged(Range<usize>),
-    /// These bytes are no frame, and none follows: an unfinished write, or damage to the last
-    /// frame.
+    /// The rest of the file: an unfinished write, or damage to the last frame.
     Torn(Range<usize>),
 }
 
 /// Passes each region of a log file to `visit`. Frames up to `last` are in earlier files. Returns
 /// the offset for the next frame.
 pub(crate) fn for_each_region<E>(
-    bytes: &Bytes,
+    file: &SegmentFile,
     last: SeqNo,
     visit: &mut dyn FnMut(ScannedRegion) -> Result<(), E>,
 ) -> Result<usize, E> {
-    let mut cursor =
-        ScanPosition { bytes: bytes.clone(), offset: HEADER_BYTES.min(bytes.len()), last };
-    while let Some(piece) = cursor.region() {
-        let is_torn = matches!(piece, ScannedRegion::Torn(_));
-        visit(piece)?;
-        if is_torn {
-            break;
-        }
+    let mut cursor = ScanPosition { last, ..ScanPosition::new(file.bytes.clone()) };
+    while let Some(region) = cursor.region() {
+        let torn = match region {
+            ScannedRegion::Torn(range) => range,
+            ScannedRegion::Damaged(hole)
+                if file.is_newest && cursor.is_in_unsynced_write(&hole) =>
+            {
+                hole.start..file.bytes.len()
+            }
+            region => {
+                visit(region)?;
+                continue;
+            }
+        };
+        let end = torn.start;
+        visit(ScannedRegion::Torn(torn))?;
+        return Ok(end);
     }
     Ok(cursor.offset)
 }
 
 /// A read position in a log file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ScanPosition {
     pub(super) bytes: Bytes,
     pub(super) offset: usize,
@@ -50,7 +76,7 @@ pub(super) struct ScanPosition {
 }
 
 impl ScanPosition {
-    /// Starts at the first frame of a file that was already verified.
+    /// Starts at the first frame of a file.
     pub(super) fn new(bytes: Bytes) -> ScanPosition {
         ScanPosition { offset: HEADER_BYTES.min(bytes.len()), bytes, last: SeqNo(0) }
     }
@@ -64,6 +90,28 @@ impl ScanPosition {
                 ScannedRegion::Torn(_) => return None,
             }
         }
+    }
+
+    /// Whether the damaged bytes before this position are sectors of the last write that a power
+    /// cut kept from the disk. A disk stores the sectors of a write in any order, so whole frames
+    /// may follow them. The server acknowledged none of these, because it syncs a write as a whole.
+    fn is_in_unsynced_write(&self, hole: &Range<usize>) -> bool {
+        // Preallocated space reads as zeros until it is written (fallocate(2)).
+        let first_end = (hole.start + 1).next_multiple_of(SECTOR_BYTES).min(hole.end);
+        let others = self.bytes[first_end..hole.end].chunks_exact(SECTOR_BYTES);
+        let mut sectors = std::iter::once(&self.bytes[hole.start..first_end]).chain(others);
+        if !sectors.any(|sector| sector.iter().all(|byte| *byte == 0)) {
+            return false;
+        }
+        let missing = SeqNo(self.last.0.saturating_add(1));
+        let mut rest = self.clone();
+        while let Some(frame) = rest.next() {
+            let header = &self.bytes[rest.offset - frame.bytes()..];
+            if frame.sequence <= missing || Frame::first_of_write(header) > missing {
+                return false;
+            }
+        }
+        true
     }
 
     /// The next region; none at the unwritten end of the file. Nothing follows a torn region.

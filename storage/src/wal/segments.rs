@@ -23,7 +23,7 @@ use bytes::Bytes;
 
 use super::frame::Frame;
 use super::replay::ReplayReader;
-use super::scan::{HEADER, ScannedRegion, for_each_region};
+use super::scan::{HEADER, ScannedRegion, SegmentFile, for_each_region};
 use super::{SeqNo, Wal, WalError};
 use crate::disk::{Disk, DiskFile, is_out_of_space, read_all};
 use crate::settings::Durability;
@@ -143,37 +143,39 @@ impl SegmentedWal {
         };
         let mut report = RecoveryReport { last: after, ..RecoveryReport::default() };
         let mut buffer = Vec::new();
-        for path in names {
+        let mut names = names.into_iter().peekable();
+        while let Some(path) = names.next() {
             if let Some(active) = wal.active.take() {
                 wal.closed.push_back((active.path, active.last));
             }
+            let is_newest = names.peek().is_none();
             let (active, bytes_after) =
-                wal.recover_segment(path, after, &mut report, &mut buffer, visit)?;
+                wal.recover_segment(path, is_newest, &mut report, &mut buffer, visit)?;
             unreplayed.add(&active.path, active.offset, bytes_after, active.last);
             wal.active = Some(active);
         }
         Ok(RecoveredLog { wal, report, unreplayed })
     }
 
-    /// Returns also the number of bytes of the frames after `after`. `buffer` is reused for each
-    /// file, because a log may be long and fresh memory is slow.
+    /// Returns also the number of bytes of the frames that are in no shard. `buffer` is reused for
+    /// each file, because a log may be long and fresh memory is slow.
     fn recover_segment(
         &self,
         path: PathBuf,
-        after: SeqNo,
+        is_newest: bool,
         report: &mut RecoveryReport,
         buffer: &mut Vec<u8>,
         visit: &mut dyn FnMut(&Frame),
     ) -> Result<(ActiveSegment, u64), WalError> {
         let file = self.disk.open(&path).map_err(refused("open", &path))?;
         read_into(file.as_ref(), buffer).map_err(refused("read", &path))?;
-        let bytes = Bytes::from(std::mem::take(buffer));
+        let content = SegmentFile { bytes: Bytes::from(std::mem::take(buffer)), is_newest };
         let mut bytes_after = 0;
-        let mut length = bytes.len() as u64;
-        let offset = for_each_region(&bytes, report.last, &mut |piece| match piece {
+        let mut length = content.bytes.len() as u64;
+        let offset = for_each_region(&content, report.last, &mut |piece| match piece {
             ScannedRegion::Frame(frame) => {
                 visit(&frame);
-                if frame.sequence > after {
+                if frame.sequence > self.flushed {
                     bytes_after += frame.bytes() as u64;
                     report.lost_frames += frame.sequence.0.saturating_sub(report.last.0 + 1);
                     report.last = report.last.max(frame.sequence);
@@ -181,7 +183,8 @@ impl SegmentedWal {
                 Ok(())
             }
             ScannedRegion::Damaged(range) => {
-                report.quarantined.push(self.quarantined(&path, range.start, &bytes[range])?);
+                let copy = self.quarantined(&path, range.start, &content.bytes[range])?;
+                report.quarantined.push(copy);
                 Ok(())
             }
             ScannedRegion::Torn(range) => {
@@ -205,7 +208,7 @@ impl SegmentedWal {
             last: report.last,
             has_refused: false,
         };
-        *buffer = bytes.try_into_mut().map(Vec::from).unwrap_or_default();
+        *buffer = content.bytes.try_into_mut().map(Vec::from).unwrap_or_default();
         Ok((active, bytes_after))
     }
 
@@ -270,8 +273,7 @@ impl SegmentedWal {
 impl Wal for SegmentedWal {
     fn append(&mut self, frames: &[Frame]) -> Result<(), WalError> {
         let (Some(first), Some(last)) = (frames.first(), frames.last()) else { return Ok(()) };
-        let mut bytes = Vec::with_capacity(frames.iter().map(Frame::bytes).sum());
-        frames.iter().for_each(|frame| frame.write(&mut bytes));
+        let bytes = Frame::one_write(frames);
         if let Some(active) = self.active.as_mut().filter(|active| active.has_refused) {
             active.cut_rejected()?;
         }
@@ -335,28 +337,19 @@ impl Wal for SegmentedWal {
     }
 }
 
-/// A log file on disk, for code that only reads the log.
-#[derive(Debug)]
-pub(crate) struct SegmentFile {
-    pub(crate) bytes: Bytes,
-}
-
 impl SegmentFile {
     /// The files of a log in `folder`, oldest first, one at a time.
     pub(crate) fn list<'a>(
         disk: &'a dyn Disk,
         folder: &Path,
     ) -> std::io::Result<impl Iterator<Item = (PathBuf, std::io::Result<SegmentFile>)> + 'a> {
+        let paths = segment_paths(disk, folder)?;
+        let newest = paths.last().cloned();
         let read = move |path: &Path| -> std::io::Result<SegmentFile> {
             let bytes = read_all(disk.open_read(path)?.as_ref())?.into();
-            Ok(SegmentFile { bytes })
+            Ok(SegmentFile { bytes, is_newest: newest.as_deref() == Some(path) })
         };
-        Ok(segment_paths(disk, folder)?.into_iter().map(move |path| (path.clone(), read(&path))))
-    }
-
-    /// Whether it begins with the header of a log file.
-    pub(crate) fn has_header(&self) -> bool {
-        self.bytes.starts_with(HEADER)
+        Ok(paths.into_iter().map(move |path| (path.clone(), read(&path))))
     }
 }
 
@@ -504,6 +497,82 @@ mod tests {
             wal.append(&[frame(3, "again")]).unwrap();
             assert_eq!(recover(folder.path(), 0).2, [1, 2, 3]);
         }
+    }
+
+    /// A log with frame 1, and then frames 2 to 7 in one write. Returns where each frame ends.
+    fn write_group(folder: &Path) -> (SegmentedWal, Vec<usize>) {
+        let noise = |seed: u64| {
+            String::from_iter(
+                (0..50_u64)
+                    .map(|at| format!("{:x}", crc32fast::hash(&(seed * 100 + at).to_le_bytes()))),
+            )
+        };
+        let frames = Vec::from_iter((1..=7).map(|sequence| frame(sequence, &noise(sequence))));
+        let (mut wal, _, _) = recover(folder, 0);
+        wal.append(&frames[..1]).unwrap();
+        wal.append(&frames[1..]).unwrap();
+        let ends = frames.iter().scan(HEADER.len(), |end, frame| {
+            *end += frame.bytes();
+            Some(*end)
+        });
+        (wal, ends.collect())
+    }
+
+    #[test]
+    fn a_write_that_lost_any_of_its_sectors_is_a_torn_tail() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, ends) = write_group(folder.path());
+        let path = segment_path(folder.path(), SeqNo(1));
+        let whole = std::fs::read(&path).unwrap();
+        let sectors = ends[6].div_ceil(512);
+        assert!((4..=8).contains(&sectors), "{ends:?}");
+        for lost in 1..1 << sectors {
+            let mut torn = whole.clone();
+            (ends[0]..ends[6]).filter(|at| lost >> (at / 512) & 1 == 1).for_each(|at| torn[at] = 0);
+            std::fs::write(&path, &torn).unwrap();
+            let intact = ends.iter().filter(|end| torn[..**end] == whole[..**end]).count() as u64;
+            let (mut wal, report, seen) = recover(folder.path(), 0);
+            assert_eq!(seen, Vec::from_iter(1..=intact), "{lost:b}");
+            assert_eq!((report.lost_frames, report.quarantined), (0, Vec::new()), "{lost:b}");
+            wal.append(&[frame(intact + 1, "again")]).unwrap();
+            let (_, report, _) = recover(folder.path(), 0);
+            assert_eq!(report, RecoveryReport { last: SeqNo(intact + 1), ..Default::default() });
+        }
+    }
+
+    #[test]
+    fn damage_to_a_write_that_was_synced_keeps_its_other_frames() {
+        for proof in ["a later write", "a later file", "no sector of zeros"] {
+            let folder = tempfile::tempdir().unwrap();
+            let (mut wal, ends) = write_group(folder.path());
+            if proof == "a later file" {
+                wal.end_file();
+            }
+            let path = segment_path(folder.path(), SeqNo(1));
+            if proof != "no sector of zeros" {
+                wal.append(&[frame(8, "later")]).unwrap();
+            }
+            let mut bytes = std::fs::read(&path).unwrap();
+            match proof {
+                "no sector of zeros" => bytes[ends[0] + 100] ^= 4,
+                _ => bytes[ends[0]..512].fill(0),
+            }
+            std::fs::write(&path, &bytes).unwrap();
+            let (_, report, seen) = recover(folder.path(), 0);
+            assert_eq!(seen[..6], [1, 3, 4, 5, 6, 7], "{proof}");
+            assert_eq!((report.lost_frames, report.quarantined.len()), (1, 1), "{proof}");
+        }
+    }
+
+    #[test]
+    fn zeros_in_flushed_frames_do_not_cut_the_write_after_them() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, ends) = write_group(folder.path());
+        let path = segment_path(folder.path(), SeqNo(1));
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[HEADER.len()..ends[0]].fill(0);
+        std::fs::write(&path, &bytes).unwrap();
+        assert_eq!(recover(folder.path(), 1).2, [2, 3, 4, 5, 6, 7]);
     }
 
     #[test]
