@@ -45,7 +45,29 @@ impl<'a> ProtobufReader<'a> {
 
     /// Returns the next field, or `None` at the end of the message. Skips groups, which OTLP does
     /// not use.
+    #[inline(always)]
     pub(crate) fn next(&mut self) -> Result<Option<(u32, WireValue<'a>)>, DecodeError> {
+        // Most fields have one byte for their key, and one for their length or their value.
+        match *self.rest {
+            [] => return Ok(None),
+            [key @ 8..0x80, short @ ..0x80, ref rest @ ..] => {
+                let field = u32::from(key >> 3);
+                if key & 7 == 2
+                    && let Some((bytes, rest)) = rest.split_at_checked(short.into())
+                {
+                    self.rest = rest;
+                    return Ok(Some((field, WireValue::Bytes(bytes))));
+                } else if key & 7 == 0 {
+                    self.rest = rest;
+                    return Ok(Some((field, WireValue::Varint(short.into()))));
+                }
+            }
+            _ => {}
+        }
+        self.any_field()
+    }
+
+    fn any_field(&mut self) -> Result<Option<(u32, WireValue<'a>)>, DecodeError> {
         loop {
             if self.rest.is_empty() {
                 return Ok(None);
@@ -76,6 +98,7 @@ impl<'a> ProtobufReader<'a> {
         }
     }
 
+    #[inline]
     fn key(&mut self) -> Result<(u32, u8), DecodeError> {
         let key = self.varint()?;
         let field = u32::try_from(key >> 3).ok().filter(|field| *field != 0);
@@ -84,6 +107,7 @@ impl<'a> ProtobufReader<'a> {
         Ok((field, (key & 7) as u8))
     }
 
+    #[inline]
     fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0u64;
         for (n, &byte) in self.rest.iter().take(10).enumerate() {
@@ -153,6 +177,7 @@ impl<'a> ProtobufReader<'a> {
 }
 
 impl<'a> WireValue<'a> {
+    #[inline]
     pub(crate) fn bytes(self) -> Result<&'a [u8], DecodeError> {
         match self {
             WireValue::Bytes(bytes) => Ok(bytes),
@@ -162,14 +187,20 @@ impl<'a> WireValue<'a> {
 
     /// Returns a string. Invalid UTF-8 is replaced, because the encoders of C++, PHP and Lua write
     /// any bytes and one string must not reject a whole batch.
+    #[inline]
     pub(crate) fn text(self, replacements: &Replacements) -> Result<Cow<'a, str>, DecodeError> {
-        let text = String::from_utf8_lossy(self.bytes()?);
-        if let Cow::Owned(_) = text {
-            replacements.count_text();
-        }
-        Ok(text)
+        let bytes = self.bytes()?;
+        // `from_utf8` checks several bytes at once, and `from_utf8_lossy` each of them.
+        Ok(std::str::from_utf8(bytes).map_or_else(
+            |_| {
+                replacements.count_text();
+                String::from_utf8_lossy(bytes)
+            },
+            Cow::Borrowed,
+        ))
     }
 
+    #[inline]
     pub(crate) fn varint(self) -> Result<u64, DecodeError> {
         match self {
             WireValue::Varint(number) => Ok(number),

@@ -27,6 +27,7 @@ impl<'a> Any<'a> {
     /// if their bytes were concatenated. The last member of the `oneof` wins. Arrays and maps get
     /// the items of all parts. An index into the string table of profiles (field 8) has no meaning
     /// here and is ignored.
+    #[inline]
     pub(crate) fn read(
         &mut self,
         message: &'a [u8],
@@ -158,6 +159,7 @@ pub(crate) fn write_map(
 }
 
 /// Reads a `KeyValue`.
+#[inline]
 pub(crate) fn key_value<'a>(
     message: &'a [u8],
     budget: &DecodeBudget,
