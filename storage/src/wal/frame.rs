@@ -81,15 +81,7 @@ impl Frame {
         digest: Option<RequestDigest>,
     ) -> std::io::Result<Frame> {
         let envelope = envelope(request);
-        let mut encoder = zstd::stream::Encoder::new(
-            Vec::with_capacity(request.body.len() / 4),
-            COMPRESSION_LEVEL,
-        )?;
-        // With the length, zstd allocates and clears only small tables for a short request.
-        encoder.set_pledged_src_size(Some((envelope.len() + request.body.len()) as u64))?;
-        std::io::Write::write_all(&mut encoder, &envelope)?;
-        std::io::Write::write_all(&mut encoder, &request.body)?;
-        let payload = Bytes::from(encoder.finish()?);
+        let payload = Bytes::from(compressed([&envelope, &request.body])?);
         let too_large = |_| std::io::Error::other("request larger than a frame can hold (4 GiB)");
         Ok(Frame {
             version: if request.options.is_empty() { VERSION_WITHOUT_OPTIONS } else { VERSION },
@@ -284,6 +276,22 @@ impl Frame {
 /// The bytes of a header field.
 fn field<const N: usize>(header: &[u8], at: usize) -> [u8; N] {
     header[at..at + N].try_into().expect("the header has all fields")
+}
+
+/// Compresses each part where it is, because a stream would first copy it. A decoder reads
+/// consecutive frames of zstd as one content (RFC 8878, 3.1).
+fn compressed(parts: [&[u8]; 2]) -> std::io::Result<Vec<u8>> {
+    let mut compressor = zstd::bulk::Compressor::new(COMPRESSION_LEVEL)?;
+    let bytes_max = parts.iter().map(|part| zstd::zstd_safe::compress_bound(part.len())).sum();
+    let mut payload = Vec::with_capacity(bytes_max);
+    for part in parts {
+        let end = payload.len() as u64;
+        let mut rest = std::io::Cursor::new(&mut payload);
+        rest.set_position(end);
+        compressor.compress_to_buffer(part, &mut rest)?;
+    }
+    payload.shrink_to_fit();
+    Ok(payload)
 }
 
 /// The part of the payload that precedes the body.
