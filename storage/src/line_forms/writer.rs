@@ -1,12 +1,12 @@
 //! Compares the labels of a line with the fields of its record, and writes its form.
 
-use std::ops::Range;
+use twox_hash::XxHash3_64;
 
 use super::parsers::{json_labels, label_name, logfmt_pairs, push_label_name};
 use super::words::{BROKEN_JSON_LINE, ERROR_LABEL, JSON_LINE, LabelSource, LineParser, TEXT_LINE};
 use crate::model::{ColumnValue, RecordsView, ValueKind};
 
-/// Each label is compared with each attribute. So the labels of a log with more are not listed.
+/// Each label is sought among all attributes. So the labels of a log with more are not listed.
 const ATTRIBUTES_MAX: usize = 256;
 /// A form lists at most so many labels of one parser, with at most so many bytes in their names.
 const LABELS_MAX: usize = 32;
@@ -23,8 +23,8 @@ impl<'v, 'a> FormWriter<'v, 'a> {
         let fields = RowFields {
             view,
             row: None,
-            names: String::new(),
             attributes: Vec::new(),
+            hashes: Vec::new(),
             spelling: String::new(),
         };
         FormWriter { fields, form: String::new() }
@@ -114,17 +114,36 @@ struct RowFields<'v, 'a> {
     view: &'v RecordsView<'a>,
     /// The row whose attributes are read.
     row: Option<usize>,
-    names: String,
+    /// Those of the row come first. The others are kept for later rows with the same keys.
     attributes: Vec<Attribute<'a>>,
+    /// The hash of the name of each attribute of the row.
+    hashes: Vec<u32>,
     /// The last value that was written as a query writes it.
     spelling: String,
 }
 
 struct Attribute<'a> {
-    /// The place of the name of its label in [`RowFields::names`].
-    name: Range<usize>,
-    /// None if no query can name its key.
-    value: Option<ColumnValue<'a>>,
+    key: &'a str,
+    /// The name of its label.
+    name: String,
+    hash: u32,
+    /// Whether a query can name its key.
+    can_be_named: bool,
+    value: ColumnValue<'a>,
+}
+
+impl<'a> Attribute<'a> {
+    /// `name` is a buffer.
+    fn new(key: &'a str, value: ColumnValue<'a>, mut name: String) -> Self {
+        name.clear();
+        push_label_name(&mut name, key);
+        let can_be_named = !key.is_empty() && (name == key || !key.contains(['"', '\\']));
+        Attribute { key, hash: hash_of(&name), name, can_be_named, value }
+    }
+}
+
+fn hash_of(name: &str) -> u32 {
+    XxHash3_64::oneshot(name.as_bytes()) as u32
 }
 
 impl RowFields<'_, '_> {
@@ -141,14 +160,17 @@ impl RowFields<'_, '_> {
             return (!is_id).then_some(LabelSource::Line);
         }
         self.read_attributes(row);
-        let names = self.names.as_bytes();
-        let is_named = |it: &&Attribute<'_>| names[it.name.clone()] == *label.as_bytes();
-        let mut named = self.attributes.iter().filter(is_named);
+        let hash = hash_of(label);
+        // The compiler compares many hashes at once if it need not stop at one.
+        let equal = self.hashes.iter().filter(|known| **known == hash).count();
+        let places = self.hashes.iter().enumerate().filter(|(_, known)| **known == hash);
+        let candidates = places.take(equal).map(|(at, _)| &self.attributes[at]);
+        let mut named = candidates.filter(|attribute| attribute.name == label);
         Some(match (named.next(), named.next()) {
-            _ if self.attributes.len() > ATTRIBUTES_MAX => LabelSource::Line,
+            _ if self.hashes.len() > ATTRIBUTES_MAX => LabelSource::Line,
             // A query takes this text in a stored field for no value.
             _ if ColumnValue::Text(ValueKind::String, value).is_null() => LabelSource::Line,
-            (Some(&Attribute { value: Some(stored), .. }), None) => {
+            (Some(&Attribute { value: stored, can_be_named: true, .. }), None) => {
                 return self.compare(stored, value);
             }
             (Some(_), _) => LabelSource::Line,
@@ -163,14 +185,14 @@ impl RowFields<'_, '_> {
         if self.row.replace(row) == Some(row) {
             return;
         }
-        self.names.clear();
-        self.attributes.clear();
-        for (key, value) in self.view.attributes(row).take(ATTRIBUTES_MAX + 1) {
-            let start = self.names.len();
-            push_label_name(&mut self.names, key);
-            let can_be_named = self.names[start..] == *key || !key.contains(['"', '\\']);
-            let value = Some(value).filter(|_| can_be_named && !key.is_empty());
-            self.attributes.push(Attribute { name: start..self.names.len(), value });
+        self.hashes.clear();
+        for (at, (key, value)) in self.view.attributes(row).take(ATTRIBUTES_MAX + 1).enumerate() {
+            match self.attributes.get_mut(at) {
+                Some(known) if known.key == key => known.value = value,
+                Some(other) => *other = Attribute::new(key, value, std::mem::take(&mut other.name)),
+                None => self.attributes.push(Attribute::new(key, value, String::new())),
+            }
+            self.hashes.push(self.attributes[at].hash);
         }
     }
 
@@ -183,6 +205,9 @@ impl RowFields<'_, '_> {
             return None;
         }
         // A shard stores the number and not its text, and a filter takes 5.0 for 5.
+        if is_equal && kind == ValueKind::Int && is_plain_integer(value) {
+            return None;
+        }
         if is_equal && is_number && !value.ends_with(".0") {
             self.spelling.clear();
             stored.to_value().write_text(&mut self.spelling);
@@ -196,6 +221,13 @@ impl RowFields<'_, '_> {
         let is_same = number.is_some() && number == value.parse().ok().and_then(bits);
         Some(if is_same { LabelSource::Number } else { LabelSource::Line })
     }
+}
+
+/// Whether a text is an integer that has no other spelling when it is stored.
+fn is_plain_integer(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'0'] | [b'1'..=b'9', ..])
+        && text.len() <= 18
+        && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Whether a text is some bytes in hexadecimal, in lower case.
