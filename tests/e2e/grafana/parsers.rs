@@ -196,14 +196,17 @@ fn a_parser_gives_the_same_answer_from_the_stored_fields_as_from_the_line() {
 #[test]
 fn a_label_is_found_whatever_its_name_and_the_sign_of_its_zero() {
     let server = Server::start();
-    let lines = [r#"{"msg":"m","body":5,"n":0}"#, r#"{"msg":"hello","n":1}"#];
+    let lines = [r#"{"msg":"m","body":5,"n":0,"t":0.50}"#, r#"{"msg":"hello","n":1}"#];
     let lines = (1_000..).map(nanos).zip(lines.map(str::to_owned));
     let (path, body) = request("api", "push", lines.collect());
     assert!(server.post(path, "application/json", body.to_string()).status < 300);
     server.flush();
-    for stages in
-        ["| json | n == -0", r#"| decolorize | json | body!="""#, r#"| line_format "x" | body="5""#]
-    {
+    for stages in [
+        "| json | n == -0",
+        r#"| decolorize | json | body!="""#,
+        r#"| line_format "x" | body="5""#,
+        r#"| json | label_format x=`{{ printf "%s." . t }}` | x="0.50.""#,
+    ] {
         let query = format!(r#"sum(count_over_time({{service_name="api"}} {stages} [1m]))"#);
         assert_eq!(answer(&server, &query).unwrap()[0]["values"][0][1], "1", "{stages}");
     }

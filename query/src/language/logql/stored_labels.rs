@@ -11,6 +11,7 @@ use needle_storage::line_forms::{
     BROKEN_JSON_LINE, JSON_LINE, LabelSource, LineParser, UNKNOWN_LINE,
 };
 
+use super::template;
 use super::tree::{self, LabelFilter, Stage};
 use crate::language::fields::{LINE_FORM, SEVERITY_TEXT};
 use crate::language::foreign::{FormCounts, Matcher, Translated, all_of, any_of, negated};
@@ -74,7 +75,9 @@ pub(super) fn label_uses<'q>(
         match stage {
             Stage::Filter(filter) => each_tested(filter, &mut add),
             Stage::Unwrap(name, unit) => add(name, *unit == "number"),
-            Stage::LineFormat(text) => names_in(text).for_each(|name| add(name, false)),
+            Stage::LineFormat(text) => {
+                template::labels(text).into_iter().for_each(|name| add(name, false));
+            }
             Stage::LabelFormat(sources) => {
                 for (name, source) in sources {
                     match source {
@@ -82,7 +85,7 @@ pub(super) fn label_uses<'q>(
                             [old, name].into_iter().for_each(|name| add(name, false));
                         }
                         tree::LabelSource::Template(text) => {
-                            names_in(text).for_each(|name| add(name, false));
+                            template::labels(text).into_iter().for_each(|name| add(name, false));
                         }
                     }
                 }
@@ -107,12 +110,6 @@ fn each_tested<'q>(filter: &'q LabelFilter, add: &mut impl FnMut(&'q str, bool))
             all.iter().for_each(|inner| each_tested(inner, add));
         }
     }
-}
-
-/// Each word behind a dot. The labels of a template are among them.
-fn names_in(template: &str) -> impl Iterator<Item = &str> {
-    let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
-    template.split('.').skip(1).filter_map(move |rest| rest.split(is_end).next())
 }
 
 /// Whether a filter drops each line with the error of the parser `json`.

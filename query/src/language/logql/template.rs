@@ -56,6 +56,41 @@ pub(super) fn expression(template: &str, plan: &LabelPlan, keys: &KnownKeys) -> 
     }
 }
 
+/// The labels that a valid template reads.
+pub(super) fn labels(mut template: &str) -> Vec<&str> {
+    let mut labels = Vec::new();
+    while let Ok((_, Some(mut action))) = next_action(&mut template) {
+        while let Some(next) = action.rest().chars().next() {
+            if action.has(".") {
+                labels.push(action.take(action.word().len()));
+            } else if !action.is_at_string() || action.string().is_err() {
+                action.take(action.quantity().len().max(action.word().len()).max(next.len_utf8()));
+            }
+        }
+    }
+    labels
+}
+
+/// Takes the text before the next action from a template, and that action.
+fn next_action<'t>(template: &mut &'t str) -> Written<(&'t str, Option<Scanner<'t>>)> {
+    let Some((text, inner)) = template.split_once("{{") else {
+        return Ok((std::mem::take(template), None));
+    };
+    let trimmed = inner.strip_prefix('-').filter(|it| it.starts_with(char::is_whitespace));
+    let (text, inner) = trimmed.map_or((text, inner), |inner| (text.trim_end(), inner));
+    let mut ahead = Scanner::new(inner, &[("/*", "*/")]);
+    while !ahead.rest().starts_with("}}") {
+        let next = ahead.rest().chars().next().ok_or("the template lacks `}}`")?;
+        if !ahead.is_at_string() || ahead.string().is_err() {
+            ahead.take(next.len_utf8());
+        }
+    }
+    let (action, rest) = (&inner[..ahead.position()], &ahead.rest()[2..]);
+    let trimmed = action.strip_suffix('-').filter(|it| it.ends_with(char::is_whitespace));
+    *template = if trimmed.is_some() { rest.trim_start() } else { rest };
+    Ok((text, Some(Scanner::new(trimmed.unwrap_or(action), &[("/*", "*/")]))))
+}
+
 struct Reader<'t, 'p> {
     rest: &'t str,
     plan: &'p LabelPlan,
@@ -67,7 +102,7 @@ impl<'t> Reader<'t, '_> {
     fn parts(&mut self, depth: usize) -> Written<(String, Option<Scanner<'t>>)> {
         let mut parts = Vec::new();
         let closing = loop {
-            let (text, action) = self.next()?;
+            let (text, action) = next_action(&mut self.rest)?;
             parts.extend((!text.is_empty()).then(|| single_quoted(text)));
             let Some(mut action) = action else { break None };
             match action.word() {
@@ -83,26 +118,6 @@ impl<'t> Reader<'t, '_> {
             parts = parts.chunks(64).map(|it| format!("concat({})", it.join(", "))).collect();
         }
         Ok((parts.pop().unwrap_or_else(|| "''".to_owned()), closing))
-    }
-
-    /// The text before the next action, and that action.
-    fn next(&mut self) -> Written<(&'t str, Option<Scanner<'t>>)> {
-        let Some((text, inner)) = self.rest.split_once("{{") else {
-            return Ok((std::mem::take(&mut self.rest), None));
-        };
-        let trimmed = inner.strip_prefix('-').filter(|it| it.starts_with(char::is_whitespace));
-        let (text, inner) = trimmed.map_or((text, inner), |inner| (text.trim_end(), inner));
-        let mut ahead = Scanner::new(inner, &[("/*", "*/")]);
-        while !ahead.rest().starts_with("}}") {
-            let next = ahead.rest().chars().next().ok_or("the template lacks `}}`")?;
-            if !ahead.is_at_string() || ahead.string().is_err() {
-                ahead.take(next.len_utf8());
-            }
-        }
-        let (action, rest) = (&inner[..ahead.position()], &ahead.rest()[2..]);
-        let trimmed = action.strip_suffix('-').filter(|it| it.ends_with(char::is_whitespace));
-        self.rest = if trimmed.is_some() { rest.trim_start() } else { rest };
-        Ok((text, Some(Scanner::new(trimmed.unwrap_or(action), &[("/*", "*/")]))))
     }
 
     fn branches(&mut self, mut action: Scanner<'t>, depth: usize) -> Written<String> {
