@@ -136,11 +136,14 @@ impl Cells {
             return None;
         }
         let mut numbers = self.scopes.of_rows(view, rows);
+        let mut cell = 0;
         for (row, number) in rows.iter().zip(&mut numbers) {
             let time = view.time(*row as usize);
-            let (cell, is_new) = self.cells.insert_full((self.slots.of(time), *number));
-            if is_new {
-                self.times.push((time, time));
+            let key = (self.slots.of(time), *number);
+            // Neighbours are often in one cell.
+            if self.cells.get_index(cell) != Some(&key) {
+                cell = self.cells.insert_full(key).0;
+                self.times.resize(self.cells.len(), (time, time));
             }
             let (first, last) = &mut self.times[cell];
             (*first, *last, *number) = (time.min(*first), time.max(*last), cell as u32);

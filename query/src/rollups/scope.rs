@@ -174,13 +174,14 @@ impl Scopes {
             view.services().filter(|_| service),
             view.severity_texts().filter(|_| outcome),
             view.names().filter(|_| name),
-            view.resource(),
         ];
         let code = |texts: Option<DictionaryView<'_>>, row| {
             texts.and_then(|texts| texts.code(row)).map_or(u32::MAX, |code| code as u32)
         };
         let attributes = self.environments_in_attributes(view, rows);
+        let resources = self.environments_in_resources(view, rows);
         let mut known: HashMap<[u32; 8], u32, ahash::RandomState> = HashMap::default();
+        let mut last = None;
         let scope_of = |(at, row): (usize, &u32)| {
             let row = *row as usize;
             let numbers = [
@@ -188,17 +189,21 @@ impl Scopes {
                 view.status(row).filter(|_| outcome).unwrap_or_default().0,
                 view.kind(row).filter(|_| kind).unwrap_or_default().0,
                 attributes.get(at).map_or(0, |number| *number as i32),
+                resources.get(at).map_or(0, |number| *number as i32),
             ];
-            let ([a, b, c, d], [e, f, g, h]) = (texts.map(|it| code(it, row)), numbers);
-            let key = [a, b, c, d, e as u32, f as u32, g as u32, h as u32];
-            *known.entry(key).or_insert_with(|| self.number(texts.map(|it| it?.get(row)), numbers))
+            let ([a, b, c], [d, e, f, g, h]) = (texts.map(|it| code(it, row)), numbers);
+            let key = [a, b, c, d as u32, e as u32, f as u32, g as u32, h as u32];
+            if let Some((_, number)) = last.filter(|(last_key, _)| *last_key == key) {
+                return number;
+            }
+            let new = || self.number(texts.map(|it| it?.get(row)), numbers);
+            last.insert((key, *known.entry(key).or_insert_with(new))).1
         };
         rows.iter().enumerate().map(scope_of).collect()
     }
 
-    fn number(&mut self, texts: [Option<&str>; 4], numbers: [i32; 4]) -> u32 {
-        let ([service, level, name, resource], [severity, status, kind, own]) = (texts, numbers);
-        let resource = resource.map_or(0, |json| self.environment_of_resource(json));
+    fn number(&mut self, texts: [Option<&str>; 3], numbers: [i32; 5]) -> u32 {
+        let ([service, level, name], [severity, status, kind, own, resource]) = (texts, numbers);
         let scope = Scope {
             service: service.unwrap_or_default().to_owned(),
             attributes: self.environments[own as usize].clone(),
@@ -210,6 +215,19 @@ impl Scopes {
             name: name.map(str::to_owned),
         };
         self.all.insert_full(scope).0 as u32
+    }
+
+    /// The number of the environment in the resource of each row; empty if no row has a resource.
+    fn environments_in_resources(&mut self, view: &RecordsView<'_>, rows: &[u32]) -> Vec<u32> {
+        let Some(resources) = view.resource() else { return Vec::new() };
+        let mut by_code = vec![None; resources.texts()];
+        let mut environment_of = |code: usize| {
+            let json = || resources.values().value(code);
+            *by_code[code].get_or_insert_with(|| self.environment_of_resource(json()))
+        };
+        rows.iter()
+            .map(|row| resources.code(*row as usize).map_or(0, &mut environment_of))
+            .collect()
     }
 
     fn environment_of_resource(&mut self, json: &str) -> u32 {

@@ -90,10 +90,10 @@ impl FieldCounts {
         }
         for own in view.attribute_columns() {
             let (kind, all) = own.present();
-            let count = if rows.len() == view.len() {
-                all
-            } else {
-                rows.iter().filter(|row| own.get(**row as usize).is_some()).count()
+            let count = match own.nulls() {
+                _ if all == 0 || rows.len() == view.len() => all,
+                None => rows.len(),
+                Some(nulls) => rows.iter().filter(|row| nulls.is_valid(**row as usize)).count(),
             };
             self.add_attribute(own.key, kind, count as u64);
         }

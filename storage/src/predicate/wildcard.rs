@@ -21,14 +21,18 @@ impl Wildcard {
     pub fn matches(&self, text: &str) -> bool {
         let (first, rest) = self.pieces.split_first().expect("split yields at least one piece");
         let Some((last, middle)) = rest.split_last() else { return text == first };
-        let Some(mut left) = text.strip_prefix(first.as_str()) else { return false };
+        // Most patterns begin or end with a star. Comparing the empty piece is not free.
+        if !first.is_empty() && !text.starts_with(first.as_str()) {
+            return false;
+        }
+        let mut left = &text[first.len()..];
         for piece in middle {
             match left.find(piece.as_str()) {
                 Some(at) => left = &left[at + piece.len()..],
                 None => return false,
             }
         }
-        left.len() >= last.len() && left.ends_with(last.as_str())
+        last.is_empty() || left.ends_with(last.as_str())
     }
 }
 

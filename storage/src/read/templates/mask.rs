@@ -179,23 +179,26 @@ impl Masker<'_> {
 
     /// Masks a chunk without the punctuation around it.
     fn core(&mut self, text: &str) {
-        if text.contains("://") {
+        let has_colon = text.bytes().any(|byte| byte == b':');
+        if text.bytes().all(|byte| byte.is_ascii_digit()) {
+            self.mask(VariableKind::Number);
+        } else if has_colon && text.contains("://") {
             self.mask(VariableKind::Url);
-        } else if is_hardware_address(text) {
+        } else if has_colon && is_hardware_address(text) {
             self.mask(VariableKind::Hex);
         } else if is_time(text) {
             self.mask(VariableKind::Time);
+        } else if !has_colon {
+            self.part(text);
         } else if is_ip6(text) {
             self.mask(VariableKind::Ip);
-        } else if text.contains(':') {
+        } else {
             for (at, part) in text.split(':').enumerate() {
                 if at > 0 {
                     self.punctuation(':');
                 }
                 self.part(part);
             }
-        } else {
-            self.part(text);
         }
     }
 
@@ -255,11 +258,12 @@ fn is_word(byte: u8) -> bool {
 
 /// The mask of a part that is a single value.
 fn whole(text: &str) -> Option<VariableKind> {
-    if is_ip4(text) {
+    let may_be_numeric = text.starts_with(|first| matches!(first, '0'..='9' | '+' | '-' | '.'));
+    if may_be_numeric && is_ip4(text) {
         Some(VariableKind::Ip)
-    } else if is_number(text) {
+    } else if may_be_numeric && is_number(text) {
         Some(VariableKind::Number)
-    } else if is_duration(text) {
+    } else if may_be_numeric && is_duration(text) {
         Some(VariableKind::Duration)
     } else if is_mail_address(text) {
         Some(VariableKind::Mail)

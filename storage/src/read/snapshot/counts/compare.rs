@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::field_stats::{PART_COLUMNS, field_columns};
 use crate::model::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordField, RecordsView,
-    UnixNanos, Value, ValueKind, column,
+    UnixNanos, Value, column,
 };
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, matching_among, without,
@@ -20,7 +20,8 @@ use crate::predicate::{
 use crate::read::snapshot::scan::time_range::TimeRange;
 
 use super::field_values::{
-    ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,
+    ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, VALUES_MAX,
+    ValueCounts, text_value,
 };
 use crate::read::snapshot::scan::{RowNumbers, RowSink};
 use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
@@ -198,8 +199,7 @@ impl<'c> ComparisonCollector<'c> {
     }
 
     fn count_columns(&mut self, view: &RecordsView<'_>, rows: &[u32], side: usize) {
-        let facets = self.facets.clone();
-        for (name, facet) in &facets {
+        for (name, facet) in &self.facets {
             let mut numbers: HashMap<String, u32, ahash::RandomState> = HashMap::default();
             let mut counts: Vec<u64> = Vec::new();
             let mut number_of = |value: &str| match numbers.get(value) {
@@ -217,7 +217,7 @@ impl<'c> ComparisonCollector<'c> {
             };
             FacetValues::of(Some(facet), view).count(rows, &mut number_of, &mut add);
             let count_of = |number: u32| counts.get(number as usize).copied().unwrap_or(0);
-            let values = numbers.into_iter().map(|(value, number)| (value, count_of(number)));
+            let values = numbers.iter().map(|(text, number)| (text_value(text), count_of(*number)));
             self.counts.add_all(ComparedPlace::Column(name), values, side);
         }
     }
@@ -230,9 +230,13 @@ impl<'c> ComparisonCollector<'c> {
         rows: &RowSet,
         side: usize,
     ) {
-        let place = ComparedPlace::Attribute(own.key.to_owned());
         let present = rows.without(own.nulls());
+        if present.set_indices().next().is_none() {
+            return;
+        }
+        let place = ComparedPlace::Attribute(own.key.to_owned());
         let lengths = match own.values {
+            _ if self.id_lengths == 0 => 0,
             AttributeValues::Text(texts) => lengths_in(texts),
             AttributeValues::Dictionary(texts) => lengths_in(texts.values()),
             AttributeValues::Int(_) => INTEGER_LENGTHS,
@@ -247,8 +251,8 @@ impl<'c> ComparisonCollector<'c> {
         }
         let counts = match own.values {
             AttributeValues::Dictionary(texts) => {
-                let is_value = |text| !ColumnValue::Text(ValueKind::String, text).is_null();
-                let values = rows.count_texts(texts).filter(|(text, _)| is_value(*text));
+                let values = rows.count_texts(texts).map(|(text, count)| (text_value(text), count));
+                let values = values.filter(|(value, _)| !value.is_null());
                 return self.counts.add_all(place, values, side);
             }
             AttributeValues::Text(texts) => count_equal(&present, |row| texts.value(row)),
@@ -259,7 +263,7 @@ impl<'c> ComparisonCollector<'c> {
             AttributeValues::Bool(truths) => count_equal(&present, |row| truths.value(row)),
         };
         let values = counts.into_iter().filter_map(|(row, count)| {
-            Some((own.get(row).filter(|value| !value.is_null())?.text(), count))
+            Some((own.get(row).filter(|value| !value.is_null())?, count))
         });
         self.counts.add_all(place, values, side);
     }
@@ -288,7 +292,7 @@ impl<'c> ComparisonCollector<'c> {
             if values.iter().any(|(row, value)| is_request_id(*value, view, *row)) {
                 self.counts.leave_out(&place, SkipReason::Ids);
             }
-            self.counts.add_all(place, values.iter().map(|(_, value)| (value.text(), 1)), side);
+            self.counts.add_all(place, values.iter().map(|(_, value)| (*value, 1)), side);
         }
     }
 
@@ -359,12 +363,8 @@ fn count_equal<T: Eq + Hash>(
     value_of: impl Fn(usize) -> T,
 ) -> Vec<(usize, u64)> {
     let mut counts: HashMap<T, (usize, u64), ahash::RandomState> = HashMap::default();
-    for row in rows.set_indices() {
-        match counts.get_mut(&value_of(row)) {
-            Some((_, count)) => *count += 1,
-            None => _ = counts.insert(value_of(row), (row, 1)),
-        }
-    }
+    counts.reserve(rows.count_set_bits().min(VALUES_MAX));
+    rows.set_indices().for_each(|row| counts.entry(value_of(row)).or_insert((row, 0)).1 += 1);
     counts.into_values().collect()
 }
 

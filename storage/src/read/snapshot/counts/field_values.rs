@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::model::RecordField;
+use crate::model::{ColumnValue, RecordField, ValueKind};
 use crate::read::snapshot::Coverage;
 
 /// The number of selected records, and of those in the baseline.
@@ -142,7 +142,9 @@ impl ValueCounts {
                 self.leave_out(&place, why);
                 self.add(place, "", side, present);
             }
-            None => self.add_all(place, values, side),
+            None => {
+                self.add_all(place, values.map(|(text, count)| (text_value(text), count)), side);
+            }
         }
     }
 
@@ -171,31 +173,33 @@ impl ValueCounts {
     }
 
     pub(crate) fn add(&mut self, place: ComparedPlace, value: &str, side: usize, count: u64) {
-        self.add_all(place, [(value, count)].into_iter(), side);
+        self.add_all(place, [(text_value(value), count)].into_iter(), side);
     }
 
     /// Adds values of one field, each with its number of records.
-    pub(crate) fn add_all(
+    pub(crate) fn add_all<'v>(
         &mut self,
         place: ComparedPlace,
-        values: impl Iterator<Item = (impl AsRef<str>, u64)>,
+        values: impl Iterator<Item = (ColumnValue<'v>, u64)>,
         side: usize,
     ) {
         let mut values = values.filter(|(_, count)| *count > 0).peekable();
         let mut all_values = self.all_values;
         let Some(field) = values.peek().and_then(|_| self.field(place)) else { return };
         for (value, count) in values {
-            let value = value.as_ref();
             field.present[side] += count;
-            if let Some(counts) = field.values.get_mut(value) {
+            if field.skip_reason.is_some() {
+                continue;
+            }
+            let value = value.text();
+            if let Some(counts) = field.values.get_mut(value.as_ref()) {
                 counts[side] += count;
-            } else if field.skip_reason.is_none()
-                && all_values < ALL_VALUES_MAX
+            } else if all_values < ALL_VALUES_MAX
                 && field.values.len() < VALUES_MAX
                 && field.bytes + value.len() <= VALUES_BYTES_MAX
             {
                 field.bytes += value.len();
-                field.values.entry(value.to_owned()).or_default()[side] = count;
+                field.values.entry(value.into_owned()).or_default()[side] = count;
                 all_values += 1;
             } else {
                 all_values -= field.leave_out(SkipReason::TooMany);
@@ -203,6 +207,10 @@ impl ValueCounts {
         }
         self.all_values = all_values;
     }
+}
+
+pub(super) fn text_value(text: &str) -> ColumnValue<'_> {
+    ColumnValue::Text(ValueKind::String, text)
 }
 
 impl ComparedField {
