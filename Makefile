@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages docs readme record-release
+.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
 .PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
@@ -65,7 +65,7 @@ soak: system-tools ## random campaigns and long tests; DURATION=120 seconds for 
 	@echo "SEED=$(SEED)"
 	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
 
-interop: system-tools ## tests with real SDKs, loggers and object stores, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
+interop: system-tools ## tests with real SDKs, loggers and object stores, an instrumented application, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
 	@$(WITH_DATA) $(RUNNER) interop $(SELECTION)
 
 test-deploy: $(if $(PROGRAM),,build) ## runs the compose files, the chart, Terraform and the alert rules, with the program of the tests or PROGRAM=file
@@ -79,6 +79,14 @@ test-loggers: $(if $(PROGRAM),,build) ## imports what real loggers write, with t
 test-packages: $(if $(PROGRAM),,build) ## installs and uses each package, with the program of the tests or PROGRAM=file
 	@$(MAKE) --no-print-directory dist PROGRAM="$(or $(PROGRAM),$(DEV_PROGRAM))" DIST="$(TARGET_DIR)/packages"
 	@$(WITH_DATA) $(if $(PROGRAM),,$(DEV_COMMIT)) sh tests/packages/run.sh "$(TARGET_DIR)/packages"
+
+test-real-app: $(if $(PROGRAM),,build) ## runs a shop under OpenTelemetry's instrumentation, with the program of the tests or PROGRAM=file
+	@sh tests/tools.sh interop
+	@SEED=$(SEED) sh tests/real_app/run.sh "$(or $(PROGRAM),$(DEV_PROGRAM))"
+
+record-real-app: ## saves what that shop exports in tests/real_app/recording, for the browser tests
+	@sh tests/tools.sh interop
+	@sh tests/real_app/with-packages.sh tests/real_app/record.py
 
 record-release: system-tools ## saves the files and answers of a released program in tests/compat; PROGRAM=file
 	@python3 tests/compat/record.py $(if $(PROGRAM),"$(PROGRAM)",$(error give the released program: PROGRAM=file))

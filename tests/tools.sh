@@ -19,6 +19,7 @@ if [ "$goal" = interop ]; then
     [ -x /lib/systemd/systemd-journal-upload ] || need systemd-journal-remote
     command -v prometheus-alertmanager >/dev/null || need prometheus-alertmanager
     command -v promtool >/dev/null || need prometheus
+    command -v redis-server >/dev/null || need redis-server
     command -v openssl >/dev/null || need openssl
 fi
 command -v npm >/dev/null || need npm

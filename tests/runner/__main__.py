@@ -65,9 +65,10 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
     if goal == "interop":
         readers = ("readers of Parquet", command("make", "readers"))
         loggers = ("real loggers", command("make", "test-loggers"))
+        application = ("real application", command("make", "test-real-app"))
         packages = ("packages", command("make", "test-packages"))
         deployments = ("deployments", command("make", "test-deploy"))
-        return [tools, build, tests, readers, loggers, packages, deployments]
+        return [tools, build, tests, readers, loggers, application, packages, deployments]
     lint: list[Step] = [
         tools,
         ("Rust format", command(*cargo.CARGO, "fmt", "--all", "--check")),

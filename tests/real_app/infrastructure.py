@@ -1,0 +1,90 @@
+"""Runs PostgreSQL, Redis and nginx."""
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from commands import run
+from ports import Ports
+from processes import Process
+
+ACCESS_LOG = "nginx.log"
+
+NGINX_SETTINGS = """
+daemon off;
+master_process off;
+pid nginx.pid;
+error_log stderr notice;
+events {}
+http {
+    client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp;
+    scgi_temp_path temp; uwsgi_temp_path temp;
+    log_format request '$remote_addr - $remote_user [$time_local] "$request" $status '
+        '$body_bytes_sent "$http_referer" "$http_user_agent" rt=$request_time '
+        'request_id=$request_id';
+    server {
+        listen 127.0.0.1:NGINX_PORT;
+        access_log ACCESS_LOG request;
+        add_header X-Request-Id $request_id always;
+        location / {
+            proxy_pass http://127.0.0.1:SHOP_PORT;
+            proxy_set_header Host $http_host;
+            proxy_set_header X-Request-Id $request_id;
+        }
+    }
+}
+"""
+
+
+@contextmanager
+def postgresql(port: int) -> Iterator[None]:
+    """Run PostgreSQL with the empty database `shop` until the block ends."""
+    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+    programs = Path(installed).resolve().parent
+    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
+    user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
+    with tempfile.TemporaryDirectory() as data:
+        if user:
+            shutil.chown(data, "nobody")
+        options = ["--auth=trust", "--username=shop", "--no-sync", "--no-locale", "--encoding=UTF8"]
+        run(*user, programs / "initdb", *options, data)
+        settings = [
+            "listen_addresses = '127.0.0.1'",
+            f"port = {port}",
+            "unix_socket_directories = ''",
+            "fsync = off",
+        ]
+        Path(data, "postgresql.conf").write_text("\n".join(settings))
+        control = [*user, str(programs / "pg_ctl"), "--pgdata", data, "--log", f"{data}/start"]
+        run(*control, "start")
+        try:
+            run(programs / "createdb", "--host=127.0.0.1", f"--port={port}", "-U", "shop", "shop")
+            yield
+        finally:
+            run(*control, "stop")
+
+
+def redis(port: int, folder: Path) -> Process:
+    """Describe a Redis that saves nothing."""
+    return Process(
+        ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""],
+        folder / "redis.out",
+        ready_text="Ready to accept connections",
+    )
+
+
+def nginx(ports: Ports, folder: Path) -> Process:
+    """Describe an nginx in front of the shop, and write its settings."""
+    settings = NGINX_SETTINGS.replace("NGINX_PORT", str(ports.nginx))
+    settings = settings.replace("SHOP_PORT", str(ports.shop)).replace("ACCESS_LOG", ACCESS_LOG)
+    (folder / "nginx.conf").write_text(settings)
+    program = shutil.which("nginx") or "/usr/sbin/nginx"
+    return Process(
+        [program, "-p", folder, "-c", "nginx.conf", "-e", "stderr"],
+        folder / "nginx.out",
+        # nginx writes this after it has opened its port.
+        ready_text="event method",
+    )

@@ -1,0 +1,119 @@
+"""Describes the instrumented services: `shop`, `worker` and `prices`."""
+
+import os
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from commands import Argument
+from ports import Ports
+from processes import TIMEOUT_S, Process
+
+SOURCES = Path(__file__).resolve().parent / "app"
+# with-packages.sh installs these folders.
+VENV = Path(os.environ["REAL_APP_VENV"])
+PRICES = Path(os.environ["REAL_APP_PRICES"])
+
+# These detectors read only the own process and host. The default of Node.js also asks the metadata
+# addresses of four clouds.
+NODE_DETECTORS = "env,host,process,serviceinstance"
+PYTHON_DETECTORS = "host,process,otel"
+
+
+@dataclass(frozen=True)
+class Release:
+    """A version of `shop` and `worker`."""
+
+    version: str
+    has_bugs: bool
+
+
+@dataclass(frozen=True)
+class Exporter:
+    """Where and how the SDKs send OTLP."""
+
+    url: str
+    is_json: bool
+
+
+@dataclass(frozen=True)
+class Services:
+    """What all services share: ports, the receiver of OTLP, and the folder for their output."""
+
+    ports: Ports
+    exporter: Exporter
+    folder: Path
+
+    def seed_database(self) -> None:
+        """Create the tables and their rows, without instrumentation."""
+        command: list[Argument] = [VENV / "bin/python", "-m", "shop.seed"]
+        variables = self._django_variables()
+        subprocess.run(
+            command, env=variables, stdout=subprocess.PIPE, timeout=TIMEOUT_S, check=True
+        )
+
+    def shop(self, release: Release) -> Process:
+        """Describe Django in Gunicorn."""
+        address = f"127.0.0.1:{self.ports.shop}"
+        arguments = ["--bind", address, "--preload", "--no-control-socket", "shop.wsgi"]
+        return self._python("shop", release, [VENV / "bin/gunicorn", *arguments], "Booting worker")
+
+    def worker(self, release: Release) -> Process:
+        """Describe Celery's worker."""
+        # A process of the default pool would exit without exporting its last spans.
+        arguments = ["--app=shop.celery", "worker", "--pool=solo", "--loglevel=INFO"]
+        return self._python("worker", release, [VENV / "bin/celery", *arguments], " ready.")
+
+    def prices(self) -> Process:
+        """Describe Express."""
+        variables = {
+            **self._sdk_variables("prices", "3.2.0"),
+            "OTEL_NODE_RESOURCE_DETECTORS": NODE_DETECTORS,
+            "OTEL_EXPORTER_OTLP_PROTOCOL": "http/json"
+            if self.exporter.is_json
+            else "http/protobuf",
+            "NODE_PATH": str(PRICES / "node_modules"),
+            "NODE_OPTIONS": "--require @opentelemetry/auto-instrumentations-node/register",
+            "PRICES_PORT": str(self.ports.prices),
+            "PARTNER_URL": f"http://localhost:{self.ports.partner}",
+        }
+        command: list[Argument] = ["node", PRICES / "server.cjs"]
+        return Process(command, self.folder / "prices.out", variables, "listening")
+
+    def _python(self, name: str, release: Release, command: list[Argument], ready: str) -> Process:
+        exporter = "otlp_json_http" if self.exporter.is_json else "otlp_proto_http"
+        variables = {
+            **self._django_variables(),
+            **self._sdk_variables(name, release.version),
+            "SHOP_HAS_BUGS": str(int(release.has_bugs)),
+            "OTEL_EXPERIMENTAL_RESOURCE_DETECTORS": PYTHON_DETECTORS,
+            "OTEL_TRACES_EXPORTER": exporter,
+            "OTEL_LOGS_EXPORTER": exporter,
+            "OTEL_INSTRUMENTATION_HTTP_CAPTURE_HEADERS_SERVER_REQUEST": "x-request-id",
+            "OTEL_INSTRUMENTATION_GENAI_CAPTURE_MESSAGE_CONTENT": "span_only",
+            "OTEL_PYTHON_LOG_CODE_ATTRIBUTES": "true",
+        }
+        log = self.folder / f"{name}-{release.version}.out"
+        return Process([VENV / "bin/opentelemetry-instrument", *command], log, variables, ready)
+
+    def _django_variables(self) -> dict[str, str]:
+        return {
+            "PYTHONPATH": str(SOURCES),
+            # The compiled files stay out of the checkout, and serve the next start.
+            "PYTHONPYCACHEPREFIX": str(VENV / "pycache"),
+            "DJANGO_SETTINGS_MODULE": "shop.settings",
+            "POSTGRESQL_PORT": str(self.ports.postgresql),
+            "REDIS_PORT": str(self.ports.redis),
+            "PRICES_PORT": str(self.ports.prices),
+            "OPENAI_BASE_URL": f"http://localhost:{self.ports.model}/v1",
+            "OPENAI_API_KEY": "unused",
+        }
+
+    def _sdk_variables(self, name: str, version: str) -> dict[str, str]:
+        resource = f"service.version={version},deployment.environment.name=production"
+        return {
+            "OTEL_SERVICE_NAME": name,
+            "OTEL_RESOURCE_ATTRIBUTES": resource,
+            "OTEL_EXPORTER_OTLP_ENDPOINT": self.exporter.url,
+            "OTEL_METRICS_EXPORTER": "none",
+        }
