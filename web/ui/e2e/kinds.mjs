@@ -8,9 +8,8 @@
 import assert from "node:assert/strict";
 import { api, assertAccessible, base, browser, onPage, poll } from "./browser.mjs";
 import { assertLeadsOn, assertNamesVisible, assertNoOverflow, visitor } from "./kinds/checks.mjs";
-import { GENERATORS } from "./kinds/generators.mjs";
-import { sendRecords } from "./kinds/otlp.mjs";
 import { otherPages, pagesOfData } from "./kinds/pages.mjs";
+import { SENDERS } from "./kinds/senders.mjs";
 
 const WIDE = { width: 1400, height: 900 };
 const PHONE = { width: 360, height: 780 };
@@ -22,6 +21,13 @@ const PHONE = { width: 360, height: 780 };
  */
 const KINDS = {
   demo: { service: "orders", filter: "version:2.8.0", axe: WIDE, theme: "light" },
+  "real-app": {
+    service: "shop",
+    filter: "version:1.5.0",
+    axe: WIDE,
+    theme: "light",
+    allPages: true,
+  },
   "plain-logs": {
     service: "billing",
     filter: "host:node-2",
@@ -59,17 +65,17 @@ assert.ok(kind, `KIND is one of ${Object.keys(KINDS).join(", ")}`);
 
 async function fill() {
   if (name === "demo" || (await api("count")).count > 0) return;
-  const records = GENERATORS[name]();
-  await sendRecords(base, records);
-  await poll("the records", async () => (await api("count")).count === records.length);
+  const sent = await SENDERS[name](base);
+  await poll("the records", async () => (await api("count")).count === sent);
 }
 
 /**
  * A closed range, so that the page and the test count the same records while more arrive. An hour
- * of the demo has more records than Explore counts requests in.
+ * of the demo has more records than Explore counts requests in. The recording lasts only about two
+ * minutes, so its range ends now.
  */
 function recentRange() {
-  const end = Date.now() - 120_000;
+  const end = Date.now() - (name === "real-app" ? 0 : 120_000);
   const start = end - (name === "demo" ? 10 : 60) * 60_000;
   return { start: new Date(start).toISOString(), end: new Date(end).toISOString() };
 }
