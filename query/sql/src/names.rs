@@ -122,7 +122,12 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         Field::Id(kind, Some(key)) if !known.attributes.contains_key(key) => {
             return Some(Field::Id(*kind, None));
         }
-        Field::Time | Field::Service | Field::Duration | Field::Signal | Field::Id(..) => true,
+        Field::Time
+        | Field::Service
+        | Field::Duration
+        | Field::Derived(_)
+        | Field::Signal
+        | Field::Id(..) => true,
     };
     is_there.then(|| field.clone())
 }

@@ -59,6 +59,10 @@ pub const PATH: Convention = Convention::of(
 );
 /// The template of a path.
 pub const ROUTE: Convention = Convention::of(&["http.route"], &[]);
+/// The template of the path of a request that a span serves or sends.
+pub const ROUTE_OF_LABEL: Convention = Convention::of(&["http.route", "url.template"], &[]);
+/// The first line of an HTTP request, as nginx's `$request` has it: `GET /cart HTTP/1.1`.
+pub const REQUEST_LINE: Convention = Convention::of(&[], &["request"]);
 /// The whole URL of an HTTP request.
 pub const URL: Convention = Convention::of(&["url.full", "http.url"], &[]);
 /// The status code of an HTTP response.
@@ -75,6 +79,9 @@ pub const STATUS: Convention = Convention::of(
         "status",
     ],
 );
+/// How a call of gRPC or a task of Celery ended.
+pub const OUTCOME: Convention =
+    Convention::of(&["rpc.response.status_code", "rpc.grpc.status_code"], &["celery.state"]);
 
 /// The process that sent a record, or else the narrowest place in which it runs.
 pub const INSTANCE: Convention = Convention::of(
@@ -194,6 +201,18 @@ pub const PEER: Convention = Convention::of(
     ],
     &[],
 );
+/// The name of the service that a span calls.
+pub const CALLED_SERVICE: Convention = Convention::of(&["service.peer.name", "peer.service"], &[]);
+/// The host that a span calls. `peer.hostname` is OpenTracing's.
+pub const SERVER: Convention = Convention::of(
+    &["server.address", "net.peer.name", "http.host", "network.peer.address", "net.peer.ip"],
+    &["peer.hostname"],
+);
+/// The port of that host.
+pub const SERVER_PORT: Convention =
+    Convention::of(&["server.port", "net.peer.port", "network.peer.port"], &[]);
+/// The service of a remote procedure.
+pub const RPC_SERVICE: Convention = Convention::of(&["rpc.service"], &[]);
 /// The name of a database.
 pub const DATABASE: Convention = Convention::of(&["db.namespace", "db.name"], &[]);
 /// The product behind a database or a cache.
@@ -202,6 +221,33 @@ pub const DATABASE_SYSTEM: Convention = Convention::of(&["db.system.name", "db.s
 pub const MESSAGING_SYSTEM: Convention = Convention::of(&["messaging.system"], &[]);
 /// The statement that a database runs.
 pub const STATEMENT: Convention = Convention::of(&["db.query.text", "db.statement"], &[]);
+/// The verb and the tables of a statement.
+pub const STATEMENT_SUMMARY: Convention = Convention::of(&["db.query.summary"], &[]);
+/// The verb of a statement.
+pub const DATABASE_OPERATION: Convention =
+    Convention::of(&["db.operation.name", "db.operation"], &[]);
+/// The table or the collection of a statement.
+pub const COLLECTION: Convention = Convention::of(
+    &["db.collection.name", "db.sql.table", "db.mongodb.collection", "db.cassandra.table"],
+    &[],
+);
+/// The queue or the topic of a message.
+pub const DESTINATION: Convention = Convention::of(
+    &["messaging.destination.template", "messaging.destination.name", "messaging.destination"],
+    &[],
+);
+/// The provider of a language model.
+pub const MODEL_PROVIDER: Convention =
+    Convention::of(&["gen_ai.provider.name", "gen_ai.system"], &[]);
+/// The language model of a call.
+pub const MODEL: Convention =
+    Convention::of(&["gen_ai.request.model", "gen_ai.response.model"], &[]);
+/// The number of tokens that a model received.
+pub const INPUT_TOKENS: Convention =
+    Convention::of(&["gen_ai.usage.input_tokens", "gen_ai.usage.prompt_tokens"], &[]);
+/// The number of tokens that a model wrote.
+pub const OUTPUT_TOKENS: Convention =
+    Convention::of(&["gen_ai.usage.output_tokens", "gen_ai.usage.completion_tokens"], &[]);
 
 /// The type of an exception. The other keys of exceptions are those of ECS, Datadog, pino, zap,
 /// slog, Logback's Logstash encoder, python-json-logger and Serilog. Loggers also use them for
@@ -320,8 +366,8 @@ pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
     DATABASE_SYSTEM.standard,
     DATABASE.standard,
     STATEMENT.standard,
-    &["db.operation.name", "db.operation"],
-    &["db.collection.name", "db.sql.table", "db.mongodb.collection", "db.cassandra.table"],
+    DATABASE_OPERATION.standard,
+    COLLECTION.standard,
     &["rpc.system.name", "rpc.system"],
     &["rpc.response.status_code", "rpc.grpc.status_code"],
     &["messaging.operation.name", "messaging.operation"],
@@ -331,13 +377,13 @@ pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
         "messaging.consumer_group",
     ],
     &["messaging.client.id", "messaging.client_id"],
-    &["service.peer.name", "peer.service"],
+    CALLED_SERVICE.standard,
     ENVIRONMENT.standard,
     &["code.function.name", "code.function"],
     &["code.file.path", "code.filepath"],
     &["code.line.number", "code.lineno"],
     &["faas.invocation_id", "faas.execution"],
-    &["gen_ai.provider.name", "gen_ai.system"],
+    MODEL_PROVIDER.standard,
     &["scope.name", "otel.scope.name", "otel.library.name"],
     &["scope.version", "otel.scope.version", "otel.library.version"],
 ];

@@ -6,6 +6,7 @@ pub mod conventions;
 pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;
+pub mod labels;
 mod letter_variants;
 mod number_column;
 mod record;

@@ -9,6 +9,7 @@ use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::model::conventions::EXCEPTION_KEYS;
+use crate::model::labels::LabelSourceReader;
 use crate::model::{
     CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, SENDER_KEY, Severity, Signal, SpanKind,
     StatusCode, TraceId, UnixNanos, Value, ValueKind, words_lowercase,
@@ -132,6 +133,9 @@ pub(super) fn field_holds(
         Field::LineForm => view.line_form(row).is_some_and(|form| form_holds(test, form)),
         Field::SeverityText => text_field_holds(test, view.severity_text(row)),
         Field::Name => text_field_holds(test, view.name(row)),
+        Field::Derived(derived) => {
+            text_field_holds(test, LabelSourceReader::new(view).get(row).get(*derived).as_deref())
+        }
         Field::Status => text_field_holds(test, view.status(row).map(StatusCode::name)),
         Field::StatusMessage => text_field_holds(test, view.status_message(row)),
         Field::SpanKind => text_field_holds(test, view.kind(row).map(SpanKind::name)),

@@ -7,6 +7,7 @@ use arrow::buffer::NullBuffer;
 use arrow::datatypes::{Int32Type, UInt8Type};
 use serde::{Deserialize, Serialize};
 
+use super::derived::DerivedReader;
 use super::evaluate::is_plain_log;
 use super::id_values::id_of;
 use super::within::WithinReader;
@@ -64,6 +65,7 @@ enum FacetColumn<'v, 'a> {
     Resource(DictionaryView<'a>, &'v [String]),
     Within(WithinReader<'v, 'a>),
     Durations(DurationReader<'v, 'a>),
+    Derived(DerivedReader<'v, 'a>),
     Id(&'v RecordsView<'a>, IdKind, Option<&'v str>),
     OfPlainLogs(&'v RecordsView<'a>, Box<FacetColumn<'v, 'a>>),
 }
@@ -311,6 +313,9 @@ fn add_places<'v, 'a>(
             let durations = Some(DurationReader::new(view)).filter(DurationReader::may_have_values);
             places.extend(durations.map(FacetColumn::Durations));
         }
+        Field::Derived(derived) => {
+            places.push(FacetColumn::Derived(DerivedReader::new(*derived, view)));
+        }
         Field::Signal => places.push(FacetColumn::Signal(view.signal)),
         Field::Id(kind, key) => {
             let key = key.as_deref().filter(|key| view.has_attribute(key));
@@ -433,6 +438,7 @@ impl FacetColumn<'_, '_> {
             | FacetColumn::Plain(_)
             | FacetColumn::OtherAttributes(..)
             | FacetColumn::Durations(_)
+            | FacetColumn::Derived(_)
             | FacetColumn::Id(..)
             | FacetColumn::OfPlainLogs(..)
             | FacetColumn::Within(_) => None,
@@ -456,6 +462,7 @@ impl FacetColumn<'_, '_> {
             FacetColumn::Row(view, text) => text(view, row),
             FacetColumn::Enum(numbers, name_of) => Some(name_of(numbers[row]).into()),
             FacetColumn::Durations(reader) => reader.get(row).map(|nanos| nanos.to_string().into()),
+            FacetColumn::Derived(reader) => reader.get(row).map(|text| text.to_string().into()),
             FacetColumn::Id(view, kind, key) => id_of(*kind, *key, view, row),
             FacetColumn::OfPlainLogs(view, own) => {
                 return own.value(row).filter(|_| is_plain_log(view, row));

@@ -4,6 +4,7 @@
 
 mod attributes;
 mod body_search;
+mod derived;
 mod durations;
 mod evaluate;
 mod every_value;
@@ -35,6 +36,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::conventions::duration_keys;
 use crate::model::field_stats::FieldCounts;
+use crate::model::labels::Derived;
 use crate::model::{
     CanonicalId, ColumnValue, IdHash, IdTerm, Record, RecordField, RecordsView, Severity, Signal,
     SpanId, SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, record_batches,
@@ -402,6 +404,8 @@ pub enum Field {
     SeverityText,
     /// Name of a span.
     Name,
+    /// The label, the target or the statement pattern.
+    Derived(Derived),
     /// In nanoseconds: the duration of a span, or the one that a log states in an attribute such as
     /// `duration_ms`.
     Duration,

@@ -8,6 +8,7 @@ use super::id_values::id_of;
 use super::value_test::is_plain;
 use super::within::WithinReader;
 use super::{DurationReader, Field};
+use crate::model::labels::LabelSourceReader;
 use crate::model::{
     ColumnValue, RecordsView, Signal, SpanKind, StatusCode, Value, ValueKind, Within,
 };
@@ -21,6 +22,7 @@ pub struct FieldReader<'v, 'a> {
     /// For each field, the readers for values within other parts of a record.
     within: Vec<Vec<WithinReader<'v, 'a>>>,
     durations: Option<DurationReader<'v, 'a>>,
+    labels: Option<LabelSourceReader<'v, 'a>>,
 }
 
 impl<'v, 'a> FieldReader<'v, 'a> {
@@ -28,7 +30,9 @@ impl<'v, 'a> FieldReader<'v, 'a> {
     pub fn new(fields: &'v [Field], view: &'v RecordsView<'a>) -> FieldReader<'v, 'a> {
         let within = fields.iter().map(|field| readers_within(field, view)).collect();
         let durations = fields.contains(&Field::Duration).then(|| DurationReader::new(view));
-        FieldReader { fields, view, resources: HashMap::default(), within, durations }
+        let has_derived = fields.iter().any(|field| matches!(field, Field::Derived(_)));
+        let labels = has_derived.then(|| LabelSourceReader::new(view));
+        FieldReader { fields, view, resources: HashMap::default(), within, durations, labels }
     }
 
     /// The text of the row's value; none if the row has no value, or null.
@@ -50,6 +54,11 @@ impl<'v, 'a> FieldReader<'v, 'a> {
                 && let Some(id) = id_of(*kind, key.as_deref(), self.view, row)
             {
                 return of_value(&ColumnValue::Text(ValueKind::String, &id));
+            }
+            if let Field::Derived(derived) = field
+                && let Some(text) = self.labels.as_ref().and_then(|it| it.get(row).get(*derived))
+            {
+                return of_value(&ColumnValue::Text(ValueKind::String, &text));
             }
             if let Some(value) = self.value(field, row) {
                 return of_value(&value);
@@ -78,7 +87,11 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             Field::Severity if view.signal == Signal::Logs => Some(view.severity(row).0)
                 .filter(|number| *number > 0)
                 .map(|number| ColumnValue::Int(number.into())),
-            Field::Severity | Field::Resource(_) | Field::Within(..) | Field::Id(..) => None,
+            Field::Severity
+            | Field::Resource(_)
+            | Field::Within(..)
+            | Field::Id(..)
+            | Field::Derived(_) => None,
             Field::Signal => text(Some(view.signal.of_record())),
             Field::OfPlainLog(field) => self.value(field, row).filter(|_| is_plain_log(view, row)),
             Field::Body => text(view.body(row)),

@@ -7,6 +7,7 @@ use super::within::places_of;
 use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
 use crate::model::conventions::keys_for_durations;
 use crate::model::field_stats::FieldCounts;
+use crate::model::labels::{Derived, label_keys, target_keys};
 use crate::model::{
     IdField, IdTerm, ORIGINAL_KEY, Signal, Within, attribute_key, column, is_object_of,
     is_text_attribute,
@@ -286,6 +287,14 @@ impl RequiredColumns {
                 self.add(&[column::DURATION]);
                 let keys: Vec<String> = keys_for_durations().map(str::to_owned).collect();
                 self.add_for_logs(|columns| columns.add_attributes(&keys));
+            }
+            Field::Derived(derived) => {
+                self.add(&[column::NAME, column::KIND]);
+                let keys: Vec<String> = match derived {
+                    Derived::Target => target_keys().map(str::to_owned).collect(),
+                    _ => label_keys().map(str::to_owned).collect(),
+                };
+                self.add_attributes(&keys);
             }
             Field::Signal => {}
             Field::Id(kind, key) => {

@@ -4,6 +4,7 @@ use arrow::array::Array as _;
 
 use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_lines};
+use super::derived::DerivedReader;
 use super::evaluate::{
     CachedIdTest, duration_holds, field_holds, form_holds, holds, resource_test_holds, word_holds,
 };
@@ -82,6 +83,10 @@ impl Selection<'_, '_> {
             Predicate::Signal(_) => Vec::new(),
             Predicate::Field { field, test } if field.keys().is_some() => {
                 self.select_attribute(field, &[test], rows)
+            }
+            Predicate::Field { field: Field::Derived(derived), test } => {
+                let texts = DerivedReader::new(*derived, view);
+                self.retain(rows, |row| texts.get(row).is_some_and(|it| word_holds(test, &it)))
             }
             Predicate::Field { field: Field::Duration, test } => {
                 let durations = DurationReader::new(view);

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::{MASKS, VariableKind};
+use crate::model::labels::with_masked_ids;
 
 /// The maximum number of tokens; later ones are dropped, and the template ends with `…`.
 const TOKENS_MAX: usize = 32;
@@ -48,19 +49,11 @@ pub fn mask(text: &str, template: &mut String) {
 
 /// The name of a span without the query and the ids of its path: `GET /orders/<id>`.
 pub fn operation_of(name: &str) -> Cow<'_, str> {
-    let is_id = |segment: &str| {
-        let digits = segment.bytes().filter(u8::is_ascii_digit).count();
-        let is_version = segment.starts_with('v') && digits < 4;
-        let has_many = digits >= 4 || digits >= 2 && digits * 4 > segment.len();
-        !is_version && (has_many || digits > 0 && digits == segment.len())
-    };
-    let Some((before, path)) = name.split_once('/') else { return name.into() };
-    let path = path.split('?').next().unwrap_or(path);
-    if !path.split('/').any(is_id) {
-        return name[..before.len() + 1 + path.len()].into();
+    let Some(start) = name.find('/') else { return name.into() };
+    match with_masked_ids(&name[start..], "<id>") {
+        Cow::Borrowed(path) => name[..start + path.len()].into(),
+        Cow::Owned(path) => format!("{}{path}", &name[..start]).into(),
     }
-    let segments = path.split('/').map(|segment| if is_id(segment) { "<id>" } else { segment });
-    Vec::from_iter(std::iter::once(before).chain(segments)).join("/").into()
 }
 
 /// The length of the first chunk of a text. The query string of a path belongs to its chunk.

@@ -383,6 +383,7 @@ impl ShardIndex {
             | Field::Time
             | Field::Severity
             | Field::Duration
+            | Field::Derived(_)
             | Field::Signal
             | Field::Id(..)
             | Field::OfPlainLog(_)

@@ -215,6 +215,7 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Body
                 | Field::AppLine
                 | Field::StatusMessage
+                | Field::Derived(_)
                 | Field::Id(..)
                 | Field::OfPlainLog(_) => 8,
             }
