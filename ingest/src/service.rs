@@ -381,6 +381,11 @@ impl Ingest {
         if self.settings().metrics == MetricsPolicy::Discard { points } else { 0 }
     }
 
+    /// The counter of the data points of metrics that were discarded.
+    pub fn discarded_data_points(&self) -> prometheus_client::metrics::counter::Counter {
+        self.inner.metrics.discarded_data_points.clone()
+    }
+
     /// Counts messages that were rejected before or without decoding, each as one record.
     pub(crate) fn count_unreadable(&self, transport: Transport, count: usize, error: &IngestError) {
         self.count_rejected(transport, error);

@@ -50,7 +50,7 @@ use crate::output::table::Table;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer, GraphAnswer, HistogramAnswer, HistogramRequest, PatternsAnswer, PatternsRequest,
-    Scope, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
+    PeerNaming, Scope, SearchAnswer, SearchRequest, ServicesAnswer, ServicesRequest,
 };
 use crate::rollups::durations::exact_max;
 use crate::rollups::reader::Reader;
@@ -359,6 +359,7 @@ impl QueryEngine {
         &self,
         tenant: &Tenant,
         request: ServicesRequest,
+        naming: PeerNaming,
     ) -> Result<GraphAnswer, QueryError> {
         let ServicesRequest { query, start, end, approximate } = request;
         let range = AskedRange::of(&query, start, end);
@@ -367,7 +368,8 @@ impl QueryEngine {
             let scope = GraphScope { predicate, start, end, is_late: context.is_late() };
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
-            Ok(graph::answer((reader, context), &scope, exact_max(approximate), UnixNanos::now())?)
+            let exact_max = exact_max(approximate);
+            Ok(graph::answer((reader, context), &scope, exact_max, naming, UnixNanos::now())?)
         })
         .await
     }

@@ -128,6 +128,13 @@ pub(crate) const GRAPH_SCANNED_SHARE: u64 = if cfg!(test) { 1 } else { 2 };
 /// If rollups have counted the calls, journeys are sampled from segments with about so many of the
 /// records that they could be sampled from.
 pub(crate) const GRAPH_SAMPLED_RECORDS: u64 = 1 << 17;
+/// Different calls that are counted separately, and the bytes of a label or a target among them.
+pub(crate) const CALL_ENTRIES_MAX: usize = if cfg!(test) { 50 } else { 10_000 };
+pub(crate) const CALL_LABEL_BYTES_MAX: usize = 1_024;
+/// Calls that are listed by default.
+pub(crate) const CALLS_LISTED: usize = 100;
+/// Calls of a rollup or a scan among which repeated ones are sought, at 20 bytes each.
+pub(crate) const CALL_REPEATS_EXAMINED: usize = 1 << 19;
 /// Peers that are not services, and pairs of caller and callee, that are counted separately.
 pub(crate) const GRAPH_EDGES_MAX: usize = 10_000;
 /// Journeys that are stitched to find the callers of services that only log. This takes about a
@@ -170,7 +177,7 @@ pub(crate) const PIPE_LIMIT_MAX: usize = 1_000_000;
 /// A gap without children and logs is reported if it is at least this fraction (one tenth) of the
 /// journey.
 pub(crate) const GAP_SHARE: i64 = 10;
-/// Siblings of the same service and name that are grouped in a separate line, at least.
+/// Siblings of the same service and label that are grouped in a separate line, at least.
 pub(crate) const SIBLINGS_MIN: usize = 5;
 
 /// A longer span most likely has a wrong time.

@@ -36,6 +36,9 @@ pub struct FieldDifference {
     pub values: Vec<ValueDifference>,
     /// The largest absolute score of its values.
     pub score: f64,
+    /// Whether the records are selected by their failure, and this field only says how they ended,
+    /// as a status code does.
+    pub is_outcome: bool,
 }
 
 /// The frequency of a value in both sets. All counts are exact.
@@ -113,6 +116,12 @@ pub struct ComparedStep {
     pub service: String,
     /// The operation.
     pub name: String,
+    /// What it does: `SELECT orders`.
+    pub label: String,
+    /// What it calls: `postgresql pg-main:5432`. Absent if it is no call, or does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// Whether the service only logs.
     pub inferred: bool,
     /// For each selected journey.

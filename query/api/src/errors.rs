@@ -17,6 +17,8 @@ pub struct ErrorsAnswer {
     pub total_groups: usize,
     /// Number of all errors: the records with `has:error OR has:exception`.
     pub total: u64,
+    /// Number of the requests with an error, counted as in a group.
+    pub total_requests: u64,
     /// Start of the first bucket. Null without records and without a time range.
     #[serde(with = "time")]
     #[schema(required, value_type = Option<Rfc3339Time>)]
@@ -51,7 +53,13 @@ pub struct ErrorGroup {
     pub stack: Option<String>,
     /// Number of errors.
     pub count: u64,
-    /// Their number in each bucket.
+    /// Number of the affected requests: the different trace ids of the errors, and the request ids
+    /// of those without one. Calls that `is:background` finds affect none.
+    pub requests: u64,
+    /// The `id` of a listed group with the same requests. One failure causes both.
+    #[schema(required)]
+    pub folded_into: Option<String>,
+    /// The number of errors in each bucket.
     pub trend: Vec<u64>,
     /// The first one, up to 30 days before the time range.
     #[serde(with = "time")]

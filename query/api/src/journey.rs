@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
 use crate::time::{self, Rfc3339Time};
-use crate::{Completeness, CompletenessState};
+use crate::{Completeness, CompletenessState, JourneyError, TargetSummary};
 
 /// The properties of the journey as a whole.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
@@ -32,6 +32,13 @@ pub struct JourneyHead {
     pub duration_ns: i64,
     /// The services, in order of their first record.
     pub services: Vec<JourneyService>,
+    /// The databases, queues, models and partners that the services waited for, the most time
+    /// first.
+    pub targets: Vec<TargetSummary>,
+    /// The first error: the reason of those after it. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub first_error: Option<JourneyError>,
     /// Number of nodes in the whole tree, including other pages.
     pub nodes_total: usize,
     /// Periods without a child or a log in spans of the critical path, if they take at least a
@@ -95,6 +102,8 @@ pub struct JourneyService {
     pub errors: usize,
     /// The self times of its nodes together, in nanoseconds.
     pub self_time_ns: i64,
+    /// The part of that in which it waited for one of the `targets` of the journey.
+    pub waiting_time_ns: i64,
     /// The exclusive times of its nodes together, in nanoseconds.
     pub exclusive_time_ns: i64,
     /// Whether the service sent no span, so that its position in the tree is inferred.
@@ -125,7 +134,7 @@ pub struct Pause {
     pub duration_ns: i64,
 }
 
-/// Spans with the same parent, service and name.
+/// Spans with the same parent, service, name, label and target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SiblingGroup {
     /// The id of the parent node, or null for roots.
@@ -135,6 +144,12 @@ pub struct SiblingGroup {
     pub service: String,
     /// The name of the operation.
     pub name: String,
+    /// What it does: `SELECT orders`.
+    pub label: String,
+    /// What it calls: `postgresql pg-main:5432`. Absent if it is no call, or does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     pub kind: String,
     /// Number of spans.

@@ -37,6 +37,10 @@ pub struct JourneySummary {
     pub duration_ns: i64,
     /// Service and operation of the root.
     pub root: String,
+    /// The service of the root.
+    pub root_service: String,
+    /// The label of the root: `GET /products/{id}`.
+    pub root_label: String,
     /// The services with records.
     pub services: Vec<String>,
     /// Number of spans.
@@ -62,18 +66,39 @@ pub struct JourneySummary {
 }
 
 /// An error of a journey.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct JourneyError {
     /// The service that reported it.
     pub service: String,
     /// What it says; the first 1,000 bytes of it.
     pub text: String,
+    /// The span that failed, or that the log belongs to, with 16 hex digits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub span_id: Option<String>,
+    /// The first exception of that service. Absent if it recorded none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub exception: Option<ThrownException>,
+}
+
+/// An exception, as the groups of errors name it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ThrownException {
+    /// Its type, or that of its first cause.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// The first line of its message.
+    pub message: String,
+    /// The innermost frame of the first stack that the service recorded.
+    #[schema(required)]
+    pub location: Option<String>,
 }
 
 /// Where the time of many journeys goes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct TimeSpentAnswer {
-    /// By service and operation, the most self time first.
+    /// By service, label and target, the most self time first.
     pub steps: Vec<TimeSpentStep>,
     /// The journeys that were read: all, or a random sample.
     pub journeys: InferredFrom,
@@ -93,6 +118,12 @@ pub struct TimeSpentStep {
     pub service: String,
     /// The operation. `logs only` stands for lines without spans, `between steps` for no service.
     pub name: String,
+    /// What it does: `SELECT orders`.
+    pub label: String,
+    /// What it calls: `postgresql pg-main:5432`. Absent if it is no call, or does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// The service sends no spans here: its time is estimated from the times of its lines.
     pub inferred: bool,
     /// How often it was done.
@@ -137,6 +168,12 @@ pub struct StepDiff {
     pub service: String,
     /// The operation.
     pub name: String,
+    /// What it does: `SELECT orders`.
+    pub label: String,
+    /// What it calls: `postgresql pg-main:5432`. Absent if it is no call, or does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// In the journey of the path.
     pub this: StepTotals,
     /// In the other one.

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 pub mod alert;
+mod calls;
 mod charts;
 mod compare;
 mod completeness;
@@ -12,6 +13,7 @@ mod ids;
 mod journey;
 mod journeys;
 mod operation;
+pub mod otlp;
 mod patterns;
 mod reading;
 pub mod record;
@@ -22,6 +24,7 @@ mod tree;
 mod value;
 mod why;
 
+pub use calls::*;
 pub use charts::*;
 pub use compare::*;
 pub use completeness::*;

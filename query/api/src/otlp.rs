@@ -1,16 +1,18 @@
-//! Records as OTLP requests in JSON (<https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding>):
+//! Writes records as OTLP requests in JSON
+//! (<https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding>):
 //! ids in hex, 64-bit integers as text, enumerations as numbers.
 
-use anyhow::Context;
 use jiff::Timestamp;
 use needle_storage::model::ORIGINAL_KEY;
+use serde::de::Error as _;
 use serde_json::value::RawValue;
-use serde_json::{Map, Value, json};
+use serde_json::{Error, Map, Value, json};
 
 type Object = Map<String, Value>;
 
-/// Requests with these records: one of logs and one of spans. Each keeps the order of its records.
-pub(super) fn requests(records: &[Box<RawValue>]) -> anyhow::Result<Vec<Value>> {
+/// Requests with these records of the API: one of logs and one of spans. Each keeps the order of
+/// its records.
+pub fn requests(records: &[Box<RawValue>]) -> serde_json::Result<Vec<Value>> {
     let (mut logs, mut spans) = (Vec::new(), Vec::new());
     for raw in records {
         let record: Object = serde_json::from_str(raw.get())?;
@@ -69,7 +71,7 @@ fn scope(record: &Object) -> (Value, Value) {
     (value, text("schema_url"))
 }
 
-fn log(record: &Object) -> anyhow::Result<Value> {
+fn log(record: &Object) -> serde_json::Result<Value> {
     let mut log = common(record);
     if let Some(line) = record.get("app_line") {
         // OTLP has no other place for the line.
@@ -97,7 +99,7 @@ fn log(record: &Object) -> anyhow::Result<Value> {
     Ok(log.into())
 }
 
-fn span(record: &Object) -> anyhow::Result<Value> {
+fn span(record: &Object) -> serde_json::Result<Value> {
     let duration_ns = record.get("duration_ns").and_then(Value::as_i64).unwrap_or(0);
     let mut span = common(record);
     span.insert("startTimeUnixNano".to_owned(), nanoseconds(record, "timestamp", 0)?);
@@ -130,7 +132,7 @@ fn span(record: &Object) -> anyhow::Result<Value> {
         copy(event, &mut converted, &[("name", "name")]);
         Ok(Value::from(converted))
     });
-    span.insert("events".to_owned(), events.collect::<anyhow::Result<Vec<_>>>()?.into());
+    span.insert("events".to_owned(), events.collect::<serde_json::Result<Vec<_>>>()?.into());
     let links = objects(record, "links").map(|link| {
         let mut converted = common(link);
         copy(link, &mut converted, &[("trace_state", "traceState")]);
@@ -174,10 +176,10 @@ fn objects<'r>(record: &'r Object, key: &str) -> impl Iterator<Item = &'r Object
 }
 
 /// A time plus some nanoseconds, since 1970.
-fn nanoseconds(record: &Object, key: &str, plus_ns: i64) -> anyhow::Result<Value> {
+fn nanoseconds(record: &Object, key: &str, plus_ns: i64) -> serde_json::Result<Value> {
     let text = record.get(key).and_then(Value::as_str).unwrap_or_default();
-    let time: Timestamp =
-        text.parse().with_context(|| format!("the {key} of a record cannot be read: {text}"))?;
+    let unreadable = |_| Error::custom(format!("the {key} of a record cannot be read: {text}"));
+    let time: Timestamp = text.parse().map_err(unreadable)?;
     let nanoseconds = (time.as_nanosecond() + i128::from(plus_ns)).max(0);
     Ok(nanoseconds.to_string().into())
 }

@@ -1,5 +1,6 @@
 //! Defines the JSON format of logs and spans. Absent single values are omitted.
 
+use needle_storage::model::labels::LabelSource;
 use needle_storage::{model, short_message};
 use serde::de::IgnoredAny;
 use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
@@ -57,6 +58,15 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
+    /// Spans only: what the span does, by its attributes: `SELECT orders`. Absent if that is its
+    /// name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub label: Option<String>,
+    /// Spans only: what the span calls: `postgresql pg-main:5432`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// Spans only: `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -225,6 +235,9 @@ impl Record {
     }
 
     fn of_span(span: model::Span) -> Record {
+        let source = LabelSource::of_span(&span);
+        let label = source.label().filter(|label| *label != span.name).map(String::from);
+        let target = source.target().map(|target| target.to_string());
         let model::Span {
             parent_span_id,
             name,
@@ -242,6 +255,8 @@ impl Record {
         Record {
             parent_span_id: parent_span_id.map(|id| id.to_string()),
             name: Some(name),
+            label,
+            target,
             span_kind: Some(kind.name()),
             status: Some(status.name()),
             status_message,

@@ -4,6 +4,7 @@ use needle_storage::model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::calls::TargetKind;
 use crate::completeness::Completeness;
 use crate::time::{self, Rfc3339Time};
 
@@ -157,6 +158,10 @@ pub struct GraphNode {
     /// The type of the peer according to its callers, such as `postgresql` or `kafka`, or null.
     #[schema(required)]
     pub system: Option<String>,
+    /// With `targets`: what the peer is. Its name is then that of the target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target_kind: Option<TargetKind>,
 }
 
 /// The kind of a call.

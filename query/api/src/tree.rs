@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use crate::record::{self, Record};
 use crate::time::{self, Rfc3339Time};
-use crate::{Failure, Inference, JourneyHead, RecordedException};
+use crate::{Failure, Inference, JourneyHead, RecordedException, TargetKind};
 
 /// All records that are connected to an id, as a tree.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -48,6 +48,21 @@ pub struct Node {
     /// The name of the operation.
     #[schema(value_type = String)]
     pub name: Arc<str>,
+    /// What it does, by its attributes: `SELECT orders`, `GET /products/{id}`. Else its name.
+    #[schema(value_type = String)]
+    pub label: Arc<str>,
+    /// What it calls: `postgresql pg-main:5432`. Absent if it is no call, or does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<String>)]
+    pub target: Option<Arc<str>>,
+    /// What the target is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target_kind: Option<TargetKind>,
+    /// Whether it is a middleware of a web framework. Absent if it is not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub middleware: bool,
     /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     #[serde(serialize_with = "kind_name")]
     #[schema(value_type = String)]

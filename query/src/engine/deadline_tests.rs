@@ -153,7 +153,10 @@ fn services_the_graph_and_tables_are_right_for_the_newest_records() {
     let services = services.unwrap();
     assert_eq!((services.services[0].logs, services.completeness.covered), (1, covered));
     assert_eq!(services.completeness.state, CompletenessState::Partial);
-    let graph = store.runtime.block_on(engine.graph(&tenant, ServicesRequest::default())).unwrap();
+    let graph = store
+        .runtime
+        .block_on(engine.graph(&tenant, ServicesRequest::default(), crate::PeerNaming::Hosts))
+        .unwrap();
     assert_eq!((graph.nodes[0].logs, graph.completeness.covered), (1, covered));
     let query = Query::parse("| count()").unwrap();
     let request = AggregateRequest { query, ..AggregateRequest::default() };

@@ -15,7 +15,7 @@ use super::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::cache::{CacheKey, CachedJourney};
 use crate::journey::{JourneyOutline, JourneyPage};
-use crate::journey::{list, neighbor_clocks, slowest};
+use crate::journey::{first_error, list, neighbor_clocks, slowest};
 use crate::language::ids;
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
@@ -194,13 +194,15 @@ fn stitch(
     whole_max: usize,
 ) -> Result<Result<(JourneyOutline, JourneySnapshot), Vec<String>>, QueryError> {
     let options = StitchOptions { inferred: request.inferred, corrected: request.corrected, now };
-    let outline =
-        neighbor_clocks::outline(&context.before(until), &request.id, options, whole_max)?;
-    Ok(outline.map(|mut outline| {
-        note_filter(context.snapshot.filter(), &mut outline.journey.head.completeness.reasons);
-        let name = JourneySnapshot { until, now, digest: outline.digest() };
-        (outline, name)
-    }))
+    let earlier = context.before(until);
+    let mut outline = match neighbor_clocks::outline(&earlier, &request.id, options, whole_max)? {
+        Ok(outline) => outline,
+        Err(not_searched) => return Ok(Err(not_searched)),
+    };
+    outline.journey.head.first_error = first_error::of_journey(&earlier, &outline.journey)?;
+    note_filter(context.snapshot.filter(), &mut outline.journey.head.completeness.reasons);
+    let name = JourneySnapshot { until, now, digest: outline.digest() };
+    Ok(Ok((outline, name)))
 }
 
 #[cfg(test)]

@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use crate::error::QueryError;
 use crate::output::table::Table;
 use crate::response::{
-    CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer, FieldValuesAnswer,
-    FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer, PatternsAnswer,
-    SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
+    CallsAnswer, CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer,
+    FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer,
+    PatternsAnswer, SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
 };
 use crate::search::skipped::SkippedRecords;
 
@@ -149,4 +149,4 @@ macro_rules! answers {
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
 answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
-answers!(JourneysAnswer, ServicesAnswer, WhyAnswer, ErrorsAnswer);
+answers!(JourneysAnswer, ServicesAnswer, WhyAnswer, ErrorsAnswer, CallsAnswer);

@@ -13,7 +13,7 @@ use needle_storage::Search;
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::selection::Selection;
-use crate::language::{Query, describe, listed};
+use crate::language::{LABEL, Query, TARGET, describe, is_field_name, listed};
 use crate::limits::{
     ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, PROBED_RECORDS_MAX,
 };
@@ -37,7 +37,8 @@ impl Selection {
     /// The note with the suggestion.
     pub(super) fn suggestion(&self, is_requested: bool) -> Option<String> {
         let is_few = self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
-        let probe = || self.note_on_name().or_else(|| self.note_across_records());
+        let on_names = || self.note_on_name().or_else(|| self.note_on_label());
+        let probe = || on_names().or_else(|| self.note_across_records());
         (is_requested || is_few).then(probe).flatten().or_else(|| self.note_on_values(is_few))
     }
 
@@ -77,6 +78,22 @@ impl Selection {
         };
         let words = words.take(NAME_WORDS_MAX).map(Term::range);
         words.flat_map(|word| SOURCE_FIELDS.map(|field| (word.clone(), field))).find_map(with_field)
+    }
+
+    /// Suggests `needle.label:"SELECT orders"` for these words, and the same for a target.
+    fn note_on_label(&self) -> Option<String> {
+        let text = self.query.translated_text();
+        let terms = describe(text, None).clauses.into_iter().next()?.terms;
+        // `pg-main:5432` looks like a field with its value.
+        let is_word = |term: &&Term| term.field.as_deref().is_none_or(|name| !is_field_name(name));
+        let mut words = terms.iter().filter(is_word).map(Term::range);
+        let first = words.next().filter(|_| terms.len() <= ACROSS_TERMS_MAX)?;
+        let end = words.next_back().map_or(first.end, |last| last.end);
+        let value = listed(text[first.start..end].trim_matches('"'));
+        [(LABEL, "labels"), (TARGET, "targets")].into_iter().find_map(|(field, what)| {
+            let query = format!("{}{field}:{value}{}", &text[..first.start], &text[end..]);
+            self.is_found(&query).then(|| format!("words do not search {what}: try `{query}`"))
+        })
     }
 
     /// Suggests `a | where journey(b)` for `a b`, if these hold on different records of a request.

@@ -10,7 +10,7 @@ use crate::rollups::Slots;
 use crate::rollups::reader::Reader;
 use crate::rollups::totals;
 use crate::search::{error_records, field_rollups, patterns};
-use crate::services::{graph, requests};
+use crate::services::{calls, graph, requests};
 
 /// The [`Summarizer`](needle_storage::Summarizer) of a store whose queries this crate answers.
 pub fn summarize(
@@ -29,7 +29,10 @@ pub fn summarize(
             patterns::rollup::write(&reader, slots, &mut files)?;
             requests::access_rollup::write(&reader, slots, &mut files)?;
         }
-        Signal::Spans => graph::rollup::write(&reader, slots, &mut files)?,
+        Signal::Spans => {
+            graph::rollup::write(&reader, slots, &mut files)?;
+            calls::write(&reader, slots, &mut files)?;
+        }
     }
     // Queries then scan the records, and report what cannot be read.
     Ok(if reader.coverage().failures.is_empty() { files } else { RollupContent::new() })

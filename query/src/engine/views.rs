@@ -1,6 +1,7 @@
 //! Answers the questions that consist of several queries.
 
 mod around;
+mod calls;
 mod compare_plan;
 mod continued;
 mod errors;
@@ -9,6 +10,7 @@ mod ids_in_text;
 mod journey_diff;
 mod releases;
 pub(super) mod service_change;
+mod shared_requests;
 #[cfg(test)]
 mod tests;
 

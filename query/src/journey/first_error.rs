@@ -6,15 +6,19 @@
 
 use std::cmp::Reverse;
 
-use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STATUS};
+use needle_sql::ErrorText;
+use needle_storage::model::conventions::{
+    Convention, EXCEPTION_MESSAGE, EXCEPTION_TYPE, STACK_TRACE, STATUS,
+};
 use needle_storage::model::{Attributes, Record, UnixNanos, Value};
 use needle_storage::{ReadError, short_message};
 
+use super::list::summary_without_error;
 use super::records::first_records;
-use crate::journey::SearchReader;
+use crate::journey::{SearchReader, ids_of};
 use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
-use crate::response::{JourneyError, JourneySummary};
+use crate::response::{Journey, JourneyError, JourneySummary, ThrownException};
 
 /// The first error among the records of a journey.
 pub(crate) fn of(
@@ -23,6 +27,23 @@ pub(crate) fn of(
 ) -> Result<Option<JourneyError>, ReadError> {
     let is_error = Query::parse("status:error OR level>=error").expect("a constant query").filter;
     Ok(first(&read.search(&first_records(journey, is_error, FIRST_ERROR_RECORDS))?.records))
+}
+
+/// The first error of a stitched journey, whose times may be corrected.
+pub(crate) fn of_journey(
+    read: &impl SearchReader,
+    journey: &Journey,
+) -> Result<Option<JourneyError>, ReadError> {
+    let mut summary = summary_without_error(journey);
+    if summary.errors == 0 {
+        return Ok(None);
+    }
+    let moved = journey.nodes.iter().map(|node| node.corrected_by_ns.saturating_abs());
+    let margin_ns = moved.max().unwrap_or(0);
+    summary.start = summary.start.saturating_add_signed(-margin_ns);
+    summary.duration_ns = summary.duration_ns.saturating_add(margin_ns.saturating_mul(2));
+    summary.ids = ids_of(journey);
+    of(read, &summary)
 }
 
 fn first(errors: &[Record]) -> Option<JourneyError> {
@@ -37,12 +58,45 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
     let first = errors.iter().filter(counts).min_by_key(order)?;
     // A service often logs the reason after its span has ended.
     let own = errors.iter().filter(|record| record.common().service == first.common().service);
+    let thrown = own.clone().filter_map(|record| Some((record, exception_of(record)?)));
+    let mut thrown = Vec::from_iter(thrown);
+    thrown.sort_by_key(|it| order(&it.0));
+    // The client of a library records no stack. The code that lets its exception pass does.
+    let location = thrown.iter().find_map(|(_, exception)| exception.location.clone());
+    let exception = thrown.into_iter().next().map(|(_, it)| ThrownException { location, ..it });
     let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
     let text = match said {
         Some((record, text)) => short_message(record.common(), &text),
         None => outcome(first),
     };
-    Some(JourneyError { service: first.common().service.clone(), text: clip(text) })
+    Some(JourneyError {
+        service: first.common().service.clone(),
+        text: clip(text),
+        span_id: first.common().span_id.map(|id| id.to_string()),
+        exception,
+    })
+}
+
+/// The exception in the attributes of a record, in its events, or in its message.
+fn exception_of(record: &Record) -> Option<ThrownException> {
+    let (body, events) = match record {
+        Record::Log(log) => (log.body.as_ref().and_then(Value::as_str), &[][..]),
+        Record::Span(span) => (span.status_message.as_deref(), span.events.as_slice()),
+    };
+    let of_events = events.iter().rev().map(|event| &event.attributes);
+    of_events.chain([&record.common().attributes]).find_map(|attributes| {
+        let text = |convention: Convention| convention.value_in(attributes)?.as_str();
+        let message = text(EXCEPTION_MESSAGE).or(body);
+        let parts = [text(EXCEPTION_TYPE), text(STACK_TRACE), message, None, None, None];
+        let error = ErrorText::of(parts.map(Option::unwrap_or_default));
+        // `error.type` may be a status code.
+        let kind = error.exception_type().filter(|kind| kind.contains(char::is_alphabetic))?;
+        Some(ThrownException {
+            kind: clip(kind.to_owned()),
+            message: clip(error.title()),
+            location: error.trace().and_then(|it| it.frames().into_iter().next()).map(clip),
+        })
+    })
 }
 
 /// For an error without a text. The conventions for HTTP spans ask for none where the status code
@@ -130,7 +184,11 @@ mod tests {
         ];
         assert_eq!(
             first(&errors),
-            Some(JourneyError { service: "tax".to_owned(), text: "region missing".to_owned() })
+            Some(JourneyError {
+                service: "tax".to_owned(),
+                text: "region missing".to_owned(),
+                ..JourneyError::default()
+            })
         );
         let Record::Span(mut silent) = span("stock", 25, 5, None) else { unreachable!() };
         silent.name = "GET /stock".to_owned();

@@ -219,6 +219,8 @@ pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
         root: root.map_or_else(String::new, |node| {
             format!("{} {}", node.service, node.name).trim().to_owned()
         }),
+        root_service: root.map_or_else(String::new, |node| node.service.to_string()),
+        root_label: root.map_or_else(String::new, |node| node.label.to_string()),
         services: journey.services.iter().map(|service| service.name.clone()).collect(),
         spans: total(|service| service.spans),
         logs: total(|service| service.logs),

@@ -4,6 +4,7 @@ use indexmap::IndexSet;
 use needle_sql::steps::StoredField;
 use needle_storage::TableColumn;
 use needle_storage::model::conventions::{self, Convention, SAME_ATTRIBUTE};
+use needle_storage::model::labels::Derived;
 use needle_storage::model::{ORIGINAL_KEY, Signal, Within};
 use needle_storage::predicate::{Facet, Field, IdKind, Predicate};
 
@@ -14,6 +15,10 @@ pub(super) const LINE: &str = "needle.line";
 pub(super) const LINE_FORM: &str = "needle.line_form";
 /// The name for the level of a log as its sender wrote it.
 pub(super) const SEVERITY_TEXT: &str = "needle.severity_text";
+/// The names for the [label, the target and the statement pattern](Derived) of a span.
+pub(crate) const LABEL: &str = "needle.label";
+pub(crate) const TARGET: &str = "needle.target";
+pub(crate) const STATEMENT_PATTERN: &str = "needle.statement_pattern";
 /// The name in `*:word`, which stands for every value of a record.
 pub(super) const EVERY_VALUE: &str = "*";
 /// Before a key of [`SAME_ATTRIBUTE`], it leaves the other names out: `attr.exact.http.method`.
@@ -176,6 +181,9 @@ pub(super) fn target(name: &str) -> Target {
         ]),
         LINE_FORM => one(Field::LineForm),
         SEVERITY_TEXT => one(Field::SeverityText),
+        LABEL => one(Field::Derived(Derived::Label)),
+        TARGET => one(Field::Derived(Derived::Target)),
+        STATEMENT_PATTERN => one(Field::Derived(Derived::StatementPattern)),
         "name" | "span.name" | "span_name" => one(Field::Name),
         "duration" | "duration_ns" | "needle.duration" => one(Field::Duration),
         "needle.status" => one(Field::Status),
@@ -341,7 +349,8 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
         Target::Id(_) | Target::Kind | Target::Status => true,
     };
     let lower = name.to_ascii_lowercase();
-    let is_own = [LINE, LINE_FORM, SEVERITY_TEXT].contains(&lower.as_str());
+    let is_own = [LINE, LINE_FORM, SEVERITY_TEXT, LABEL, TARGET, STATEMENT_PATTERN]
+        .contains(&lower.as_str());
     (is_attribute && !is_own && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))
 }

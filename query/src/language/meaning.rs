@@ -1,5 +1,6 @@
 //! Turns `name:value` into a predicate that tests every place which the name refers to.
 
+use needle_storage::model::conventions::{DATABASE_SYSTEM, MESSAGING_SYSTEM};
 use needle_storage::model::{CanonicalId, ORIGINAL_KEY, Signal, SpanId};
 use needle_storage::predicate::{
     Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
@@ -306,6 +307,7 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
         "root" => Predicate::IsRoot,
         "request" => Predicate::IsRequest { failed: false },
         "failed" => Predicate::IsRequest { failed: true },
+        "background" => background_calls(),
         "error" => any_error(),
         "log" => Predicate::Signal(Signal::Logs),
         "span" => Predicate::Signal(Signal::Spans),
@@ -313,12 +315,26 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
             let message = format!(
                 "is:{} is not known{}",
                 shown(text),
-                suggestion(text, &["root", "request", "failed", "error", "log", "span"])
+                suggestion(
+                    text,
+                    &["root", "request", "failed", "background", "error", "log", "span"]
+                )
             );
             return Err(LanguageError::new(operand.position, message));
         }
     };
     equal_or_not(operand, "is", predicate)
+}
+
+/// The calls to a database, a cache or a queue that belong to no request, such as the polls of a
+/// worker: they are client spans without a parent.
+pub(crate) fn background_calls() -> Predicate {
+    let systems = DATABASE_SYSTEM.keys().chain(MESSAGING_SYSTEM.keys()).map(str::to_owned);
+    Predicate::And(vec![
+        Predicate::IsRoot,
+        Predicate::compare(Field::SpanKind, Comparison::Equal, "client"),
+        Predicate::Field { field: Field::Attribute(systems.collect()), test: FieldTest::Exists },
+    ])
 }
 
 /// Failed spans, and logs of severity error or above.

@@ -40,12 +40,14 @@ pub use describe::{describe, describe_with};
 pub use effects::TimeSeries;
 pub(crate) use error::{LanguageError, nearest};
 pub use fields::is_field_name;
+pub(crate) use fields::{LABEL, STATEMENT_PATTERN, TARGET};
 pub(crate) use fields::{
     NAMES, code_beside_status, facet, fallback_keys, has_other_meaning, is_attribute,
     is_beside_status, is_fallback, is_on_status_of_logs, places,
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
+pub(crate) use meaning::background_calls;
 pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use needle_storage::model::conventions::EXCEPTION_MESSAGE;
+use needle_storage::model::labels::LabelSource;
 use needle_storage::model::{Record, Span, StatusCode, UnixNanos, Value};
 
 use super::human_duration::human_duration;
@@ -47,7 +48,8 @@ pub fn record_message(record: &Record) -> String {
 }
 
 fn span_message(span: &Span) -> String {
-    let mut message = format!("span {} {}", span.name, human_duration(span.duration_ns));
+    let label = LabelSource::of_span(span).label().unwrap_or_default();
+    let mut message = format!("span {label} {}", human_duration(span.duration_ns));
     if span.status == StatusCode::ERROR {
         message += " failed";
     }

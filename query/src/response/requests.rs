@@ -153,6 +153,27 @@ pub struct ServicesRequest {
     pub approximate: bool,
 }
 
+/// Parameters for the list of calls.
+#[derive(Clone, Debug, Default)]
+pub struct CallsRequest {
+    /// The calling spans.
+    pub scope: Scope,
+    /// The name of the only target that is wanted.
+    pub target: Option<String>,
+    /// The most entries.
+    pub limit: Option<usize>,
+}
+
+/// How the service graph names the peers that are no services.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PeerNaming {
+    /// By their hosts, so all that run on one host are one node.
+    #[default]
+    Hosts,
+    /// By their targets.
+    Targets,
+}
+
 /// A query in a time range.
 #[derive(Clone, Debug, Default)]
 pub struct Scope {

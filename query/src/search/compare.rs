@@ -5,7 +5,9 @@
 //! the interval contains 0 (Newcombe, Statistics in Medicine 17 (1998), 873-890, method 10). So a
 //! large difference among few records does not come before a smaller one among many.
 
-use needle_storage::model::conventions::duration_keys;
+use needle_storage::model::conventions::{
+    EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, STACK_TRACE, STATUS, duration_keys,
+};
 use needle_storage::predicate::{Field, Predicate};
 use needle_storage::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason,
@@ -111,6 +113,13 @@ impl ComparePlan {
         }
     }
 
+    /// Whether the query tests the status, and an attribute says how a request ended.
+    fn is_outcome(&self, place: &ComparedPlace) -> bool {
+        let ComparedPlace::Attribute(key) = place else { return false };
+        let conventions = [STATUS, OUTCOME, EXCEPTION_TYPE, EXCEPTION_MESSAGE, STACK_TRACE];
+        self.queried.contains(&Field::Status) && conventions.iter().any(|it| it.has(key))
+    }
+
     /// The response for the counted values.
     pub(crate) fn answer(&self, compared: FieldComparison) -> CompareAnswer {
         let FieldComparison { fields: all, records, more, coverage } = compared;
@@ -125,7 +134,7 @@ impl ComparePlan {
                     .ok_or_else(|| "the difference may be chance".to_owned()),
             };
             match difference {
-                Ok(difference) => fields.push(difference),
+                Ok(it) => fields.push(FieldDifference { is_outcome: self.is_outcome(place), ..it }),
                 Err(reason) => skipped.push(SkippedField { field, reason }),
             }
         }
@@ -231,7 +240,12 @@ fn difference(
     values.sort_by(order);
     let score = values.first().map_or(0.0, |most| most.score.abs());
     values.truncate(COMPARE_VALUES);
-    (score > 0.0).then(|| FieldDifference { field: name.to_owned(), values, score })
+    (score > 0.0).then(|| FieldDifference {
+        field: name.to_owned(),
+        values,
+        score,
+        is_outcome: false,
+    })
 }
 
 /// The certain difference of two shares, from -1 to 1, or 0 if they may be equal.

@@ -1,6 +1,6 @@
 //! Reads the errors of a time range, each with the text of its group.
 //!
-//! A table of a rollup lists the time and the id of each error. So it serves any time range and any
+//! A table of a rollup lists the time, the id and the request of each error. So it serves any time range and any
 //! buckets, and only records without a rollup are scanned.
 
 use std::collections::BTreeMap;
@@ -9,24 +9,31 @@ use std::sync::LazyLock;
 use needle_sql::ErrorText;
 use needle_storage::model::conventions::VERSION;
 use needle_storage::model::{
-    CONTINUES_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+    CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldReader, FieldTest, Predicate};
 use needle_storage::{ColumnScan, ReadError, RollupContent};
 use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
 
-use crate::language::{Query, places};
+use crate::language::{Query, background_calls, places};
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.1";
+const FILE: &str = "errors.2";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.
 const TEXT_BYTES_MAX: usize = 32 << 20;
 const SHAPE_BYTES: usize = 160;
-const COLUMNS: [&str; 3] = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME];
+const COLUMNS: [&str; 5] = [
+    column::RECORD_ID,
+    column::TIMESTAMP,
+    column::SERVICE_NAME,
+    column::TRACE_ID,
+    column::REQUEST_ID,
+];
 
 /// The condition for an error.
 pub(crate) const IS_ERROR: &str = "has:error OR has:exception";
@@ -51,17 +58,25 @@ pub(crate) struct Shape {
     pub(crate) is_error: bool,
 }
 
-/// The time and the id of a record.
-pub(crate) type Place = (UnixNanos, RecordId);
+/// One record of a shape. They are ordered by time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Occurrence {
+    pub(crate) time: UnixNanos,
+    pub(crate) id: RecordId,
+    /// The hash of its trace id, or else of its request id. A background call has no request.
+    pub(crate) request: Option<u64>,
+}
 
 /// Receives a service, a shape, and some of its records in order of time.
-pub(crate) type ErrorVisitor<'v> = dyn FnMut(&str, &Shape, &mut dyn Iterator<Item = Place>) + 'v;
+pub(crate) type ErrorVisitor<'v> =
+    dyn FnMut(&str, &Shape, &mut dyn Iterator<Item = Occurrence>) + 'v;
 
 /// The payload of a cell is a list of them.
 #[derive(Serialize, Deserialize)]
 struct StoredShape<'a> {
     shape: Shape,
-    /// For each record, the differences of its time and of its id to those of the one before.
+    /// For each record, the differences of its time and of its id to those of the one before,
+    /// and its request.
     records: &'a [u8],
 }
 
@@ -69,6 +84,7 @@ struct StoredShape<'a> {
 struct ShapeFields {
     is_error: Predicate,
     may_be_error: Predicate,
+    is_background: Predicate,
     /// For each part of an [`ErrorText`], the places of each of its names.
     text: [Vec<Vec<Field>>; 6],
     version: Vec<Vec<Field>>,
@@ -86,36 +102,59 @@ static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
     let all = text.iter().chain([&version]).flatten().flatten().cloned();
     let columns = Predicate::Or(
         all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
-            .chain([filter(IS_ERROR)])
+            .chain([filter(IS_ERROR), background_calls()])
             .collect(),
     );
     let is_error = filter(IS_ERROR);
-    ShapeFields { is_error, may_be_error: filter(&may_be_error()), text, version, columns }
+    let is_background = background_calls();
+    ShapeFields {
+        is_error,
+        may_be_error: filter(&may_be_error()),
+        is_background,
+        text,
+        version,
+        columns,
+    }
 });
 
-/// The shape of each of some rows.
-fn shapes<'v>(view: &'v RecordsView<'_>, rows: &'v [u32]) -> impl Iterator<Item = Shape> {
+/// The shape and the occurrence of each of some rows.
+fn errors_in<'v>(
+    view: &'v RecordsView<'_>,
+    rows: &'v [u32],
+) -> impl Iterator<Item = (Shape, Occurrence)> {
     let readers = |names: &'static Vec<Vec<Field>>| {
         Vec::from_iter(names.iter().map(|places| FieldReader::new(places, view)))
     };
     let mut text = FIELDS.text.each_ref().map(readers);
     let mut version = readers(&FIELDS.version);
     let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
+    let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
     rows.iter().map(move |row| {
         let first = |names: &mut Vec<FieldReader<'_, '_>>| {
             names.iter_mut().find_map(|name| name.text(*row as usize))
         };
         let parts = text.each_mut().map(|names| first(names).unwrap_or_default());
-        Shape {
+        let shape = Shape {
             text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
             version: first(&mut version),
             is_error: errors.next_if_eq(row).is_some(),
-        }
+        };
+        let record = occurrence(view, *row);
+        let is_background = background.next_if_eq(row).is_some();
+        (shape, Occurrence { request: record.request.filter(|_| !is_background), ..record })
     })
 }
 
-fn place(view: &RecordsView<'_>, row: u32) -> Place {
-    (view.time(row as usize), view.record_id(row as usize))
+fn occurrence(view: &RecordsView<'_>, row: u32) -> Occurrence {
+    let row = row as usize;
+    let of_request = || CanonicalId::of(view.request_id(row)?);
+    let hash = |id| match id {
+        CanonicalId::Short(bytes) => XxHash3_64::oneshot(&bytes),
+        CanonicalId::Wide(bytes) => XxHash3_64::oneshot(&bytes),
+        CanonicalId::Opaque(text) => XxHash3_64::oneshot(text.as_bytes()),
+    };
+    let request = view.trace_id(row).map(CanonicalId::of_trace).or_else(of_request).map(hash);
+    Occurrence { time: view.time(row), id: view.record_id(row), request }
 }
 
 /// Adds the table to the files of a rollup.
@@ -125,15 +164,15 @@ pub(crate) fn write(
     files: &mut RollupContent,
 ) -> Result<(), ReadError> {
     let mut cells = Cells::new(DIMENSIONS, slots.whole());
-    let mut by_cell: Vec<BTreeMap<Shape, Vec<Place>>> = Vec::new();
+    let mut by_cell: Vec<BTreeMap<Shape, Vec<Occurrence>>> = Vec::new();
     let mut bytes = 0;
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         by_cell.resize_with(cells.len(), BTreeMap::new);
-        for ((row, cell), shape) in rows.iter().zip(numbers).zip(shapes(view, rows)) {
+        for (cell, (shape, record)) in numbers.iter().zip(errors_in(view, rows)) {
             let shape_bytes = shape.text.len() + shape.version.as_ref().map_or(0, String::len);
             let records = by_cell[*cell as usize].entry(shape).or_default();
             bytes += if records.is_empty() { SHAPE_BYTES + shape_bytes } else { 0 };
-            records.push(place(view, *row));
+            records.push(record);
         }
         if bytes > TEXT_BYTES_MAX {
             cells.give_up();
@@ -145,31 +184,33 @@ pub(crate) fn write(
     Ok(())
 }
 
-fn payload(mut shapes: BTreeMap<Shape, Vec<Place>>) -> Vec<u8> {
+fn payload(mut shapes: BTreeMap<Shape, Vec<Occurrence>>) -> Vec<u8> {
     let lists = Vec::from_iter(shapes.values_mut().map(|records| differences(records)));
     let stored = shapes.into_keys().zip(&lists);
     encode(&Vec::from_iter(stored.map(|(shape, records)| StoredShape { shape, records })))
 }
 
-fn differences(records: &mut [Place]) -> Vec<u8> {
+fn differences(records: &mut [Occurrence]) -> Vec<u8> {
     records.sort_unstable();
     let mut bytes = Vec::new();
     let mut last = (UnixNanos(0), RecordId(0));
-    for (time, id) in records.iter().copied() {
-        bytes.extend(encode(&(time.0 - last.0.0, id.0.wrapping_sub(last.1.0).cast_signed())));
+    for Occurrence { time, id, request } in records.iter().copied() {
+        let id_difference = id.0.wrapping_sub(last.1.0).cast_signed();
+        bytes.extend(encode(&(time.0 - last.0.0, id_difference, request.map(u64::to_le_bytes))));
         last = (time, id);
     }
     bytes
 }
 
 /// Reads the result of [`differences`].
-fn stored_places(mut bytes: &[u8]) -> impl Iterator<Item = Place> {
+fn stored_records(mut bytes: &[u8]) -> impl Iterator<Item = Occurrence> {
     let mut last = (UnixNanos(0), RecordId(0));
     std::iter::from_fn(move || {
-        let ((time, id), rest) = postcard::take_from_bytes::<(u64, i64)>(bytes).ok()?;
+        let stored = postcard::take_from_bytes::<(u64, i64, Option<[u8; 8]>)>(bytes);
+        let ((time, id, request), rest) = stored.ok()?;
         bytes = rest;
         last = (UnixNanos(last.0.0 + time), RecordId(last.1.0.wrapping_add_signed(id)));
-        Some(last)
+        Some(Occurrence { time: last.0, id: last.1, request: request.map(u64::from_le_bytes) })
     })
 }
 
@@ -185,8 +226,8 @@ pub(crate) fn for_each(
     let question = Question::new(&[FILE], &predicates, (None, None));
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
         for StoredShape { shape, records } in decode::<Vec<StoredShape<'_>>>(cell.payload) {
-            let later = stored_places(records).skip_while(|(time, _)| Some(*time) < start);
-            let mut within = later.take_while(|(time, _)| end.is_none_or(|end| *time < end));
+            let later = stored_records(records).skip_while(|it| Some(it.time) < start);
+            let mut within = later.take_while(|it| end.is_none_or(|end| it.time < end));
             visit(&cell.scope.service, &shape, &mut within);
         }
     })?;
@@ -195,8 +236,8 @@ pub(crate) fn for_each(
     let scan = ColumnScan { predicate, start, end, columns: &COLUMNS, attributes: &[], also };
     reader.include(rest.scan(|part| {
         part.snapshot.scan_columns(&scan, reader.cancelled, &mut |view, rows| {
-            for (row, shape) in rows.iter().zip(shapes(view, rows)) {
-                visit(view.service(*row as usize), &shape, &mut [place(view, *row)].into_iter());
+            for (row, (shape, record)) in rows.iter().zip(errors_in(view, rows)) {
+                visit(view.service(*row as usize), &shape, &mut [record].into_iter());
             }
         })
     })?);

@@ -1,5 +1,6 @@
 //! Computes the numbers of each service: its records, and its requests.
 
+pub(crate) mod calls;
 pub(crate) mod graph;
 pub(crate) mod requests;
 pub(crate) mod span_metrics;

@@ -157,9 +157,10 @@ pub(crate) fn stitch(
     for service in &mut summary.services {
         let times = annotations.times.get(service.name.as_str()).copied().unwrap_or_default();
         service.self_time_ns = times.self_ns;
+        service.waiting_time_ns = times.waiting_ns;
         service.exclusive_time_ns = times.exclusive_ns;
     }
-    let TreeAnnotations { gaps, groups, pauses, .. } = annotations;
+    let TreeAnnotations { gaps, groups, pauses, targets, .. } = annotations;
     let head = JourneyHead {
         id: id.to_owned(),
         completeness: completeness_of(collected, summary.end, missing_parents, options.now),
@@ -170,6 +171,8 @@ pub(crate) fn stitch(
         end,
         duration_ns: end.since(start),
         services: summary.services,
+        targets,
+        first_error: None,
         nodes_total: nodes.len(),
         gaps,
         pauses,

@@ -126,7 +126,10 @@ impl Pages<'_> {
         let (start, end) = self.range;
         let request = ServicesRequest { query: self.query(), start, end, approximate };
         let (engine, tenant) = (self.store.engine(), Tenant::default());
-        self.store.runtime.block_on(engine.graph(&tenant, request)).unwrap()
+        self.store
+            .runtime
+            .block_on(engine.graph(&tenant, request, crate::PeerNaming::Targets))
+            .unwrap()
     }
 
     fn table(&self, pipe: &str, approximate: bool) -> crate::output::table::Table {

@@ -11,7 +11,7 @@ use needle_storage::predicate::{Field, Predicate};
 use crate::analysis::without_outcomes;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
-use crate::language::{Query, listed};
+use crate::language::{LABEL, Query, listed};
 use crate::response::{
     ComparePlan, ComparedStep, ErrorOrigin, Scope, Sides, TimeSpentAnswer, TimeSpentStep,
 };
@@ -160,10 +160,15 @@ impl QueryEngine {
         plan.culprit = steps.first().is_some_and(is_culprit).then_some(0);
         for (mut step, slow_us) in steps.into_iter().take(STEPS_MAX) {
             if !step.inferred {
+                let (field, value) = if step.label == step.name {
+                    ("name", &step.name)
+                } else {
+                    (LABEL, &step.label)
+                };
                 let calls = format!(
-                    "kind:span service:{} name:{}",
+                    "kind:span service:{} {field}:{}",
                     listed(&step.service),
-                    listed(&step.name)
+                    listed(value)
                 );
                 let calls = self.reached(tenant, scope, &calls, plan).await?;
                 step.slow_calls = Some(sides(&calls, &format!("duration>={slow_us}us"))?);
@@ -206,18 +211,20 @@ fn sides(all: &Scope, pick: &str) -> Result<Sides, QueryError> {
 
 /// The steps, the most extra time first, each with the microseconds from which a call is slow.
 fn paired(selected: &TimeSpentAnswer, baseline: &TimeSpentAnswer) -> Vec<(ComparedStep, i64)> {
-    let others =
-        BTreeMap::from_iter(baseline.steps.iter().map(|step| ((&step.service, &step.name), step)));
+    let key = |it: &TimeSpentStep| (it.service.clone(), it.label.clone(), it.target.clone());
+    let others = BTreeMap::from_iter(baseline.steps.iter().map(|step| (key(step), step)));
     let mean = |step: &TimeSpentStep, count: u64| step.self_time_ns as f64 / count.max(1) as f64;
     let none = TimeSpentStep::default();
     // The time between steps belongs to no service.
     let steps = selected.steps.iter().filter(|step| !step.service.is_empty()).map(|step| {
-        let other = others.get(&(&step.service, &step.name)).copied().unwrap_or(&none);
+        let other = others.get(&key(step)).copied().unwrap_or(&none);
         // The geometric mean: 12 ms and 3 s part at 190 ms.
         let slow_ns = (mean(step, step.calls).max(1e3) * mean(other, other.calls).max(1e3)).sqrt();
         let compared = ComparedStep {
             service: step.service.clone(),
             name: step.name.clone(),
+            label: step.label.clone(),
+            target: step.target.clone(),
             inferred: step.inferred,
             selected_ns: mean(step, selected.journeys.ids) as i64,
             baseline_ns: mean(other, baseline.journeys.ids) as i64,

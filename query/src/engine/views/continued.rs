@@ -12,7 +12,7 @@ use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::response::Scope;
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{Place, Shape, continues_trace};
+use crate::search::error_records::{Occurrence, Shape, continues_trace};
 
 /// The records at the times at which a service has continuations.
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(super) struct ContinuedErrors {
 struct Part {
     is_continuation: bool,
     /// None until the errors are read.
-    shape: Option<Shape>,
+    read: Option<(Shape, Occurrence)>,
 }
 
 impl ContinuedErrors {
@@ -40,7 +40,7 @@ impl ContinuedErrors {
             for row in rows.iter().map(|row| *row as usize) {
                 let services = errors.moments.entry(view.time(row)).or_default();
                 let parts = services.entry(view.service(row).to_owned()).or_default();
-                parts.insert(view.record_id(row), Part { is_continuation: true, shape: None });
+                parts.insert(view.record_id(row), Part { is_continuation: true, read: None });
             }
         })?;
         context.report.add_failures(reader.coverage().failures);
@@ -52,17 +52,19 @@ impl ContinuedErrors {
     }
 
     /// Keeps a record if a later one may stand for it, or if it is a continuation.
-    pub(super) fn keep(&mut self, service: &str, shape: &Shape, (time, id): Place) -> bool {
-        let parts = self.moments.get_mut(&time).and_then(|services| services.get_mut(service));
-        parts.map(|parts| parts.entry(id).or_default().shape = Some(shape.clone())).is_some()
+    pub(super) fn keep(&mut self, service: &str, shape: &Shape, record: Occurrence) -> bool {
+        let parts =
+            self.moments.get_mut(&record.time).and_then(|services| services.get_mut(service));
+        let part = parts.map(|parts| parts.entry(record.id).or_default());
+        part.map(|part| part.read = Some((shape.clone(), record))).is_some()
     }
 
     /// Visits the kept records that count: the last part of each error.
-    pub(super) fn for_each_counted(self, mut visit: impl FnMut(&str, &Shape, Place)) {
-        for (time, services) in self.moments {
+    pub(super) fn for_each_counted(self, mut visit: impl FnMut(&str, &Shape, Occurrence)) {
+        for services in self.moments.into_values() {
             for (service, parts) in services {
-                for (id, shape) in counted(parts) {
-                    visit(&service, &shape, (time, id));
+                for (shape, record) in counted(parts) {
+                    visit(&service, &shape, record);
                 }
             }
         }
@@ -70,13 +72,13 @@ impl ContinuedErrors {
 }
 
 /// The parts of one moment for which no later part stands, unless they continue no error.
-fn counted(parts: BTreeMap<RecordId, Part>) -> Vec<(RecordId, Shape)> {
+fn counted(parts: BTreeMap<RecordId, Part>) -> Vec<(Shape, Occurrence)> {
     let mut counted = Vec::new();
-    for (id, Part { is_continuation, shape }) in parts {
-        let Some(shape) = shape else { continue };
+    for Part { is_continuation, read } in parts.into_values() {
+        let Some((shape, record)) = read else { continue };
         let continues_error = is_continuation && counted.pop().is_some();
         if shape.is_error || continues_error {
-            counted.push((id, shape));
+            counted.push((shape, record));
         }
     }
     counted

@@ -16,6 +16,7 @@ use twox_hash::XxHash3_64;
 
 use super::continued::ContinuedErrors;
 use super::field_values::first_text;
+use super::shared_requests::fold_by_requests;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
@@ -28,9 +29,12 @@ use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
 use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{self, IS_ERROR, Place, Shape, may_be_error};
+use crate::search::error_records::{self, IS_ERROR, Occurrence, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
 use crate::search::patterns::templates::templates;
+
+/// The memory for the request of an error, while the groups are compared.
+const REQUEST_BYTES: usize = 32;
 
 impl QueryEngine {
     /// The `limit` most frequent groups among the errors of a scope, with so many buckets of time.
@@ -59,11 +63,13 @@ impl QueryEngine {
             let mut groups = merged(shapes.finish());
             let (total_groups, total) =
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
+            let total_requests = requests_of_all(&groups);
             groups.truncate(limit);
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,
                 total_groups,
                 total,
+                total_requests,
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
                 notes: context.notes(&scope.query, &scope.query.filter, (start, end), false),
@@ -82,20 +88,24 @@ struct Tally {
     first: Option<UnixNanos>,
     first_version: Option<(UnixNanos, String)>,
     /// The newest first.
-    newest: Vec<Place>,
+    newest: Vec<Occurrence>,
+    /// The hashes of their requests. In a merged group they are ascending and different.
+    requests: Vec<u64>,
 }
 
 impl Tally {
-    fn add(&mut self, place: Place, bucket: usize) {
+    fn add(&mut self, record: Occurrence, bucket: usize) {
         self.count += 1;
         *self.trend.entry(bucket).or_default() += 1;
-        self.see(place);
+        self.see(record);
+        self.requests.extend(record.request);
     }
 
     fn include(&mut self, other: &Tally) {
         self.count += other.count;
+        self.requests.extend(&other.requests);
         other.trend.iter().for_each(|(at, count)| *self.trend.entry(*at).or_default() += count);
-        other.newest.iter().for_each(|place| self.see(*place));
+        other.newest.iter().for_each(|record| self.see(*record));
         self.first = self.first.into_iter().chain(other.first).min();
         self.first_version =
             self.first_version.take().into_iter().chain(other.first_version.clone()).min();
@@ -109,8 +119,8 @@ impl Tally {
         }
     }
 
-    fn see(&mut self, place: Place) {
-        self.newest.insert(self.newest.partition_point(|known| *known > place), place);
+    fn see(&mut self, record: Occurrence) {
+        self.newest.insert(self.newest.partition_point(|known| *known > record), record);
         self.newest.truncate(ERROR_EXAMPLES);
     }
 }
@@ -168,13 +178,13 @@ impl ShapeCounter {
         buckets: TimeBuckets,
     ) -> Result<(), QueryError> {
         self.read(context, scope, &mut |tally, service, shape, records| {
-            for place in records.filter(|place| !continued.keep(service, shape, *place)) {
-                tally.add(place, buckets.of(place.0));
+            for record in records.filter(|record| !continued.keep(service, shape, *record)) {
+                tally.add(record, buckets.of(record.time));
             }
         })?;
-        continued.for_each_counted(|service, shape, place| {
+        continued.for_each_counted(|service, shape, record| {
             let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
-            tally.expect("its record was read").add(place, buckets.of(place.0));
+            tally.expect("its record was read").add(record, buckets.of(record.time));
         });
         Ok(())
     }
@@ -207,10 +217,13 @@ impl ShapeCounter {
         error_records::for_each(&reader, &filter, &mut |service, shape, records| {
             let is_wanted = charged.is_ok() && (shape.is_error || self.has_parts);
             let Some(first) = records.next().filter(|_| is_wanted) else { return };
-            charged = self.tally(service, &shape.text).map(|tally| {
-                tally.see_first(first.0, shape.version.as_deref());
+            let added = self.tally(service, &shape.text).map(|tally| {
+                let before = tally.requests.len();
+                tally.see_first(first.time, shape.version.as_deref());
                 visit(tally, service, shape, &mut std::iter::once(first).chain(records));
+                tally.requests.len() - before
             });
+            charged = added.and_then(|requests| self.charge.grow(requests * REQUEST_BYTES));
         })?;
         context.report.add_failures(reader.coverage().failures);
         charged.map_err(|error| query_error(error, query.text()))
@@ -236,7 +249,8 @@ impl ShapeCounter {
 }
 
 /// Receives the tally of a service and a shape, and some of its records.
-type TallyVisitor<'v> = dyn FnMut(&mut Tally, &str, &Shape, &mut dyn Iterator<Item = Place>) + 'v;
+type TallyVisitor<'v> =
+    dyn FnMut(&mut Tally, &str, &Shape, &mut dyn Iterator<Item = Occurrence>) + 'v;
 
 /// The groups that have errors in the time range, the most frequent first.
 fn merged(shapes: Shapes) -> Vec<Group> {
@@ -253,11 +267,22 @@ fn merged(shapes: Shapes) -> Vec<Group> {
         groups.extend(own.into_iter().map(|(_, group)| group));
     }
     groups.retain(|group| group.tally.count > 0);
+    for group in &mut groups {
+        group.tally.requests.sort_unstable();
+        group.tally.requests.dedup();
+    }
     groups.sort_by(|one, other| {
         let by_name = || (&one.service, &one.text).cmp(&(&other.service, &other.text));
         other.tally.count.cmp(&one.tally.count).then_with(by_name)
     });
     groups
+}
+
+fn requests_of_all(groups: &[Group]) -> u64 {
+    let mut requests = Vec::from_iter(groups.iter().flat_map(|it| &it.tally.requests).copied());
+    // Each list is sorted, which this sort uses.
+    requests.sort();
+    requests.chunk_by(PartialEq::eq).count() as u64
 }
 
 /// An empty group for each pattern with variable words among the shapes of a service.
@@ -291,7 +316,7 @@ fn described(
 ) -> Result<Vec<ErrorGroup>, QueryError> {
     let records = newest_records(context, &groups)?;
     let examples = |group: &Group| {
-        Vec::from_iter(group.tally.newest.iter().filter_map(|(_, id)| records.get(id)))
+        Vec::from_iter(group.tally.newest.iter().filter_map(|it| records.get(&it.id)))
     };
     let groups = Vec::from_iter(groups.into_iter().filter(|group| !examples(group).is_empty()));
     let newest = Vec::from_iter(groups.iter().map(|group| examples(group)[0].clone()));
@@ -302,6 +327,7 @@ fn described(
         .zip(context.snapshot.time_bounds())
         .is_some_and(|(start, (first, _))| first < start);
     let mut described = Vec::new();
+    let mut requests = Vec::new();
     for ((group, example), fields) in groups.into_iter().zip(newest).zip(fields) {
         let parts =
             ErrorText::fields().map(|names| first_text(&fields, &names).unwrap_or_default().1);
@@ -325,6 +351,8 @@ fn described(
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
+            requests: group.tally.requests.len() as u64,
+            folded_into: None,
             trend: (0..buckets)
                 .map(|at| group.tally.trend.get(&at).copied().unwrap_or(0))
                 .collect(),
@@ -337,7 +365,9 @@ fn described(
             example,
             journeys,
         });
+        requests.push(group.tally.requests);
     }
+    fold_by_requests(&mut described, &requests);
     Ok(described)
 }
 
@@ -345,11 +375,7 @@ fn newest_records(
     context: &QueryContext,
     groups: &[Group],
 ) -> Result<HashMap<RecordId, Record>, QueryError> {
-    let row = |&(time, record_id): &(UnixNanos, RecordId)| DerivedRow {
-        record_id,
-        time,
-        fields: Vec::new(),
-    };
+    let row = |it: &Occurrence| DerivedRow { record_id: it.id, time: it.time, fields: Vec::new() };
     let mut rows = Vec::from_iter(groups.iter().flat_map(|group| &group.tally.newest).map(row));
     rows.dedup();
     let (mut records, mut rest) = (HashMap::new(), rows.as_slice());

@@ -4,14 +4,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use needle_storage::model::{StatusCode, Tenant};
+use needle_storage::operation_of;
 
 use crate::engine::QueryEngine;
 use crate::engine::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::ids_of;
-use crate::language::{Query, listed};
+use crate::journey::list::summary_without_error;
+use crate::language::{LABEL, Query, listed};
 use crate::response::{
-    Completeness, Journey, JourneyDiff, JourneyRequest, JourneySummary, JourneyTotals, Scope,
+    Completeness, Journey, JourneyDiff, JourneyRequest, JourneySummary, JourneyTotals, Node, Scope,
     StepDiff, StepTotals,
 };
 
@@ -69,7 +71,7 @@ impl QueryEngine {
         tenant: &Tenant,
         this: &Journey,
     ) -> Result<Option<String>, QueryError> {
-        let Some(root) = this.nodes.iter().find(|node| !node.missing) else { return Ok(None) };
+        let Some(root) = entry_of(this) else { return Ok(None) };
         let near = |ns| Some(this.start.saturating_add_signed(ns));
         let query = Query::parse(&format!("service:{} -has:error", listed(&root.service)))?;
         let mut same = Scope { query, start: near(-NEAR_NS), end: near(NEAR_NS) };
@@ -87,8 +89,13 @@ impl QueryEngine {
                 same = there;
             }
         }
+        let has_label = format!("{LABEL}:{}", listed(&root.label));
         if root.is_span {
-            same = same.narrowed(&format!("kind:span name:{}", listed(&root.name)))?;
+            // The index has names, and no labels. A name with ids would find no other span.
+            let is_usual = operation_of(&root.name) == *root.name;
+            let name =
+                if is_usual { format!("name:{}", listed(&root.name)) } else { String::new() };
+            same = same.narrowed(&format!("kind:span {name} {has_label}"))?;
             let Some(median) = self.percentile_ns(tenant, &same, "p50").await? else {
                 return Ok(None);
             };
@@ -97,6 +104,8 @@ impl QueryEngine {
             if let Some(id) = self.median_journey(tenant, usual, this).await? {
                 return Ok(Some(id));
             }
+        } else if root.label != root.name {
+            same = same.narrowed(&has_label)?;
         }
         self.median_journey(tenant, same, this).await
     }
@@ -108,10 +117,14 @@ impl QueryEngine {
         scope: Scope,
         this: &Journey,
     ) -> Result<Option<String>, QueryError> {
-        let (root, own) = (crate::journey::list::summary_without_error(this).root, ids_of(this));
+        let own = ids_of(this);
+        let summary = summary_without_error(this);
+        let root = (&summary.root_service, &summary.root_label);
         let mut journeys = self.journeys(tenant, scope.search(CANDIDATES)).await?.journeys;
         journeys.retain(|it| {
-            it.errors == 0 && it.root == root && it.ids.iter().all(|id| !own.contains(id))
+            it.errors == 0
+                && (&it.root_service, &it.root_label) == root
+                && it.ids.iter().all(|id| !own.contains(id))
         });
         // Behind a gateway with one route, only the services tell the kinds of requests apart.
         let shared = |other: &JourneySummary| {
@@ -124,27 +137,43 @@ impl QueryEngine {
     }
 }
 
+/// The node that says which kind of request a journey is: its root, or behind proxies, the span that
+/// served their request.
+fn entry_of(journey: &Journey) -> Option<&Node> {
+    let root = journey.nodes.iter().find(|node| !node.missing)?;
+    let first_span = journey.nodes.iter().find(|node| node.is_span);
+    first_span.filter(|span| span.label == root.label).or(Some(root))
+}
+
 fn totals(journey: &Journey) -> JourneyTotals {
     let errors = journey.services.iter().map(|service| service.errors).sum();
     JourneyTotals { id: journey.id.clone(), duration_ns: journey.end.since(journey.start), errors }
 }
 
 fn steps(journeys: [&Journey; 2]) -> Vec<StepDiff> {
-    let mut steps: BTreeMap<(&str, &str), [StepTotals; 2]> = BTreeMap::new();
+    let mut steps = BTreeMap::new();
     for (side, journey) in journeys.into_iter().enumerate() {
         for node in journey.nodes.iter().filter(|node| !node.missing) {
-            let step = &mut steps.entry((&node.service, &node.name)).or_default()[side];
+            let key = (&node.service, &node.label, &node.target);
+            let step = &mut steps.entry(key).or_insert((node, [StepTotals::default(); 2])).1[side];
             step.count += 1;
             step.errors += u64::from(node.status == StatusCode::ERROR);
             step.self_time_ns = step.self_time_ns.saturating_add(node.self_time_ns);
         }
     }
-    let diff = |((service, name), [this, other]): ((&str, &str), [StepTotals; 2])| {
+    let diff = |(node, [this, other]): (&Node, [StepTotals; 2])| {
         let extra_ns = this.self_time_ns.saturating_sub(other.self_time_ns);
-        let is_slower = extra_ns > SLOWER_NS.max(other.self_time_ns / 2);
-        StepDiff { service: service.to_owned(), name: name.to_owned(), this, other, is_slower }
+        StepDiff {
+            service: node.service.to_string(),
+            name: node.name.to_string(),
+            label: node.label.to_string(),
+            target: node.target.as_deref().map(str::to_owned),
+            this,
+            other,
+            is_slower: extra_ns > SLOWER_NS.max(other.self_time_ns / 2),
+        }
     };
-    let mut steps = Vec::from_iter(steps.into_iter().map(diff));
+    let mut steps = Vec::from_iter(steps.into_values().map(diff));
     steps.sort_by_key(|step| Reverse(step.this.self_time_ns.abs_diff(step.other.self_time_ns)));
     steps
 }

@@ -20,11 +20,12 @@ const TESTS: [(&str, &str); 3] = [
 ];
 
 /// The values of these names.
-const STATES: [(&str, &str, &str); 12] = [
+const STATES: [(&str, &str, &str); 13] = [
     ("has", "error", "failed spans, and logs of level error or fatal"),
     ("has", "exception", "spans with an exception event, and logs of an exception"),
     ("is", "request", "one record for each request of a service"),
     ("is", "failed", "one record for each failed request"),
+    ("is", "background", "calls to databases and queues outside of any request"),
     ("is", "root", "spans without a parent"),
     ("kind", "log", "logs only"),
     ("kind", "span", "spans only"),

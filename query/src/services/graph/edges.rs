@@ -8,7 +8,7 @@ use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{GRAPH_EDGES_MAX, SERVICES_MAX};
-use crate::response::{CallKind, GraphEdge};
+use crate::response::{CallKind, GraphEdge, PeerNaming};
 use crate::rollups::durations::Percentiles;
 use crate::rollups::durations::{Durations, ExactBudget};
 
@@ -165,6 +165,22 @@ impl Edges {
             stays
         });
         uncounted
+    }
+
+    /// Gives the peers the names that the graph shows, and adds up those that are then the same.
+    pub(super) fn name_peers(&mut self, naming: PeerNaming) {
+        let peers = std::mem::take(&mut self.peers);
+        for (mut pair, counts) in std::mem::take(&mut self.counts) {
+            if let Target::Peer(number) = &mut pair.callee {
+                *number = self.peer(&peers[*number as usize].named(naming));
+            }
+            let sum = self.counts.entry(pair).or_default();
+            sum.calls += counts.calls;
+            sum.errors += counts.errors;
+            sum.confidence += counts.confidence;
+            sum.durations.add_all(counts.durations);
+            sum.counted.add_all(counts.counted);
+        }
     }
 
     /// All pairs of caller and callee.

@@ -20,7 +20,7 @@ use needle_storage::{ColumnScan, Coverage, ReadError};
 use crate::journey;
 use crate::limits::{GRAPH_LATE_JOURNEYS_MAX, GRAPH_SAMPLED_RECORDS};
 use crate::output::completeness::completeness;
-use crate::response::{CompletenessState, GraphAnswer, GraphNode};
+use crate::response::{CompletenessState, GraphAnswer, GraphNode, PeerNaming};
 use crate::rollups::reader::{Reader, Visit};
 use crate::services::ServiceStats;
 use edges::{Callee, Edges};
@@ -65,6 +65,7 @@ pub(crate) fn answer(
     (reader, journeys): (Reader<'_>, &impl journey::JourneyReader),
     scope: &GraphScope,
     exact_max: u64,
+    naming: PeerNaming,
     now: UnixNanos,
 ) -> Result<GraphAnswer, ReadError> {
     let all = ServiceStats::count(&reader, &Predicate::All)?;
@@ -74,6 +75,7 @@ pub(crate) fn answer(
     let is_large = count_calls(&reader, scope, exact_max, &mut edges)?;
     let unanswered_by_name =
         edges.remove_peers_that_are_services(all.services().map(|(name, _)| name));
+    edges.name_peers(naming);
 
     let log_only: BTreeSet<&str> =
         all.services().filter(|(_, service)| service.spans == 0).map(|(name, _)| name).collect();
@@ -117,7 +119,7 @@ fn count_calls(
         start: scope.start,
         end: scope.end,
         columns: &spans::COLUMNS,
-        attributes: &peers::KEYS,
+        attributes: &peers::scanned_keys(),
         also: filter,
     };
     let mut scopes_of = |view: &RecordsView<'_>, rows: &[u32]| {
@@ -159,13 +161,14 @@ fn nodes(matching: &ServiceStats, log_only: &BTreeSet<&str>, edges: &Edges) -> V
         nodes.entry(caller).or_insert_with(|| named(caller));
         match callee {
             Callee::Service(service) => _ = nodes.entry(service).or_insert_with(|| named(service)),
-            Callee::Peer(Peer { name, system }) => {
+            Callee::Peer(Peer { name, system, target }) => {
                 let node = nodes
                     .entry(name)
                     .or_insert_with(|| GraphNode { external: true, ..named(name) });
                 // Spans may disagree about the system. The largest name is used, so that the result
                 // does not depend on their order.
                 node.system = node.system.take().max(system.clone());
+                node.target_kind = target.as_ref().map(|target| target.kind.into());
             }
         }
     }

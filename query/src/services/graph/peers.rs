@@ -7,19 +7,28 @@ use std::sync::LazyLock;
 use needle_storage::model::conventions::{
     Convention, DATABASE, DATABASE_SYSTEM, MESSAGING_SYSTEM, PEER, URL,
 };
+use needle_storage::model::labels::{
+    LabelSource, LabelSourceReader, Target, TargetKind, target_keys,
+};
 use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
 use serde::{Deserialize, Serialize};
 
+use crate::response::PeerNaming;
 use crate::stitch::peer_names::{authority_of, host_of, name_similarity};
 
 /// The attributes that name a peer, by priority, and then those with its type. The type also names
 /// it if no other attribute does.
-pub(super) static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     [PEER, DATABASE, DATABASE_SYSTEM, MESSAGING_SYSTEM]
         .into_iter()
         .flat_map(Convention::keys)
         .collect()
 });
+
+/// The attributes that a scan of peers reads.
+pub(super) fn scanned_keys() -> Vec<&'static str> {
+    KEYS.iter().copied().chain(target_keys()).collect()
+}
 
 /// A called peer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,6 +37,15 @@ pub(super) struct Peer {
     pub(super) name: String,
     /// The type of the peer: `postgresql`, `kafka`.
     pub(super) system: Option<String>,
+    pub(super) target: Option<Target>,
+}
+
+/// The number of a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PeerNumber {
+    pub(super) number: u32,
+    /// Whether it is a database, a queue or a model, and no endpoint.
+    pub(super) is_system: bool,
 }
 
 /// The name and the type of a peer, as a span has them.
@@ -40,7 +58,8 @@ pub(super) struct PeerReader<'v, 'a> {
     columns: Vec<(usize, AttributeColumn<'a>)>,
     /// So many of [`KEYS`] name a peer.
     names: usize,
-    numbers: HashMap<PeerTexts<'a>, Option<u32>, ahash::RandomState>,
+    sources: LabelSourceReader<'v, 'a>,
+    numbers: HashMap<(PeerTexts<'a>, LabelSource<'a>), Option<PeerNumber>, ahash::RandomState>,
 }
 
 impl<'v, 'a> PeerReader<'v, 'a> {
@@ -49,7 +68,8 @@ impl<'v, 'a> PeerReader<'v, 'a> {
         let columns =
             KEYS.iter().copied().enumerate().filter_map(|(at, key)| Some((at, *column_of(key)?)));
         let names = PEER.keys().count() + DATABASE.keys().count();
-        PeerReader { view, columns: columns.collect(), names, numbers: HashMap::default() }
+        let sources = LabelSourceReader::new(view);
+        PeerReader { view, columns: columns.collect(), names, sources, numbers: HashMap::default() }
     }
 
     /// The number of the peer that the span of a row names.
@@ -57,7 +77,7 @@ impl<'v, 'a> PeerReader<'v, 'a> {
         &mut self,
         row: usize,
         number_of: impl FnOnce(&Peer) -> u32,
-    ) -> Option<u32> {
+    ) -> Option<PeerNumber> {
         let (mut texts, mut best) = (PeerTexts::default(), [KEYS.len(); 2]);
         let mut offer = |at: usize, value: ColumnValue<'a>| {
             let part = usize::from(at >= self.names);
@@ -73,10 +93,12 @@ impl<'v, 'a> PeerReader<'v, 'a> {
         for (key, value) in self.view.other_attributes(row) {
             KEYS.iter().position(|known| *known == key).into_iter().for_each(|at| offer(at, value));
         }
-        *self
-            .numbers
-            .entry(texts)
-            .or_insert_with_key(|texts| Peer::of(texts).as_ref().map(number_of))
+        let key = (texts, self.sources.get(row).for_target());
+        *self.numbers.entry(key).or_insert_with_key(|(texts, source)| {
+            let peer = Peer::of(texts, source.target())?;
+            let is_system = peer.target.as_ref().is_some_and(|it| it.kind != TargetKind::Endpoint);
+            Some(PeerNumber { number: number_of(&peer), is_system })
+        })
     }
 }
 
@@ -91,10 +113,19 @@ fn text_of<'a>(key: &str, value: ColumnValue<'a>) -> Option<Cow<'a, str>> {
 }
 
 impl Peer {
-    fn of(texts: &PeerTexts<'_>) -> Option<Peer> {
+    fn of(texts: &PeerTexts<'_>, target: Option<Target>) -> Option<Peer> {
         let [name, system] = texts.each_ref().map(|text| Some(text.as_ref()?.to_lowercase()));
         let name = name.filter(|name| !name.is_empty());
-        Some(Peer { name: name.or_else(|| system.clone())?, system })
+        let of_target = || Some(target.as_ref()?.to_string().to_lowercase());
+        Some(Peer { name: name.or_else(|| system.clone()).or_else(of_target)?, system, target })
+    }
+
+    /// The peer as a graph shows it. Several peers may give the same one.
+    pub(super) fn named(&self, naming: PeerNaming) -> Peer {
+        match self.target.clone().filter(|_| naming == PeerNaming::Targets) {
+            Some(it) => Peer { name: it.to_string(), system: it.system.clone(), target: Some(it) },
+            None => Peer { target: None, ..self.clone() },
+        }
     }
 
     /// Whether the peer name means this service, which is in lower case. A database that is named
@@ -114,6 +145,7 @@ mod tests {
         let peer = |name: &str, system: Option<&str>| Peer {
             name: name.to_owned(),
             system: system.map(str::to_owned),
+            target: None,
         };
         assert!(peer("orders.shop.svc", None).means("orders"));
         assert!(peer("orders-api", None).means("orders"));

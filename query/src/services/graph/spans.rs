@@ -6,7 +6,7 @@ use needle_storage::model::{
 use needle_storage::{ColumnScan, ReadError};
 
 use super::edges::{Call, Edges, Pair, Target};
-use super::peers::PeerReader;
+use super::peers::{PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
@@ -36,7 +36,7 @@ pub(super) struct Span {
     service: u32,
     pub(super) record_id: RecordId,
     parent: Option<SpanId>,
-    peer: Option<u32>,
+    peer: Option<PeerNumber>,
     duration_ns: i64,
     failed: bool,
     /// Its start, if the scan reads it.
@@ -53,6 +53,11 @@ impl Span {
 
     fn calls(&self) -> bool {
         matches!(self.kind, SpanKind::CLIENT | SpanKind::PRODUCER)
+    }
+
+    fn is_transport_of(&self, parent: &Span) -> bool {
+        let is_system = |span: &Span| span.peer.is_some_and(|peer| peer.is_system);
+        self.calls() && self.service == parent.service && is_system(parent) && !is_system(self)
     }
 
     fn handles(&self) -> bool {
@@ -174,10 +179,13 @@ struct Trace<'a>(&'a [&'a Span]);
 impl Trace<'_> {
     fn find_calls(&self, take: &mut dyn FnMut(Found, [u32; 2])) {
         let mut answered = vec![false; self.0.len()];
-        for span in self.0 {
+        // The HTTP requests by which the client of a model or a database makes a call, with that.
+        let mut transports = Vec::new();
+        for (index, span) in self.0.iter().enumerate() {
             match self.parent(span) {
                 Parent::None => {}
                 Parent::Missing => take(Found::MissingParent, [span.scope; 2]),
+                Parent::At(at) if span.is_transport_of(self.0[at]) => transports.push((index, at)),
                 Parent::At(at) => {
                     let parent = &self.0[at];
                     // An internal child span in the same service does not show that the call was
@@ -190,11 +198,16 @@ impl Trace<'_> {
                 }
             }
         }
+        for (transport, call) in transports {
+            let is_answered = std::mem::replace(&mut answered[transport], true);
+            answered[call] |= is_answered;
+        }
         let spans = self.0.iter().zip(answered);
         for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
-            let to_peer = |peer| {
+            let to_peer = |peer: PeerNumber| {
                 let is_message = span.kind == SpanKind::PRODUCER;
-                let pair = Pair { caller: span.service, callee: Target::Peer(peer), is_message };
+                let pair =
+                    Pair { caller: span.service, callee: Target::Peer(peer.number), is_message };
                 let (failed, duration_ns) = (span.failed, span.duration_ns);
                 Found::Call(pair, Call { failed, duration_ns, confidence: 1.0 })
             };

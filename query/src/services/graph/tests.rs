@@ -121,7 +121,7 @@ impl Shop {
         let engine = QueryEngine::new(self.store.clone(), &mut Registry::default());
         let mut graph = self
             .runtime
-            .block_on(engine.graph(&Tenant::default(), request.clone()))
+            .block_on(engine.graph(&Tenant::default(), request.clone(), crate::PeerNaming::Hosts))
             .expect("a graph");
         // The number of shards depends on the state of the store.
         graph.completeness.shards_searched = 0;

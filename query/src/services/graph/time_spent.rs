@@ -1,7 +1,9 @@
 //! Where the time of many journeys goes: the self time of every operation, added up over a sample
 //! of them. The steps add up to the durations of the journeys.
 
+use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use needle_storage::model::column;
 use needle_storage::{ColumnScan, Coverage, ReadError};
@@ -57,46 +59,63 @@ fn read_ids(
     read.scan(&look, &mut |view, rows| add_ids(sample, view, rows.iter().map(|row| *row as usize)))
 }
 
-/// Steps by service, operation and whether the service only logs.
+/// What the nodes of one step have in common.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct StepKey {
+    service: Arc<str>,
+    label: Arc<str>,
+    target: Option<Arc<str>>,
+    /// Whether the service only logs.
+    inferred: bool,
+}
+
 #[derive(Default)]
-struct Steps(HashMap<(String, String, bool), TimeSpentStep, ahash::RandomState>);
+struct Steps(HashMap<StepKey, TimeSpentStep, ahash::RandomState>);
 
 impl Steps {
     /// Adds the steps of a journey, and returns the sum of their times: the journey's duration.
     fn add(&mut self, journey: &Journey) -> i64 {
-        let mut met: HashSet<(&str, &str, bool)> = HashSet::new();
-        let nodes = journey.nodes.iter().filter(|node| !node.missing);
-        let busy_ns = nodes.clone().map(|node| node.self_time_ns).fold(0, i64::saturating_add);
-        let idle_ns = journey.end.since(journey.start).saturating_sub(busy_ns).max(0);
-        let steps = nodes.map(|node| {
-            let key = (&*node.service, &*node.name, !node.is_span);
-            (key, node.self_time_ns, node.exclusive_time_ns)
-        });
-        let idle = (idle_ns > 0).then_some((("", BETWEEN_STEPS, true), idle_ns, 0));
-        for (key, self_time_ns, exclusive_time_ns) in steps.chain(idle) {
-            let (service, name, inferred) = key;
-            let step = self.0.entry((service.to_owned(), name.to_owned(), inferred)).or_default();
+        let mut met = HashSet::new();
+        let mut add = |key: StepKey, name: &str, self_time_ns: i64, exclusive_time_ns: i64| {
+            let step = self.0.entry(key.clone()).or_default();
+            if step.calls == 0 || *name < *step.name {
+                name.clone_into(&mut step.name);
+            }
             step.calls += 1;
             step.journeys += u64::from(met.insert(key));
             step.self_time_ns = step.self_time_ns.saturating_add(self_time_ns);
             step.exclusive_time_ns = step.exclusive_time_ns.saturating_add(exclusive_time_ns);
+        };
+        let mut busy_ns: i64 = 0;
+        for node in journey.nodes.iter().filter(|node| !node.missing) {
+            let key = StepKey {
+                service: node.service.clone(),
+                label: node.label.clone(),
+                target: node.target.clone(),
+                inferred: !node.is_span,
+            };
+            add(key, &node.name, node.self_time_ns, node.exclusive_time_ns);
+            busy_ns = busy_ns.saturating_add(node.self_time_ns);
+        }
+        let idle_ns = journey.end.since(journey.start).saturating_sub(busy_ns).max(0);
+        if idle_ns > 0 {
+            let key = StepKey { label: BETWEEN_STEPS.into(), inferred: true, ..StepKey::default() };
+            add(key, BETWEEN_STEPS, idle_ns, 0);
         }
         busy_ns + idle_ns
     }
 
     fn into_answer(self) -> Vec<TimeSpentStep> {
-        let named = |((service, name, inferred), step): (_, TimeSpentStep)| TimeSpentStep {
-            service,
-            name,
-            inferred,
+        let mut steps = Vec::from_iter(self.0);
+        steps.sort_by_cached_key(|(key, step)| (Reverse(step.self_time_ns), key.clone()));
+        let named = |(key, step): (StepKey, TimeSpentStep)| TimeSpentStep {
+            service: key.service.to_string(),
+            label: key.label.to_string(),
+            target: key.target.as_deref().map(str::to_owned),
+            inferred: key.inferred,
             ..step
         };
-        let mut steps: Vec<TimeSpentStep> = self.0.into_iter().map(named).collect();
-        steps.sort_by(|one, other| {
-            let by_name = || (&one.service, &one.name).cmp(&(&other.service, &other.name));
-            other.self_time_ns.cmp(&one.self_time_ns).then_with(by_name)
-        });
-        steps
+        steps.into_iter().map(named).collect()
     }
 }
 

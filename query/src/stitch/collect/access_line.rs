@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use needle_storage::model::conventions::{ENVOY_KEYS, METHOD, PATH, STATUS};
+use needle_storage::model::conventions::{ENVOY_KEYS, METHOD, PATH, REQUEST_LINE, STATUS};
+use needle_storage::model::labels::request_label;
 use needle_storage::model::{Attributes, UnixNanos, Value};
 use needle_storage::predicate::stated_duration;
 
@@ -16,8 +17,6 @@ const MILLISECOND_NS: i64 = 1_000_000;
 const SECOND_NS: i64 = 1_000_000_000;
 
 const QUERY: [&str; 1] = ["url.query"];
-/// nginx's `$request`: `GET /cart HTTP/1.1`.
-pub(super) const REQUEST: [&str; 1] = ["request"];
 /// The statuses of requests that have not failed.
 pub(super) const SUCCESSFUL: std::ops::Range<i64> = 100..500;
 const START: [&str; 2] = ["start_time", "StartUTC"];
@@ -71,7 +70,7 @@ const PROTOCOL: &str = "network.protocol.name";
 
 /// The attributes that are read here.
 pub(super) fn access_keys() -> impl Iterator<Item = &'static str> {
-    let request = [&QUERY[..], &REQUEST, &START, &[PROTOCOL]];
+    let request = [&QUERY[..], REQUEST_LINE.others, &START, &[PROTOCOL]];
     let peers = [&CLUSTER[..], &AUTHORITY, &UPSTREAM_NAME, &UPSTREAM, &UPSTREAM_LOCAL, &CLIENT];
     let marks = DIALECTS.iter().map(|dialect| dialect.marks);
     let conventional = METHOD.keys().chain(PATH.keys()).chain(STATUS.keys());
@@ -100,6 +99,8 @@ pub(crate) enum Role {
 pub(crate) struct AccessLine {
     /// The method and the path: `GET /cart`.
     pub(crate) name: Arc<str>,
+    /// The same without ids: `GET /orders/{id}`.
+    pub(crate) label: Arc<str>,
     pub(crate) query: String,
     /// 0 or less if there was no response.
     pub(crate) status: i64,
@@ -129,7 +130,7 @@ impl AccessLine {
         let status = STATUS.keys().find_map(|key| of_key(key)?.parse::<i64>().ok())?;
         let in_parts = METHOD.keys().find_map(of_key).zip(PATH.keys().find_map(of_key));
         let (method, target) = in_parts.or_else(|| {
-            let request = text(&REQUEST)?;
+            let request = text(REQUEST_LINE.others)?;
             let mut words = request.split(' ').map(str::to_owned);
             words.next().zip(words.next())
         })?;
@@ -149,6 +150,7 @@ impl AccessLine {
         let of_ingress = || text(&UPSTREAM_NAME).and(text(&AUTHORITY));
         Some(AccessLine {
             name: format!("{method} {path}").into(),
+            label: request_label(&method, path).into(),
             query: text(&QUERY).unwrap_or_else(|| query.to_owned()),
             status,
             start: stated.unwrap_or(time.saturating_add_signed(-before_ns)),

@@ -1,10 +1,10 @@
 //! Selects access lines in storage, by the attributes that [`super::AccessLine`] reads.
 
 use needle_storage::model::Signal;
-use needle_storage::model::conventions::{METHOD, PATH, STATUS};
+use needle_storage::model::conventions::{METHOD, PATH, REQUEST_LINE, STATUS};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
-use super::access_line::{CLUSTER, REQUEST, SUCCESSFUL};
+use super::access_line::{CLUSTER, SUCCESSFUL};
 
 /// All access lines.
 pub(crate) fn all() -> Predicate {
@@ -14,7 +14,7 @@ pub(crate) fn all() -> Predicate {
     Predicate::And(vec![
         Predicate::Signal(Signal::Logs),
         status(Comparison::Less, 600),
-        Predicate::Or(vec![in_parts, like(REQUEST, "* /*")]),
+        Predicate::Or(vec![in_parts, like(REQUEST_LINE.keys(), "* /*")]),
     ])
 }
 

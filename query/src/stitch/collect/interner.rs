@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use indexmap::{Equivalent, IndexMap};
 use needle_storage::RecordPlace;
+use needle_storage::model::labels::LabelSource;
 use needle_storage::model::{Attributes, CanonicalId, CommonFields, Log, Span};
 
 use super::access_line::AccessLine;
-use super::keys::{LOG_HEADER_KEYS, SPAN_KEYS, process_keys};
+use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 
 /// All sources and names of a journey, each once.
@@ -18,7 +19,7 @@ pub(crate) struct SourceInterner {
     sources: IndexMap<SourceKey, Arc<RecordSource>, ahash::RandomState>,
     /// By the address of the resource. `sources` keeps the resource alive, so it stays there.
     processes: HashMap<usize, Arc<ProcessId>, ahash::RandomState>,
-    /// Names of services and spans.
+    /// Names of services, spans and targets, and labels.
     names: HashSet<Arc<str>, ahash::RandomState>,
 }
 
@@ -74,8 +75,13 @@ impl SourceInterner {
         place: Option<RecordPlace>,
     ) -> SpanHeader {
         let common = &span.common;
-        let attributes = only(&common.attributes, &SPAN_KEYS);
+        let attributes = only(&common.attributes, &SPAN_HEADER_KEYS);
+        let labelled = LabelSource::of_span(&span);
+        let label = self.name(&labelled.label().unwrap_or_default());
+        let target = labelled.target().map(|it| (self.name(&it.to_string()), it.kind.into()));
         SpanHeader {
+            label,
+            target,
             record_id: common.record_id,
             trace_id: common.trace_id,
             span_id: common.span_id,

@@ -3,11 +3,13 @@
 //! Outlines of stored records contain these attributes only, so a key that is missing here is
 //! never seen by the other modules.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use needle_storage::model::conventions::{
     self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, STATUS, keys_for_durations,
 };
+use needle_storage::model::labels::label_keys;
 
 use super::access_line::access_keys;
 
@@ -44,6 +46,12 @@ pub(super) static LOG_HEADER_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|
 
 /// The attributes of spans that stitching reads.
 pub(crate) static SPAN_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
+    let keys: BTreeSet<&str> = SPAN_HEADER_KEYS.iter().copied().chain(label_keys()).collect();
+    keys.into_iter().collect()
+});
+
+/// Those of them that the header of a span keeps.
+pub(super) static SPAN_HEADER_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
     let peers = PEER.keys().chain(DATABASE_SYSTEM.keys());
     peers.chain(SESSION_KEYS).chain(process_keys()).collect()
 });

@@ -14,7 +14,7 @@ use needle_storage::model::{
 };
 
 use super::access_line::{AccessLine, duration_in};
-use crate::response::Inference;
+use crate::response::{Inference, TargetKind};
 
 /// The fields of a span that stitching needs.
 #[derive(Clone, Debug)]
@@ -28,8 +28,11 @@ pub(crate) struct SpanHeader {
     pub(crate) kind: SpanKind,
     pub(crate) status: StatusCode,
     pub(crate) name: Arc<str>,
+    pub(crate) label: Arc<str>,
+    /// The name of its target, and what that is.
+    pub(crate) target: Option<(Arc<str>, TargetKind)>,
     pub(crate) source: Arc<RecordSource>,
-    /// Those of [`SPAN_KEYS`](super::SPAN_KEYS).
+    /// Those of [`SPAN_KEYS`](super::SPAN_KEYS) that are not only read for the label and target.
     pub(crate) attributes: Attributes,
     pub(crate) links: Vec<Link>,
     pub(crate) body: SpanBody,

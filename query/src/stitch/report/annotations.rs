@@ -6,8 +6,9 @@ use std::collections::HashMap;
 use needle_storage::model::{SpanKind, StatusCode, UnixNanos};
 
 use super::flatten::NodeRecords;
+use super::targets::{calls_waited_for, targets};
 use crate::limits::{GAP_SHARE, SIBLINGS_MIN};
-use crate::response::{Gap, Node, Pause, SiblingGroup};
+use crate::response::{Gap, Node, Pause, SiblingGroup, TargetSummary};
 use crate::stitch::collect::LogHeader;
 
 /// The annotations of a tree that is listed in pre-order.
@@ -19,6 +20,7 @@ pub(crate) struct TreeAnnotations<'a> {
     pub(crate) pauses: Vec<Pause>,
     /// In tree order of their first members.
     pub(crate) groups: Vec<SiblingGroup>,
+    pub(crate) targets: Vec<TargetSummary>,
     /// By service.
     pub(crate) times: HashMap<&'a str, ServiceTimes, ahash::RandomState>,
 }
@@ -27,6 +29,8 @@ pub(crate) struct TreeAnnotations<'a> {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ServiceTimes {
     pub(crate) self_ns: i64,
+    /// The part of it that belongs to targets.
+    pub(crate) waiting_ns: i64,
     pub(crate) exclusive_ns: i64,
 }
 
@@ -39,15 +43,19 @@ impl<'a> TreeAnnotations<'a> {
     ) -> TreeAnnotations<'a> {
         let parents = parents(nodes);
         let mut times: HashMap<&str, ServiceTimes, ahash::RandomState> = HashMap::default();
-        for node in nodes.iter().filter(|node| !node.missing) {
+        let waited_for = calls_waited_for(nodes, &parents);
+        for (node, call) in nodes.iter().zip(&waited_for).filter(|(node, _)| !node.missing) {
             let total = times.entry(&node.service).or_default();
             total.self_ns = total.self_ns.saturating_add(node.self_time_ns);
+            total.waiting_ns =
+                total.waiting_ns.saturating_add(call.map_or(0, |_| node.self_time_ns));
             total.exclusive_ns = total.exclusive_ns.saturating_add(node.exclusive_time_ns);
         }
         TreeAnnotations {
             gaps: gaps(nodes, records, &parents, duration_ns),
             pauses: pauses(nodes, records),
             groups: groups(nodes, &parents),
+            targets: targets(nodes, &waited_for),
             times,
         }
     }
@@ -150,16 +158,17 @@ fn pauses(nodes: &[Node], records: &[NodeRecords]) -> Vec<Pause> {
     pauses
 }
 
-/// Groups of siblings with the same service, name and kind.
+/// Groups of siblings with the same service, name, label, target and kind.
 fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
-    type Key<'a> = (Option<usize>, &'a str, &'a str, SpanKind);
+    type Key<'a> = (Option<usize>, [&'a str; 3], Option<&'a str>, SpanKind);
     let mut members_by_key: HashMap<Key<'_>, Vec<usize>, ahash::RandomState> = HashMap::default();
     for (index, node) in nodes.iter().enumerate().filter(|(_, node)| node.is_span) {
-        let key = (parents[index], &*node.service, &*node.name, node.kind);
+        let names = [&*node.service, &*node.name, &*node.label];
+        let key = (parents[index], names, node.target.as_deref(), node.kind);
         members_by_key.entry(key).or_default().push(index);
     }
     let mut groups: Vec<(usize, SiblingGroup)> = Vec::new();
-    for ((parent, service, name, kind), members) in members_by_key {
+    for ((parent, [service, name, label], target, kind), members) in members_by_key {
         if members.len() < SIBLINGS_MIN {
             continue;
         }
@@ -171,6 +180,8 @@ fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
             parent_node_id: parent.map(|parent| nodes[parent].node_id.to_string()),
             service: service.to_owned(),
             name: name.to_owned(),
+            label: label.to_owned(),
+            target: target.map(str::to_owned),
             kind: kind.name().to_owned(),
             count: members.len(),
             errors: all().filter(|node| node.status == StatusCode::ERROR).count(),

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_storage::RecordPlace;
+use needle_storage::model::labels::{is_middleware, is_same_request};
 use needle_storage::model::{RecordId, StatusCode};
 
 use super::critical_path::critical_path;
@@ -54,6 +55,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
     let exclusive_times_ns: Vec<i64> =
         tree.nodes.iter().zip(&order.children).map(exclusive).collect();
     let ids = node_ids(&tree, &visited);
+    let mut labels = labels_of(&tree, &top_down);
     // This index of a million spans takes as much memory as their nodes.
     tree.by_span = HashMap::default();
     let mut nodes = Vec::with_capacity(visited.len());
@@ -69,11 +71,16 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             if node.node_kind == NodeKind::MissingParent { &missing_parent } else { &logs_only };
         let name = node.name().unwrap_or(unnamed).clone();
         let (status, span) = (status_of(node, &logs), node.span.take());
+        let (target, target_kind) = span.as_ref().and_then(|span| span.target.clone()).unzip();
         let mut answer = Node {
             node_id: ids[index].clone(),
             parent_node_id: node.parent.map(|parent| ids[parent].clone()),
             depth,
             service: node.service.clone(),
+            label: labels[index].take().unwrap_or_else(|| name.clone()),
+            target,
+            target_kind,
+            middleware: is_middleware(&name),
             name,
             kind: node.kind,
             start: shown_start(node, corrected),
@@ -106,6 +113,22 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns, is_request });
     }
     (nodes, records)
+}
+
+/// The label of each node. A proxy knows no routes, so its request takes the label of the span that
+/// served it.
+fn labels_of(tree: &Tree, top_down: &[usize]) -> Vec<Option<Arc<str>>> {
+    let mut labels = Vec::from_iter(tree.nodes.iter().map(|node| node.label().cloned()));
+    let mut has_route = Vec::from_iter(tree.nodes.iter().map(|node| node.span.is_some()));
+    for &index in top_down.iter().rev() {
+        let Some(parent) = tree.nodes[index].parent.filter(|_| has_route[index]) else { continue };
+        let both = tree.nodes[parent].access.as_ref().zip(labels[index].as_ref());
+        if both.is_some_and(|(line, label)| is_same_request(&line.label, label) == Some(true)) {
+            labels[parent] = labels[index].clone();
+            has_route[parent] = true;
+        }
+    }
+    labels
 }
 
 /// The status that the service set. If it set none, errors in its log records count.

@@ -7,6 +7,7 @@ mod failure;
 mod flatten;
 mod self_time;
 mod summary;
+mod targets;
 
 pub(crate) use annotations::TreeAnnotations;
 pub(crate) use completeness::{completeness_of, is_arriving};

@@ -8,6 +8,7 @@ mod clocks_and_paths;
 mod collecting;
 mod failures;
 mod joined_ids;
+mod labels;
 mod placing;
 pub(crate) mod properties;
 mod trees;

@@ -75,6 +75,11 @@ impl TreeNode {
         self.span.as_ref().map(|span| &span.name).or(self.access.as_ref().map(|line| &line.name))
     }
 
+    /// The label of its span or its request.
+    pub(crate) fn label(&self) -> Option<&Arc<str>> {
+        self.span.as_ref().map(|span| &span.label).or(self.access.as_ref().map(|line| &line.label))
+    }
+
     /// Whether the span waits for another service or sends a message. The service's own code
     /// runs in the span above it.
     pub(crate) fn is_calling(&self) -> bool {

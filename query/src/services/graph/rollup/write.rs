@@ -54,7 +54,7 @@ pub(crate) fn write(
         start: None,
         end: None,
         columns: &[&spans::COLUMNS[..], &DIMENSIONS.columns(), &[column::TIMESTAMP]].concat(),
-        attributes: &[&peers::KEYS[..], &ENVIRONMENT_KEYS].concat(),
+        attributes: &[&peers::scanned_keys()[..], &ENVIRONMENT_KEYS].concat(),
         also: None,
     };
     spans::for_each_trace(

@@ -4,6 +4,8 @@
 //! duration and start are below this parent. The factors are odds: 10 means ten times as likely as
 //! without that evidence. `make stitch-accuracy` checks the confidences that result.
 
+use needle_storage::model::labels::is_same_request;
+
 use super::parties::{Party, Side};
 use crate::limits::{CLOCK_ERROR_MAX_NS, UNNAMED_CLOCK_ERROR_MAX_NS};
 use crate::stitch::collect::{AccessLine, Role};
@@ -13,6 +15,8 @@ use crate::stitch::peer_names::host_of;
 const NAMED: f64 = 10.0;
 /// Both have the same method, path and query.
 const SAME_REQUEST: f64 = 18.0;
+/// They have different paths. A proxy may rewrite the path.
+const OTHER_REQUEST: f64 = 0.05;
 /// Both name the same connection, by its address and port.
 const SAME_CONNECTION: f64 = 2_000.0;
 /// The child's request came from the address that the parent sent its request to.
@@ -167,7 +171,10 @@ impl Pair<'_> {
     /// What speaks for both being the same request, apart from names, statuses and times.
     fn passed_on(&self, is_named: bool) -> f64 {
         let (child, parent) = (self.child, self.parent);
-        let is_same_name = child.name == parent.name;
+        // A span has the route of the path in a line.
+        let by_label =
+            is_same_request(&child.label, &parent.label).filter(|_| self.lines().is_none());
+        let is_same_name = child.name == parent.name || by_label == Some(true);
         let is_measured = child.duration.is_some() && parent.duration.is_some();
         let by_sides = match (parent.side, child.side) {
             (Side::Span, _) | (Side::Line(Role::Inbound), Side::Line(Role::Inbound)) => 0.0,
@@ -180,13 +187,14 @@ impl Pair<'_> {
             _ => 1.0,
         };
         let Some((child, parent)) = self.lines() else {
-            return by_sides * if is_same_name { SAME_REQUEST } else { 1.0 };
+            let is_other_call = parent.line.is_none() && by_label == Some(false) && !is_named;
+            let by_request = if is_other_call { OTHER_REQUEST } else { 1.0 };
+            return by_sides * if is_same_name { SAME_REQUEST } else { by_request };
         };
         let by_request = match (is_same_name, child.query == parent.query) {
             (true, true) => SAME_REQUEST,
             (true, false) => 0.5,
-            // A proxy may rewrite the path.
-            (false, _) => 0.05,
+            (false, _) => OTHER_REQUEST,
         };
         let by_connection = match (&parent.upstream_local, &child.client) {
             (Some(local), Some(client)) if local == client => SAME_CONNECTION,

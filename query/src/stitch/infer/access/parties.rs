@@ -36,6 +36,7 @@ pub(super) struct Party {
     pub(super) side: Side,
     pub(super) line: Option<Arc<AccessLine>>,
     pub(super) name: Arc<str>,
+    pub(super) label: Arc<str>,
     pub(super) service: Arc<str>,
     pub(super) process: Arc<ProcessId>,
     /// The service of the journey that it sent the request to.
@@ -251,6 +252,7 @@ pub(super) fn of_tree(
             },
             line: node.access.clone(),
             name: own.name().cloned().unwrap_or_default(),
+            label: own.label().cloned().unwrap_or_default(),
             service: own.service.clone(),
             process: own.process.clone(),
             target: targets.remove(&index).or_else(|| call.and_then(|call| call.target.clone())),

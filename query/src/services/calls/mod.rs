@@ -1,0 +1,121 @@
+//! Lists what services call: statements, routes, queues and models, by their total time.
+//!
+//! Each call is one span, and counts by its own attributes. So a table of a rollup has the same
+//! numbers as a scan, whichever rollups the rest of its trace is in.
+
+mod counter;
+mod listing;
+mod repeats;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+
+use indexmap::{IndexMap, IndexSet};
+use needle_storage::predicate::Predicate;
+use needle_storage::{ColumnScan, ReadError, RollupContent};
+
+use self::counter::{COLUMNS, CallCounter, CallKey, FIELDS, StoredCalls, Totals};
+use crate::limits::CALL_ENTRIES_MAX;
+use crate::output::completeness::completeness;
+use crate::response::{CallsAnswer, CallsRequest};
+use crate::rollups::durations::{Durations, ExactBudget, exact_max};
+use crate::rollups::reader::Reader;
+use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
+
+/// A change of labels, targets or statement patterns needs a new number.
+const FILE: &str = "calls.1";
+const DIMENSIONS: Dimensions =
+    Dimensions { service: true, outcome: false, kind: false, name: false };
+
+/// Adds the table to the files of a rollup. The payload of a cell is a list of [`StoredCalls`].
+pub(crate) fn write(
+    reader: &Reader<'_>,
+    slots: Slots,
+    files: &mut RollupContent,
+) -> Result<(), ReadError> {
+    let mut cells = Cells::new(DIMENSIONS, slots);
+    let mut counter = CallCounter::default();
+    let columns = (&COLUMNS[..], Some(&FIELDS.columns));
+    cells.scan(reader, &FIELDS.is_call, columns, &mut |cells, view, rows, numbers| {
+        counter.add(view, rows, numbers);
+        // Which entries are beyond the limit depends on the order of the records.
+        if counter.is_full() {
+            cells.give_up();
+        }
+    })?;
+    let payloads = Vec::from_iter(counter.finish(cells.len()).iter().map(encode));
+    files.extend(cells.finish(&payloads).map(|file| (FILE.to_owned(), file)));
+    Ok(())
+}
+
+/// The calls among the matching spans.
+pub(crate) fn answer(
+    reader: Reader<'_>,
+    predicate: &Predicate,
+    request: &CallsRequest,
+) -> Result<CallsAnswer, ReadError> {
+    let entries = count(&reader, predicate, request.target.as_deref())?;
+    let of_services = Reader::new(reader.snapshot, reader.cancelled, reader.range());
+    let services = super::answer(of_services, predicate, exact_max(true))?;
+    let requests: HashMap<&str, u64> =
+        services.services.iter().map(|it| (it.name.as_str(), it.requests)).collect();
+    let mut answer = listing::answer(entries, &requests, request);
+    answer.completeness = completeness(&reader.coverage());
+    answer.completeness.include(services.completeness);
+    Ok(answer)
+}
+
+/// The calls by service and key.
+#[derive(Default)]
+struct Entries {
+    all: IndexMap<(String, CallKey), (Totals, Durations), ahash::RandomState>,
+    budget: ExactBudget,
+}
+
+impl Entries {
+    fn add(&mut self, service: &str, StoredCalls { key, totals, sketch }: StoredCalls) {
+        let mut key = (service.to_owned(), key);
+        while self.all.len() >= CALL_ENTRIES_MAX && !self.all.contains_key(&key) {
+            let Some(wider) = key.1.wider(self.all.len()) else { break };
+            key.1 = wider;
+        }
+        let (sum, durations) = self.all.entry(key).or_default();
+        sum.add(&totals);
+        durations.add_sketch(&sketch, &mut self.budget);
+    }
+}
+
+/// Counts the matching calls, or those of them that may go to a target.
+fn count(
+    reader: &Reader<'_>,
+    filter: &Predicate,
+    target: Option<&str>,
+) -> Result<Entries, ReadError> {
+    let mut entries = Entries::default();
+    let mut add = |service: &str, all: Vec<StoredCalls>| {
+        let wanted = all.into_iter().filter(|it| target.is_none_or(|name| it.key.may_go_to(name)));
+        wanted.for_each(|calls| entries.add(service, calls));
+    };
+    let predicates = [filter];
+    let question = Question::new(&[FILE], &predicates, reader.range());
+    let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
+        add(&cell.scope.service, decode(cell.payload));
+    })?;
+    let predicate = &Predicate::And(vec![filter.clone(), FIELDS.is_call.clone()]);
+    let also = Some(&FIELDS.columns);
+    let scan =
+        ColumnScan { predicate, start: None, end: None, columns: &COLUMNS, attributes: &[], also };
+    let mut services = IndexSet::<String, ahash::RandomState>::default();
+    let mut counter = CallCounter::default();
+    rest.scan_columns(reader, &scan, &mut |view, rows| {
+        let number_of = |row: &u32| {
+            let name = view.service(*row as usize);
+            services.get_index_of(name).unwrap_or_else(|| services.insert_full(name.into()).0)
+                as u32
+        };
+        counter.add(view, rows, &Vec::from_iter(rows.iter().map(number_of)));
+    })?;
+    services.iter().zip(counter.finish(services.len())).for_each(|(name, all)| add(name, all));
+    Ok(entries)
+}
