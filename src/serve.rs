@@ -416,6 +416,8 @@ impl Server {
         let refused = RefusedSenders::new(otlp, metrics.clone());
         let kafka = kafka
             .map(|it| KafkaJob::new(it, ingest.clone(), &store, refused.of_kafka(), &mut registry));
+        let status =
+            status::source(settings, &addresses, auth.tls.is_some(), refused.clone(), &ingest);
         let web = Web::new(engine, settings.web.clone(), Arc::new(registry), further)
             .with_queries(roles.query)
             .with_roles_of_node(settings.node().map(|node| node.roles.to_string()))
@@ -427,7 +429,7 @@ impl Server {
             .with_ui_settings(settings.ui.clone())
             .with_alerts(alerts.store(), alerts.receiver_names())
             .with_external_url(&url)
-            .with_status(status::source(settings, &addresses, auth.tls.is_some(), refused.clone()));
+            .with_status(status);
         let migrating = web.clone();
         needle_query::blocking(move || migrating.migrate_to_roles()).await;
         let serving = listener_config(settings, &auth, metrics)?;

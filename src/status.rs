@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use needle_ingest::SOURCES;
+use needle_ingest::{Ingest, SOURCES};
 use needle_storage::model::Signal;
 use needle_web::{DiskSpace, Listener, Protocol, Retention, StatusAnswer, StatusSource};
 use prometheus_client::collector::Collector;
@@ -22,6 +22,7 @@ pub(crate) fn source(
     addresses: &[(&'static str, SocketAddr)],
     tls: bool,
     refused: RefusedSenders,
+    ingest: &Ingest,
 ) -> StatusSource {
     let listener = |(name, address): &(&'static str, SocketAddr)| Listener {
         name,
@@ -38,6 +39,7 @@ pub(crate) fn source(
     let protocols = Vec::from_iter(protocols);
     let (data, retention, started) =
         (settings.storage.data.clone(), settings.storage.retention.clone(), Timestamp::now());
+    let discarded = ingest.discarded_data_points();
     Arc::new(move |tenant| {
         let [logs_ms, spans_ms] =
             Signal::ALL.map(|signal| retention.of_tenant(tenant).kept_ms(signal, ""));
@@ -48,6 +50,7 @@ pub(crate) fn source(
             protocols: protocols.clone(),
             refused: refused.list(),
             disk: disk_space(&data),
+            discarded_metric_points: discarded.get(),
             retention: Retention { logs_ms, spans_ms },
             ..StatusAnswer::default()
         }

@@ -45,6 +45,7 @@ main_fields! {
     needle_api::alert::AlertHistoryAnswer: "alerts",
     needle_api::alert::AlertRulesAnswer: "rules",
     needle_api::alert::AlertsAnswer: "alerts",
+    needle_api::CallsAnswer: "calls",
     needle_api::ClusterAnswer: "nodes",
     needle_api::CompareAnswer: "fields",
     needle_api::CountAnswer: "count",
@@ -120,6 +121,7 @@ pub(crate) struct Record {
     #[serde(default)]
     pub(crate) app_line: Option<String>,
     pub(crate) name: Option<String>,
+    pub(crate) label: Option<String>,
     pub(crate) status: Option<String>,
     pub(crate) status_message: Option<String>,
     pub(crate) duration_ns: Option<i64>,
@@ -212,6 +214,10 @@ pub(crate) struct Journey {
     pub(crate) duration_ns: i64,
     #[serde(default, deserialize_with = "lenient")]
     pub(crate) services: Vec<JourneyService>,
+    #[serde(default, deserialize_with = "lenient")]
+    pub(crate) targets: Vec<needle_api::TargetSummary>,
+    #[serde(default, deserialize_with = "lenient")]
+    pub(crate) first_error: Option<needle_api::JourneyError>,
     #[serde(default)]
     pub(crate) nodes: Vec<Node>,
     #[serde(default, deserialize_with = "lenient")]
@@ -241,6 +247,8 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) name: String,
     #[serde(default)]
+    pub(crate) label: String,
+    #[serde(default)]
     pub(crate) start: Timestamp,
     #[serde(default)]
     pub(crate) corrected_by_ns: i64,
@@ -262,6 +270,11 @@ pub(crate) struct Node {
     pub(crate) span: Option<Box<RawValue>>,
     #[serde(default)]
     pub(crate) logs: Vec<Box<RawValue>>,
+}
+
+/// The label of a step. A server of version 0.1.0 sends only its name.
+pub(crate) fn label_or_name<'t>(label: &'t str, name: &'t str) -> &'t str {
+    if label.is_empty() { name } else { label }
 }
 
 impl Node {

@@ -120,6 +120,13 @@ fn check_every_page(kind: &str) {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn every_page_works_on_a_real_application() {
+    check_every_page("real-app");
+}
+
+#[test]
+#[cfg(feature = "ui")]
+#[ignore = "needs soak"]
 fn every_page_works_on_logs_with_request_ids() {
     check_every_page("logs-with-ids");
 }

@@ -29,6 +29,8 @@ pub struct StatusAnswer {
     /// The disk of the data folder; null where it cannot be read.
     #[schema(required)]
     pub disk: Option<DiskSpace>,
+    /// Data points of metrics that this node has received and discarded since its start.
+    pub discarded_metric_points: u64,
     /// How long records are kept.
     pub retention: Retention,
 }

@@ -47,7 +47,12 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     let answer: Received<ErrorsAnswer> =
         Client::new(server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, ErrorGroup>], paint: TextStyler| {
-        let all = groups.iter().map(|(_, group)| lines(group, &now, paint, wrap_columns()));
+        let folded = |lead: &ErrorGroup| {
+            let all = groups.iter().map(|(_, group)| group);
+            Vec::from_iter(all.filter(|group| group.folded_into.as_ref() == Some(&lead.id)))
+        };
+        let leads = groups.iter().filter(|(_, group)| group.folded_into.is_none());
+        let all = leads.map(|(_, lead)| lines(lead, &folded(lead), &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
     };
     rows::print(output, &rows::parse::<ErrorGroup>(&answer.rows)?, print)?;
@@ -101,24 +106,34 @@ impl Row for ErrorGroup {
     }
 }
 
-/// A terminal of so many `columns` gets long lines wrapped.
+/// A group and those with the same requests. A terminal of so many `columns` gets long lines wrapped.
 fn lines(
     group: &ErrorGroup,
+    folded: &[&ErrorGroup],
     now: &Zoned,
     paint: TextStyler,
     columns: Option<usize>,
 ) -> Vec<String> {
     let service = paint.on(Style::new().bold(), &shown(&group.service));
     let new = if group.is_new { format!("  {}", paint.on(HIT, "new")) } else { String::new() };
-    let (count, trend) = (plural(group.count, "error"), sparkline(&group.trend));
+    let trend = sparkline(&group.trend);
+    let count = match group.requests {
+        0 => plural(group.count, "error"),
+        requests => format!("{} in {}", plural(group.count, "error"), plural(requests, "request")),
+    };
     let version = group.first_version.as_ref().map(|version| format!(" in version {version}"));
     let (first, last) = (clock(group.first_seen, now), clock(group.last_seen, now));
-    let details = vec![
+    let mut details = vec![
         ("type", group.kind.clone().unwrap_or_default()),
         ("message", group.message.clone()),
         ("at", group.location.clone().unwrap_or_default()),
         ("seen", format!("first {first}{}, last {last}", version.unwrap_or_default())),
         ("journeys", group.journeys.iter().take(2).cloned().collect::<Vec<_>>().join(" ")),
     ];
+    for other in folded {
+        let what = [other.kind.as_deref().unwrap_or_default(), &other.message].join(" ");
+        let count = plural(other.count, "error");
+        details.push(("with", format!("{count} of {}: {}", other.service, what.trim())));
+    }
     [vec![format!("{service}  {count}  {trend}{new}")], labelled(details, paint, columns)].concat()
 }

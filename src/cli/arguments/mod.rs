@@ -58,10 +58,10 @@ impl ServerArguments {
 /// How data is printed.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Output")]
-pub(crate) struct OutputArguments {
+pub(crate) struct OutputArguments<F: ValueEnum + Send + Sync + 'static = Format> {
     /// Output format.
-    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
-    pub(super) output: Format,
+    #[arg(short, long, value_enum, default_value = "human", value_name = "FORMAT")]
+    pub(super) output: F,
     /// Same as `-o json`: one object a line.
     #[arg(long, conflicts_with = "output")]
     json: bool,
@@ -86,6 +86,14 @@ pub(crate) struct OutputArguments {
     /// Print nothing; the exit code says whether something was found.
     #[arg(short, long)]
     pub(crate) quiet: bool,
+}
+
+impl<F: ValueEnum + Send + Sync + 'static> OutputArguments<F> {
+    /// The same arguments with a format of records.
+    pub(super) fn with_format(&self, output: Format) -> OutputArguments {
+        let Self { json, fields, color, timezone, yes, full, no_pager, quiet, .. } = self.clone();
+        OutputArguments { output, json, fields, color, timezone, yes, full, no_pager, quiet }
+    }
 }
 
 impl OutputArguments {

@@ -27,7 +27,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const ADDRESS_BYTES_MAX: usize = 65_534;
 
 /// A released server refuses these parameters by their name, and is asked again without them.
-const OPTIONAL_PARAMETERS: [&str; 3] = ["allow_partial", "approximate", "suggest"];
+const OPTIONAL_PARAMETERS: [&str; 4] = ["allow_partial", "approximate", "suggest", "targets"];
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
@@ -240,20 +240,31 @@ impl Client {
     pub(crate) fn parse<T: DeserializeOwned>(
         &self,
         path: &str,
-        mut response: Response,
+        response: Response,
     ) -> anyhow::Result<T> {
-        if !response.status().is_success() {
-            return Err(self.refusal(response).1);
-        }
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(u64::MAX)
-            .read_to_vec()
-            .map_err(|error| self.explain(error))?;
+        let body = self.body_of(response)?;
         serde_json::from_slice(&body).with_context(|| {
             format!("{}{path} sent an unknown response: is --url a needle server?", self.url)
         })
+    }
+
+    /// `GET path`, as the bytes of a file.
+    pub(crate) fn download(
+        &self,
+        path: &str,
+        parameters: &[(&'static str, String)],
+    ) -> anyhow::Result<Vec<u8>> {
+        let parameters: Parameters =
+            parameters.iter().cloned().chain(self.timeout_parameter()?).collect();
+        self.body_of(self.open(path, &parameters, &[], None)?)
+    }
+
+    fn body_of(&self, mut response: Response) -> anyhow::Result<Vec<u8>> {
+        if !response.status().is_success() {
+            return Err(self.refusal(response).1);
+        }
+        let body = response.body_mut().with_config().limit(u64::MAX);
+        body.read_to_vec().map_err(|error| self.explain(error))
     }
 
     /// The error message of a response if it comes from needle, and the error.

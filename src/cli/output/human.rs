@@ -223,6 +223,7 @@ fn text(record: &Record) -> String {
     if !record.is_span() {
         return without_time_and_level(text.trim_end_matches(['\n', '\r']), record);
     }
+    let text = record.label.as_ref().unwrap_or(&text);
     let mut words = vec![text.replace(['\n', '\r'], " ")];
     words.extend(record.duration_ns.map(human_duration));
     words.extend(record.status.iter().filter(|status| *status != "unset").cloned());

@@ -1,12 +1,13 @@
 //! `needle trace --diff A B`: compares two journeys step by step.
 //!
-//! A step is a service and the name of a span. Its own time is the self time of its nodes.
+//! A step is a service and the label of a span. Its own time is the self time of its nodes.
 
 use needle_api::{JourneyDiff, StepDiff, StepTotals};
 
 use super::super::output::{HIT, Printer, plural, shown};
 use crate::cli::arguments::time::human_duration;
 use crate::cli::output::rows;
+use crate::cli::response_reader::label_or_name;
 use crate::terminal::{TextStyler, width, wrapped};
 
 /// The column with the name of the step.
@@ -22,7 +23,8 @@ pub(super) fn print(printer: &mut Printer, diff: &JourneyDiff) -> anyhow::Result
             plural(journey.errors as u64, "error")
         ))?;
     }
-    let row = |StepDiff { service, name, this, other, .. }: &StepDiff| {
+    let row = |StepDiff { service, name, label, this, other, .. }: &StepDiff| {
+        let name = label_or_name(label, name);
         let name = if name.is_empty() { "(logs only)" } else { name };
         (format!("{service} {name}"), *this, *other)
     };

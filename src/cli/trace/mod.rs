@@ -2,8 +2,10 @@
 
 mod bar;
 mod diff;
+mod file;
 mod fold;
 pub(crate) mod open;
+mod time_notes;
 mod waterfall;
 
 use clap::{Args, ValueEnum};
@@ -18,6 +20,7 @@ use super::response_reader::{Journey, Received};
 use super::search::grep::journeys::{Columns, entries, entry_line};
 use crate::exit::ExitStatus;
 use crate::terminal;
+use file::TraceFormat;
 use waterfall::{RenderOptions, Waterfall};
 
 /// Show the whole journey of any id as a waterfall
@@ -30,6 +33,7 @@ Times are as recorded; --corrected applies the estimated clock offsets.
 Examples:
   needle trace 4bf92f3577b34da6a3ce929d0e0e4736
   needle trace 7F3A9C1E-12ab-4cde-8f00-00aa00bb00cc --critical --logs=errors
+  needle trace 4bf92f3577b34da6a3ce929d0e0e4736 -o html > journey.html
   needle trace --diff 4bf92f3577b34da6a3ce929d0e0e4736 0af7651916cd43dd8448eb211c80319c
   needle grep --level error -l | head -1 | xargs needle trace
 
@@ -78,9 +82,19 @@ pub(crate) struct TraceCommand {
     #[arg(long)]
     allow_partial: bool,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArguments<TraceFormat>,
     #[command(flatten)]
     server: ServerArguments,
+}
+
+impl TraceCommand {
+    /// How records and notes are printed.
+    fn output(&self) -> OutputArguments {
+        self.output.with_format(match self.output.output {
+            TraceFormat::Records(format) => format,
+            TraceFormat::Html | TraceFormat::Otlp => Format::Json,
+        })
+    }
 }
 
 /// Which logs a waterfall shows.
@@ -116,12 +130,17 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
         Ok(found) => found,
         Err(status) => return Ok(status),
     };
-    if command.output.quiet {
+    if command.output().quiet {
         return Ok(verdict(true, &journey.completeness, command.allow_partial));
     }
-    let mut printer = Printer::paged(&command.output)?;
-    match command.output.format() {
-        Format::Json => print_json(&mut printer, &command.output, pages)?,
+    if !matches!(command.output.output, TraceFormat::Records(_)) {
+        let format = if command.output.output == TraceFormat::Html { "html" } else { "otlp" };
+        file::print(&client, &id, format, &options)?;
+        return Ok(verdict(true, &journey.completeness, command.allow_partial));
+    }
+    let mut printer = Printer::paged(&command.output())?;
+    match command.output().format() {
+        Format::Json => print_json(&mut printer, &command.output(), pages)?,
         Format::Human if command.flat => print_flat(&mut printer, &journey)?,
         Format::Human => {
             let look = RenderOptions {
@@ -147,7 +166,7 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
             }
         }
     }
-    printer.finish(&command.output)?;
+    printer.finish(&command.output())?;
     Ok(outcome(&journey.completeness, command.allow_partial))
 }
 
@@ -159,7 +178,7 @@ fn print_diff(
     ids: [&String; 2],
 ) -> anyhow::Result<ExitStatus> {
     anyhow::ensure!(
-        command.output.format() == Format::Human,
+        command.output().format() == Format::Human,
         "--diff prints a table: leave out --output and --json"
     );
     let mut whole_ids = Vec::new();
@@ -172,9 +191,9 @@ fn print_diff(
     let path = format!("/api/v1/journey/{}/diff", super::client::path_segment(&whole_ids[0]));
     let parameters = [options, &[("with", whole_ids[1].clone())]].concat();
     let diff: Received<JourneyDiff> = client.ask(&path, &parameters)?;
-    let mut printer = Printer::paged(&command.output)?;
+    let mut printer = Printer::paged(&command.output())?;
     diff::print(&mut printer, &diff)?;
-    printer.finish(&command.output)?;
+    printer.finish(&command.output())?;
     Ok(verdict(true, &diff.completeness, command.allow_partial))
 }
 
@@ -208,13 +227,13 @@ fn find(
     match longer.unwrap_or_default().as_slice() {
         [] => return Ok(Err(explain_unknown_id(command, id, &searched))),
         [only] => {
-            command.output.note(&format!("the only id that begins with {id} is {}", shown(only)));
+            command.output().note(&format!("the only id that begins with {id} is {}", shown(only)));
             return Ok(journey(only)?.ok_or(ExitStatus::Nothing));
         }
         several => {
-            command.output.note(&format!("no record has the id {id}; these begin with it:"));
+            command.output().note(&format!("no record has the id {id}; these begin with it:"));
             for id in several {
-                command.output.note(&format!("  needle trace {}", shown(id)));
+                command.output().note(&format!("  needle trace {}", shown(id)));
             }
         }
     }
@@ -235,13 +254,13 @@ fn is_whole_id(id: &str) -> bool {
 /// Says that no record has the id, and offers the text search.
 fn explain_unknown_id(command: &TraceCommand, id: &str, searched: &Completeness) -> ExitStatus {
     if searched.is_partial() {
-        command.output.note(&format!("no searched record has the id {id}"));
+        command.output().note(&format!("no searched record has the id {id}"));
         return verdict(false, searched, command.allow_partial);
     }
     // Without --since, a text that does not look like an id is searched in the last hour only.
     let range = if needle_query::is_certain_id(id) { "" } else { " --since 2000-01-01" };
     let phrase = needle_query::quoted_text(id);
-    command.output.note(&format!(
+    command.output().note(&format!(
         "no record has the id {id}; to find it in the text of records: \
          needle grep{range} '{phrase}'"
     ));

@@ -2,15 +2,16 @@
 
 use anstyle::{AnsiColor, Style};
 use jiff::tz::TimeZone;
-use needle_api::{FailureSource, Inference};
+use needle_api::{FailureSource, Inference, JourneyError};
 
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
 };
-use super::super::response_reader::{Journey, Node, Record, timestamp};
+use super::super::response_reader::{Journey, Node, Record, label_or_name};
 use super::Logs;
 use super::bar::{Kind, Scale};
 use super::fold::FoldedTime;
+use super::time_notes::time_notes;
 use crate::cli::arguments::time::human_duration;
 use crate::terminal::{TextStyler, fit, visible, width, wrapped};
 
@@ -110,6 +111,7 @@ impl<'a> Waterfall<'a> {
     pub(crate) fn lines(&self) -> anyhow::Result<Vec<String>> {
         let mut lines = vec![shown(&self.journey.completeness.words())];
         lines.extend(self.head());
+        lines.extend(self.exception_lines());
         let rows = self.rows();
         let labels: Vec<Label> = rows.iter().map(|row| self.label(row)).collect();
         let label_columns = labels
@@ -197,6 +199,18 @@ impl<'a> Waterfall<'a> {
         lines
     }
 
+    /// The exception with which the journey began to fail, and its place.
+    fn exception_lines(&self) -> Vec<String> {
+        let Some(JourneyError { service, exception: Some(thrown), .. }) = &self.journey.first_error
+        else {
+            return Vec::new();
+        };
+        let place = thrown.location.as_ref().map(|at| format!(", at {at}")).unwrap_or_default();
+        let (sign, kind, message) = (self.glyphs.error, &thrown.kind, &thrown.message);
+        let text = shown(&format!("{sign} {kind}: {message} (in {service}{place})"));
+        wrapped(&text, self.look.columns).iter().map(|line| self.paint.on(ERROR, line)).collect()
+    }
+
     /// The duration of the journey. With long pauses, the duration up to the first pause comes
     /// first.
     fn duration(&self) -> String {
@@ -280,7 +294,7 @@ impl<'a> Waterfall<'a> {
         let log_only = node.is_estimated();
         let name = match (log_only, node.logs.len()) {
             (true, lines) => format!("(logs only) {}", plural(lines as u64, "line")),
-            (false, _) => shown(&node.name),
+            (false, _) => shown(label_or_name(&node.label, &node.name)),
         };
         let about = if log_only { "~" } else { "" };
         Label {
@@ -396,60 +410,6 @@ impl<'a> Waterfall<'a> {
         format!("  {}", self.paint.on(DIM, &text))
     }
 
-    /// Where the time was spent: self time of services, repeated spans, pauses and gaps.
-    fn aids(&self) -> Vec<String> {
-        let journey = self.journey;
-        let mut lines = Vec::new();
-        let mut times: Vec<(i64, &str)> = journey
-            .services
-            .iter()
-            .map(|service| (service.self_time_ns, service.name.as_str()))
-            .collect();
-        times.retain(|(self_time_ns, _)| *self_time_ns > 0);
-        times.sort_unstable_by_key(|(self_time_ns, service)| {
-            (std::cmp::Reverse(*self_time_ns), *service)
-        });
-        if times.len() > 1 {
-            let times: Vec<String> = times
-                .iter()
-                .map(|(time_ns, service)| format!("{service} {}", human_duration(*time_ns)))
-                .collect();
-            lines.push(shown(&format!("self time: {}", times.join(", "))));
-        }
-        for group in &journey.groups {
-            let failed = if group.errors > 0 {
-                format!(", {} {}", self.glyphs.error, group.errors)
-            } else {
-                String::new()
-            };
-            let (total, slowest) =
-                (human_duration(group.total_ns), human_duration(group.slowest_ns));
-            lines.push(shown(&format!(
-                "repeated: {} x {} {}, total {total}, slowest {slowest}{failed}",
-                commas(group.count as u64),
-                group.service,
-                group.name
-            )));
-        }
-        for pause in &journey.pauses {
-            let (length, start) =
-                (human_duration(pause.duration_ns), clock(timestamp(pause.start), self.zone));
-            lines.push(format!("pause: no records for {length} from {start} on (shortened above)"));
-        }
-        for gap in &journey.gaps {
-            let Some(node) = journey.nodes.iter().find(|node| node.node_id == gap.node_id) else {
-                continue;
-            };
-            let (length, start) =
-                (human_duration(gap.duration_ns), clock(timestamp(gap.start), self.zone));
-            lines.push(shown(&format!(
-                "gap: {} {} has no records for {length} from {start} on",
-                node.service, node.name
-            )));
-        }
-        lines
-    }
-
     /// The legend and notes. `has_inferred_logs`: whether a log record is assigned by inference.
     fn foot(&self, has_inferred_logs: bool) -> Vec<String> {
         let journey = self.journey;
@@ -490,7 +450,7 @@ impl<'a> Waterfall<'a> {
                 clock.confidence * 100.0
             )));
         }
-        lines.extend(self.aids());
+        lines.extend(time_notes(journey, self.glyphs.error, self.zone));
         lines.extend(
             journey
                 .hubs

@@ -1,6 +1,6 @@
 //! `needle services --graph`: prints the calls between services.
 
-use needle_api::{CallKind, GraphAnswer, GraphEdge, GraphNode, name_of};
+use needle_api::{CallKind, GraphAnswer, GraphEdge, GraphNode, TargetKind, name_of};
 
 use super::{ServicesCommand, duration, optional};
 use crate::cli::arguments::QuestionArguments;
@@ -67,7 +67,12 @@ fn cells(nodes: &[GraphNode], edge: &GraphEdge) -> [String; 8] {
 /// Notes on a call, in a few words.
 fn remark(nodes: &[GraphNode], edge: &GraphEdge) -> String {
     let external = nodes.iter().find(|node| node.external && node.service == edge.callee);
-    let system = external.map(|node| node.system.clone().unwrap_or_else(|| "external".to_owned()));
+    // The name of a target has its system.
+    let what = |node: &GraphNode| match node.target_kind {
+        None | Some(TargetKind::Endpoint) => node.system.clone(),
+        Some(kind) => Some(name_of(kind)),
+    };
+    let system = external.map(|node| what(node).unwrap_or_else(|| "external".to_owned()));
     let inferred =
         edge.inferred.then(|| format!("~inferred {:.2}", edge.confidence.unwrap_or_default()));
     let message = (edge.kind == CallKind::Message).then(|| "message".to_owned());

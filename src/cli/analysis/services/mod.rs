@@ -1,5 +1,6 @@
 //! `needle services`: lists services with their rates, errors and latencies.
 
+mod calls;
 mod graph;
 pub(crate) mod top;
 
@@ -26,6 +27,7 @@ Examples:
   needle services --since 1h
   needle services env:prod
   needle services --graph env:prod
+  needle services --calls --since 1h
   needle services --dot | dot -Tsvg > graph.svg"
 )]
 pub(crate) struct ServicesCommand {
@@ -35,6 +37,15 @@ pub(crate) struct ServicesCommand {
     /// Show the calls between services. Calls marked ~ are inferred, because the callee only logs.
     #[arg(long)]
     graph: bool,
+    /// List the statements, routes and models that services call, by their total time.
+    #[arg(long, conflicts_with_all = ["graph", "dot", "exact"])]
+    calls: bool,
+    /// With --calls: only the calls to this target, such as "postgresql pg-main:5432".
+    #[arg(long, value_name = "NAME", requires = "calls")]
+    target: Option<String>,
+    /// With --calls: show the first N [default: 100].
+    #[arg(long, value_name = "N", requires = "calls")]
+    limit: Option<usize>,
     /// Print the calls for Graphviz.
     #[arg(long)]
     dot: bool,
@@ -61,11 +72,17 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let mut parameters = range.parameters();
     let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
     parameters.extend(query_parameter(&words, server, output.quiet)?);
+    if command.calls {
+        return calls::run(command, &client, parameters);
+    }
+    let is_for_people = output.format() == Format::Human && output.fields.is_empty();
     // Only a table for people marks the percentiles that are not exact.
-    if !command.exact && output.format() == Format::Human && output.fields.is_empty() {
+    if !command.exact && is_for_people {
         parameters.push(approximate());
     }
     if command.graph || command.dot {
+        // Programs rely on the names of hosts.
+        parameters.extend(is_for_people.then(|| ("targets", true.to_string())));
         return graph::run(command, &client, &parameters);
     }
     let answer: Received<ServicesAnswer> =

@@ -1,7 +1,6 @@
 //! `needle export`: writes all matching records for other programs.
 
 mod columns;
-mod otlp;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -266,7 +265,7 @@ impl RecordWriter {
                 return file.as_mut().map_or(Ok(Vec::new()), |file| file.page(records));
             }
             RecordWriter::Otlp => {
-                for request in otlp::requests(records)? {
+                for request in needle_api::otlp::requests(records)? {
                     add(&request.to_string());
                 }
             }

@@ -9,7 +9,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use needle_query::model::UnixNanos;
-use needle_query::{Query, ServicesRequest, TraceView, quoted_text};
+use needle_query::{PeerNaming, Query, ServicesRequest, TraceView, quoted_text};
 use serde_json::{Value, json};
 
 use self::search::{OLD, V3, traces};
@@ -151,7 +151,7 @@ async fn dependencies(call: Call) -> Answer {
         end: Some(UnixNanos(end)),
         approximate: true,
     };
-    let graph = call.engine.graph(&call.tenant, request).await?;
+    let graph = call.engine.graph(&call.tenant, request, PeerNaming::Hosts).await?;
     let has_spans =
         |name: &String| graph.nodes.iter().any(|it| it.service == *name && it.spans > 0);
     let edges = graph.edges.iter().filter(|it| {

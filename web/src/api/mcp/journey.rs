@@ -111,7 +111,7 @@ fn node_text(journey: &Journey, node: &Node) -> String {
     let offset = human_duration(node.start.since(journey.start));
     let (duration, mark) =
         (human_duration(node.duration_ns), if node.critical { " *" } else { "" });
-    let mut text = format!("+{offset} {} {} {duration}{mark}", node.service, node.name);
+    let mut text = format!("+{offset} {} {} {duration}{mark}", node.service, node.label);
     if !node.is_span {
         text += " (only logs)";
     }

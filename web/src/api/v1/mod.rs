@@ -30,6 +30,7 @@ pub(crate) mod response;
 mod saved;
 mod search;
 mod services;
+mod services_calls;
 mod services_graph;
 mod session;
 mod sql;
@@ -66,6 +67,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(journey::skeleton))
         .route(Read, routes!(services::services))
         .route(Read, routes!(services_graph::graph))
+        .route(Read, routes!(services_calls::calls))
         .route(Read, routes!(why::why))
         .route(Read, routes!(errors::errors))
         .route(Read, routes!(releases::releases))
@@ -74,6 +76,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(compare_plan::compare_plan))
         .route(Read, routes!(ids_in_text::ids_in_text))
         .route(Read, routes!(journey::diff::journey_diff))
+        .route(Read, routes!(journey::export::export))
         .route(Read, routes!(ui_settings::ui_settings))
         .route(Read, routes!(boards::list_boards))
         .route(Read, routes!(boards::save_board, boards::remove_board))

@@ -21,6 +21,10 @@ pub(crate) struct GraphParameters {
     /// much faster, and their error is at most 0.4 %. Counts stay exact. False by default.
     #[param(value_type = Option<bool>)]
     approximate: Option<String>,
+    /// Whether a peer is named by its target, such as `postgresql pg-main:5432`. By default it is
+    /// named by its host, so a database and a cache on one host are one node.
+    #[param(value_type = Option<bool>)]
+    targets: Option<String>,
 }
 
 /// Returns the service graph: which services call each other, with rates, errors and latencies.
@@ -39,5 +43,9 @@ pub(crate) async fn graph(
     let query::Scope { query, start, end } = call.scope("graph", parameters.q.as_deref()).await?;
     let approximate = boolean("approximate", parameters.approximate, false)?;
     let request = query::ServicesRequest { query, start, end, approximate };
-    call.json(call.engine.graph(&call.tenant, request)).await
+    let naming = match boolean("targets", parameters.targets, false)? {
+        true => query::PeerNaming::Targets,
+        false => query::PeerNaming::Hosts,
+    };
+    call.json(call.engine.graph(&call.tenant, request, naming)).await
 }

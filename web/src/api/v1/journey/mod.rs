@@ -1,6 +1,7 @@
 //! Implements `GET /api/v1/journey/{id}`: all records that are connected to an id, as a tree.
 
 pub(super) mod diff;
+pub(super) mod export;
 #[cfg(test)]
 mod json_tests;
 mod skeleton;

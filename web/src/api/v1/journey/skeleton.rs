@@ -23,6 +23,8 @@ pub(crate) struct Skeleton {
     critical: Vec<usize>,
     /// Indexes of the nodes for parents that were not received.
     missing: Vec<usize>,
+    /// Indexes of the nodes that are middleware.
+    middleware: Vec<usize>,
     /// The nodes whose position is inferred, with the reason.
     inferred: Vec<InferredNode>,
     /// The nodes with irregularities.
@@ -43,6 +45,10 @@ pub(crate) struct Columns {
     service: Dictionary,
     /// The name of the operation.
     name: Dictionary,
+    /// What the node does.
+    label: Dictionary,
+    /// What it calls; empty without a target.
+    target: Dictionary,
     /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     kind: Dictionary,
     /// `unset`, `ok`, `error`.
@@ -111,6 +117,7 @@ impl Skeleton {
     pub(super) fn of(journey: query::Journey, snapshot: String) -> Skeleton {
         let query::Journey { head, nodes, .. } = journey;
         let mut columns = Columns::default();
+        let mut middleware = Vec::new();
         let (mut critical, mut missing, mut inferred, mut flags) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         // In pre-order, the parent is the last node with a depth that is smaller by one.
@@ -122,12 +129,13 @@ impl Skeleton {
             columns.push(&node, head.start);
             critical.extend(node.critical.then_some(place));
             missing.extend(node.missing.then_some(place));
+            middleware.extend(node.middleware.then_some(place));
             inferred.extend(node.inferred.map(|why| InferredNode { node: place, why }));
             if !node.flags.is_empty() {
                 flags.push(FlaggedNode { node: place, flags: node.flags });
             }
         }
-        Skeleton { head, snapshot, columns, critical, missing, inferred, flags }
+        Skeleton { head, snapshot, columns, critical, missing, middleware, inferred, flags }
     }
 }
 
@@ -136,6 +144,8 @@ impl Columns {
         self.node_id.push(node.node_id.clone());
         self.service.push(&node.service);
         self.name.push(&node.name);
+        self.label.push(&node.label);
+        self.target.push(node.target.as_deref().unwrap_or_default());
         self.kind.push(node.kind.name());
         self.status.push(node.status.name());
         self.start_after_ns.push(node.start.since(start));

@@ -18,7 +18,7 @@ fn columns_have_the_same_values_as_the_nodes() {
         for name in ["node_id", "duration_ns", "self_time_ns"] {
             assert_eq!(columns[name][place], node[name], "{name}");
         }
-        for name in ["service", "name", "kind", "status"] {
+        for name in ["service", "name", "label", "kind", "status"] {
             let code = columns[name]["codes"][place].as_u64().unwrap() as usize;
             assert_eq!(columns[name]["values"][code], node[name], "{name}");
         }
