@@ -13,6 +13,7 @@ import { useSession } from "../session/useSession";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import { TimeCell } from "../time/TimeCell";
+import { DiscardedMetrics } from "./DiscardedMetrics";
 import { formatBytes, UsagePanel } from "./UsagePanel";
 
 const POLL_MS = 5_000;
@@ -55,6 +56,7 @@ export function StatusPage() {
             <span className="data">{visibleText(reason)}</span>
           </Notice>
         ))}
+        <DiscardedMetrics status={answer} />
         <div className="grid items-start gap-4 lg:grid-cols-2">
           <Listeners answer={answer} />
           <Storage answer={answer} />

@@ -10,6 +10,7 @@ import { CopyButton } from "../design/Copy";
 import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
+import { DiscardedMetrics } from "../status/DiscardedMetrics";
 import { visibleText } from "../text/visible";
 import { Checklist, CHECKLIST_KEY } from "./Checklist";
 import { snippets } from "./snippets";
@@ -42,6 +43,7 @@ export default function Welcome() {
         <Ports grpc={port("otlp-grpc")} http={port("otlp-http")} />
         <Snippets grpcPort={port("otlp-grpc") ?? "4317"} />
         <Refused status={query.data} />
+        <DiscardedMetrics status={query.data} className="mt-6" />
         <Waiting isEmpty={isEmpty} failed={query.isError} />
         <Checklist />
       </div>
