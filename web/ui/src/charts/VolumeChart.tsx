@@ -2,6 +2,7 @@
 
 import { useCallback, useMemo, useState } from "react";
 import uPlot from "uplot";
+import { counted } from "../text/counted";
 import type { Zone } from "../time/instant";
 import { formatCount, inZone, timeAxis, valueAxis } from "./axes";
 import {
@@ -80,9 +81,7 @@ export function VolumeChart(props: VolumeChartProps) {
       <div className="chart-head">
         {!inPanel && <h2 className="panel-title text-text">Volume</h2>}
         <span className="tabular-nums">
-          {bar
-            ? describeTimes(bar.from, bar.until, zone)
-            : `${bars.total.toLocaleString("en")} records`}
+          {bar ? describeTimes(bar.from, bar.until, zone) : counted(bars.total, "record")}
         </span>
         <span className="ml-auto flex gap-3">
           {LAYERS.filter((layer) => totals[layer] > 0).map((layer) => (

@@ -70,10 +70,11 @@ const LEVEL_CLASS: Record<Level, string> = {
   none: "text-faint",
 };
 
+/** Shows a level as a word, and a dash for a record without one. */
 export function LevelWord({ level, word }: { level: Level; word?: string }) {
   return (
     <span className={`font-mono text-xs font-semibold ${LEVEL_CLASS[level]}`}>
-      {word ?? level.toUpperCase()}
+      {word ?? (level === "none" ? "–" : level.toUpperCase())}
     </span>
   );
 }

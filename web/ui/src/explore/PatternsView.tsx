@@ -14,6 +14,7 @@ import { patternQuery } from "../query/pattern";
 import { QueryFailure } from "../query/QueryProblem";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
+import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "./Nothing";
@@ -56,7 +57,7 @@ export function PatternsView({ q, placeKey, onShow }: PatternsViewProps) {
             <span className="flex items-center gap-3 text-xs text-muted tabular-nums">
               <Services row={row} />
               <Levels row={row} />
-              <span className="ml-auto shrink-0">{row.count.toLocaleString("en")} records</span>
+              <span className="ml-auto shrink-0">{counted(row.count, "record")}</span>
             </span>
           </span>
         )}
@@ -91,7 +92,8 @@ function footerOf({ patterns: shown, total, beyond, new_total }: PatternsAnswer)
   const all = `${total.toLocaleString("en")} ${total === 1 ? "pattern" : "patterns"}`;
   return [
     shown.length < total ? `The ${shown.length.toLocaleString("en")} most frequent of ${all}` : all,
-    beyond > 0 && `${beyond.toLocaleString("en")} records are too different to have one`,
+    beyond > 0 &&
+      `${counted(beyond, "record")} ${beyond === 1 ? "is" : "are"} too different to have one`,
     new_total === null && "Not compared with the period before",
   ]
     .filter(Boolean)

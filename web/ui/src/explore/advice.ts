@@ -3,6 +3,7 @@
 import { count, fieldValues, type Times } from "../api";
 import type { Query } from "../query/described";
 import { condition, removeTerm, replaceTerm, requiredTerms, textOf } from "../query/edit";
+import { counted } from "../text/counted";
 import { nearest } from "../text/nearest";
 
 interface Advice {
@@ -43,7 +44,7 @@ export async function advise(query: Query, times: Times, signal: AbortSignal): P
       const { count: found } = await count({ q: rest, ...times }, signal);
       return found === 0
         ? null
-        : { label: `Without ${text}: ${found.toLocaleString("en")} records`, q: rest };
+        : { label: `Without ${text}: ${counted(found, "record")}`, q: rest };
     }),
   );
   return advice.filter((one) => one !== null);

@@ -10,6 +10,7 @@ import { useNarrow } from "../design/useMedia";
 import { RecordDetail } from "../records/RecordDetail";
 import { RecordLine } from "../records/RecordLine";
 import { useScope } from "../scope/ScopeProvider";
+import { counted } from "../text/counted";
 import { messageOf } from "../text/value";
 import { useRowHeight } from "../theme/density";
 import { TimeCell } from "../time/TimeCell";
@@ -233,7 +234,7 @@ function Gap({
   return (
     <div className="live-gap">
       {skipped > 0
-        ? `${skipped.toLocaleString("en")} records skipped to keep up.`
+        ? `${counted(skipped, "record")} skipped to keep up.`
         : "Some earlier records were not searched."}{" "}
       {from && (
         <Link

@@ -20,7 +20,7 @@ import { counted } from "../text/counted";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { fieldColumn, FieldPairs } from "./fieldColumn";
 import { RecordDetail } from "./RecordDetail";
-import { LevelOrKind, Message } from "./RecordMessage";
+import { Message } from "./RecordMessage";
 import { useRecords, type Found } from "./useRecords";
 
 interface RecordsViewProps {
@@ -132,7 +132,12 @@ const BUILT_IN: readonly Column<LogOrSpan>[] = [
     width: "minmax(90px, 150px)",
     cell: (record) => <ServiceName name={record.service} />,
   },
-  { id: "level", title: "Level", width: "64px", cell: (record) => <LevelOrKind record={record} /> },
+  {
+    id: "level",
+    title: "Level",
+    width: "64px",
+    cell: (record) => <LevelWord level={levelOf(record)} />,
+  },
 ];
 
 interface NarrowRecordProps {

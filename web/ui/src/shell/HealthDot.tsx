@@ -1,4 +1,4 @@
-// Whether needle receives and keeps everything, in one word; the status page has the rest.
+// Whether needle receives and keeps everything, in a few words; the status page has the rest.
 
 import { Link } from "@tanstack/react-router";
 import type { ServerStatus } from "../api";
@@ -24,7 +24,7 @@ export function healthOf(answer: ServerStatus, now: number): Health {
   ).length;
   if (refused > 0)
     return { tone: "warn", word: `${refused} ${refused === 1 ? "sender" : "senders"} refused` };
-  return { tone: "ok", word: "Healthy" };
+  return { tone: "ok", word: "Server healthy" };
 }
 
 export function HealthDot() {
