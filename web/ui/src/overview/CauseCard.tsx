@@ -2,13 +2,14 @@
 
 import { Link } from "@tanstack/react-router";
 import type { Cause, WhyAnswer } from "../api";
-import { JourneyLink } from "../components/JourneyLink";
 import { Spark } from "../design/Spark";
 import { useScope } from "../scope/ScopeProvider";
 import { ServiceLink } from "../services/ServiceLink";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { clockAt, instantOfMillis } from "../time/instant";
+import { Examples } from "./Examples";
+import { inReadingOrder, isOpaque } from "./fieldOrder";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -125,10 +126,12 @@ function Details({ cause: { affected, fields, evidence } }: { cause: Cause }) {
         <div>
           <dt>Goes with</dt>
           <dd>
-            {fields.map(({ field, value, share, usual_share }) => (
+            {inReadingOrder(fields).map(({ field, value, share, usual_share }) => (
               <div key={`${field} ${value}`}>
-                <b className="font-semibold">{visibleText(`${field} ${value}`)}</b>{" "}
-                <span className="text-muted">
+                <span className={isOpaque({ field, value }) ? "text-muted" : "font-semibold"}>
+                  {visibleText(`${field} ${value}`)}
+                </span>{" "}
+                <span className="whitespace-nowrap text-muted">
                   {percent(share)} vs {percent(usual_share)}
                 </span>
               </div>
@@ -139,12 +142,8 @@ function Details({ cause: { affected, fields, evidence } }: { cause: Cause }) {
       {first && first.journeys.length > 0 && (
         <div>
           <dt>Examples</dt>
-          <dd className="flex gap-3 font-mono text-xs">
-            {first.journeys.map((id) => (
-              <JourneyLink key={id} id={id} className="link truncate py-1">
-                {visibleText(id)}
-              </JourneyLink>
-            ))}
+          <dd>
+            <Examples ids={first.journeys} />
           </dd>
         </div>
       )}
