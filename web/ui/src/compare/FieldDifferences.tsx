@@ -2,22 +2,15 @@
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import {
-  compare,
-  type ApiError,
-  type CompareAnswer,
-  type FieldDifference,
-  type ValueDifference,
-} from "../api";
+import { compare, type ApiError, type CompareAnswer, type FieldDifference } from "../api";
 import { Meter } from "../design/Meter";
 import { Failure } from "../design/Notice";
 import { describing, undescribed } from "../query/described";
 import { addCondition, condition } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { visibleText } from "../text/visible";
+import { headlineOf, tellingValues, VALUES_MAX, type Headline } from "./headline";
 import type { Sides } from "./plan";
-
-const VALUES_MAX = 4;
 
 interface FieldDifferencesProps {
   sides: Sides;
@@ -63,21 +56,23 @@ export function FieldDifferences({ sides, fields = 6 }: FieldDifferencesProps) {
       </p>
     );
   }
+  const headline = headlineOf(query.data);
   const unique = skipped
     .filter((one) => one.reason.startsWith("it is nearly unique"))
     .map((one) => visibleText(one.field));
   return (
     <div className="space-y-3">
-      {telling[0] && <Sentence field={telling[0]} />}
+      {headline && <Sentence headline={headline} />}
       {telling.length === 0 && (
         <p className="text-sm text-muted">
           No field tells the {selected.toLocaleString("en")} selected records from the{" "}
           {baseline.toLocaleString("en")} others.
         </p>
       )}
+      {telling.length > 0 && <ColumnHeads answer={query.data} />}
       <ul className="differences">
         {telling.slice(0, limit).map((field) => (
-          <Difference key={field.field} field={field} onFilter={onFilter} />
+          <Difference key={field.field} field={field} answer={query.data} onFilter={onFilter} />
         ))}
       </ul>
       {telling.length > limit && (
@@ -94,51 +89,44 @@ export function FieldDifferences({ sides, fields = 6 }: FieldDifferencesProps) {
   );
 }
 
-/** The server scores each value. Below this, the two bars look alike. */
-const SCORE_MIN = 0.02;
+const percent = (share: number) => `${Math.round(share * 100)} %`;
 
-function tellingValues(field: FieldDifference): ValueDifference[] {
-  return field.values.filter((value) => value.score > SCORE_MIN && value.value !== null);
-}
-
-const percent = (part: number, of: number) => `${Math.round((part / Math.max(1, of)) * 100)} %`;
-
-/** The result in one sentence, for reading aloud in a call. */
-function Sentence({ field }: { field: FieldDifference }) {
-  const values = tellingValues(field).slice(0, VALUES_MAX);
-  const [first] = values;
-  if (!first) return null;
-  const sum = (of: (value: ValueDifference) => number) =>
-    values.reduce((all, value) => all + of(value), 0);
-  const names = values.map((value) => visibleText(value.value ?? ""));
+/** States the result in one sentence, for reading aloud in a call. */
+function Sentence({ headline }: { headline: Headline }) {
+  const names = headline.values.map(visibleText);
   return (
     <p className="data text-base">
-      <b className="font-semibold">{visibleText(field.field)}</b> is{" "}
+      <b className="font-semibold">{visibleText(headline.field)}</b> is{" "}
       <b className="font-semibold">
         {names.length > 1 ? `${names.slice(0, -1).join(", ")} or ${names.at(-1)}` : names[0]}
       </b>{" "}
-      in{" "}
-      {percent(
-        sum((value) => value.selected),
-        first.selected_total,
-      )}{" "}
-      of the selected records, and in{" "}
-      {percent(
-        sum((value) => value.baseline),
-        first.baseline_total,
-      )}{" "}
+      in {percent(headline.selected)} of the selected records, and in {percent(headline.baseline)}{" "}
       of the others.
     </p>
   );
 }
 
-function Difference({
-  field,
-  onFilter,
-}: {
+/** Names the columns, each with the number of records that its shares are of. */
+function ColumnHeads({ answer }: { answer: CompareAnswer }) {
+  return (
+    <div className="difference-heads">
+      <span className="max-[719px]:hidden">Field</span>
+      <div className="difference-value">
+        <span>Value</span>
+        <span>Selected ({answer.selected_total.toLocaleString("en")})</span>
+        <span>Others ({answer.baseline_total.toLocaleString("en")})</span>
+      </div>
+    </div>
+  );
+}
+
+interface DifferenceProps {
   field: FieldDifference;
+  answer: CompareAnswer;
   onFilter: (condition: string) => void;
-}) {
+}
+
+function Difference({ field, answer, onFilter }: DifferenceProps) {
   const values = field.values.toSorted((a, b) => b.score - a.score);
   return (
     <li className="difference">
@@ -151,8 +139,13 @@ function Difference({
             <bdi className="truncate" title={visibleText(value.value ?? "")}>
               {value.value === null ? "(absent)" : visibleText(value.value) || "(empty)"}
             </bdi>
-            <Share part={value.selected} of={value.selected_total} tone="accent" label="selected" />
-            <Share part={value.baseline} of={value.baseline_total} tone="quiet" label="others" />
+            <Share
+              part={value.selected}
+              of={answer.selected_total}
+              tone="accent"
+              label="selected"
+            />
+            <Share part={value.baseline} of={answer.baseline_total} tone="quiet" label="others" />
             {value.value !== null && (
               <span className="difference-actions">
                 <button
@@ -191,8 +184,8 @@ function Share({ part, of, tone, label }: ShareProps) {
       className="flex items-center gap-2 text-xs tabular-nums"
       title={`${part.toLocaleString("en")} of ${of.toLocaleString("en")} ${label}`}
     >
-      <Meter share={part / Math.max(1, of)} tone={tone} className="h-2 flex-1" />
-      <span className="w-10 text-right">{percent(part, of)}</span>
+      <Meter share={part / of} tone={tone} className="h-2 flex-1" />
+      <span className="w-10 text-right">{percent(part / of)}</span>
       <span className="visually-hidden">of {label}</span>
     </span>
   );
