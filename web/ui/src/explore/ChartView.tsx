@@ -13,12 +13,15 @@ import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
 import { slotColor, slotsAmong } from "../services/color";
 import { useScope } from "../scope/ScopeProvider";
-import { visibleText } from "../text/visible";
 import { AnswerTable } from "./AnswerTable";
 import { EarlierResults } from "../query/EarlierResults";
+import { FieldMenu } from "./FieldMenu";
 import { Nothing } from "./Nothing";
 import { STEPS, tableRequest, tableSteps } from "./table";
 import { useFields } from "./useFields";
+
+/** A sum begins with durations. A second choice names its field. */
+const SUM = "sum(duration)";
 
 const MEASURES = [
   ["count()", "Records"],
@@ -27,6 +30,7 @@ const MEASURES = [
   ["p95(duration)", "p95 duration"],
   ["p99(duration)", "p99 duration"],
   ["max(duration)", "Longest duration"],
+  [SUM, "Sum"],
   ["distinct(user.id)", "Different users"],
 ] as const;
 
@@ -76,16 +80,21 @@ function Choices({ pipe, onPipe }: { pipe: string; onPipe: (pipe: string) => voi
   const groups = known.filter(
     (field) => canFilter(field.name) && !["id", "duration"].includes(field.type),
   );
+  const numbers = known.filter(
+    (field) => /^[\w.]+$/.test(field.name) && ["duration", "int", "double"].includes(field.type),
+  );
+  const summed = /^sum\((.+)\)$/.exec(measure)?.[1];
+  const chosen = summed ? SUM : measure;
   return (
     <div className="flex flex-wrap items-center gap-2 px-4 py-2 text-sm text-muted">
       <label className="flex items-center gap-2">
         Show
         <select
           className="field"
-          value={measure}
+          value={chosen}
           onChange={(event) => write({ measure: event.target.value })}
         >
-          {!MEASURES.some(([value]) => value === measure) && (
+          {!MEASURES.some(([value]) => value === chosen) && (
             <option value={measure}>{measure}</option>
           )}
           {MEASURES.map(([value, words]) => (
@@ -95,22 +104,27 @@ function Choices({ pipe, onPipe }: { pipe: string; onPipe: (pipe: string) => voi
           ))}
         </select>
       </label>
-      <label className="flex items-center gap-2">
+      {summed && (
+        <div className="flex items-center gap-2 max-sm:w-full">
+          of
+          <FieldMenu
+            label="Field to sum"
+            shown={summed}
+            names={numbers.map((field) => field.name)}
+            onChoose={(name) => write({ measure: `sum(${name})` })}
+          />
+        </div>
+      )}
+      <div className="flex items-center gap-2 max-sm:w-full">
         by
-        <select
-          className="field"
-          value={by}
-          onChange={(event) => write({ by: event.target.value })}
-        >
-          <option value="">nothing</option>
-          {by && !groups.some((field) => field.name === by) && <option value={by}>{by}</option>}
-          {groups.map((field) => (
-            <option key={field.name} value={field.name}>
-              {visibleText(field.name)}
-            </option>
-          ))}
-        </select>
-      </label>
+        <FieldMenu
+          label="Field to group by"
+          shown={by || "nothing"}
+          names={groups.map((field) => field.name)}
+          none="nothing"
+          onChoose={(name) => write({ by: name })}
+        />
+      </div>
       <label className="flex items-center gap-2">
         every
         <select

@@ -3,8 +3,8 @@
 import { useState } from "react";
 import { canFilter } from "../query/edit";
 import { store, storedTexts } from "../session/stored";
-import { visibleText } from "../text/visible";
 import { Facet } from "./Facet";
+import { FieldMenu } from "./FieldMenu";
 import { useFields } from "./useFields";
 
 /** In the order in which people ask; those that no record has are left out. */
@@ -44,18 +44,11 @@ function AddFacet({ shown, onAdd }: { shown: readonly string[]; onAdd: (name: st
   );
   if (others.length === 0) return null;
   return (
-    <select
-      aria-label="Add a field"
-      className="field w-full"
-      value=""
-      onChange={(event) => event.target.value && onAdd(event.target.value)}
-    >
-      <option value="">Add a field…</option>
-      {others.map((field) => (
-        <option key={field.name} value={field.name}>
-          {visibleText(field.name)}
-        </option>
-      ))}
-    </select>
+    <FieldMenu
+      label="Add a field"
+      shown="Add a field"
+      names={others.map((field) => field.name)}
+      onChoose={onAdd}
+    />
   );
 }
