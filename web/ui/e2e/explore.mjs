@@ -123,7 +123,7 @@ async function columns(page) {
   await button(page, "Columns").click();
   await page.getByRole("checkbox", { name: "user.id" }).click();
   await requests.getByRole("cell", { name: "a&b 0" }).waitFor();
-  assert.equal(new URL(page.url()).searchParams.get("rcols"), "env,user.id");
+  assert.equal(new URL(page.url()).searchParams.get("rcols"), "status_code,env,user.id");
 
   await tab(page, "Records").click();
   await button(table(page, "Records"), "Unfold").last().click();

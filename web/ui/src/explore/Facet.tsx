@@ -23,15 +23,21 @@ import { visibleText } from "../text/visible";
 const FIRST_VALUES = 6;
 const VALUES_MAX = 384;
 
-export function Facet({ name, onRemove }: { name: string; onRemove?: () => void }) {
+interface FacetProps {
+  name: string;
+  title?: string;
+  onRemove?: () => void;
+}
+
+export function Facet({ name, title = name, onRemove }: FacetProps) {
   const [limit, setLimit] = useState(FIRST_VALUES);
   const { values, other, isStale } = useValues(name, limit);
   const total = values.reduce((sum, one) => sum + one.count, other);
   if (values.length === 0 && !onRemove) return null;
   return (
-    <section aria-label={visibleText(name)} aria-busy={isStale} className="mb-3">
+    <section aria-label={visibleText(title)} aria-busy={isStale} className="mb-3">
       <h2 className="flex h-7 items-center px-2 text-xs font-semibold text-muted">
-        <bdi className="truncate">{visibleText(name)}</bdi>
+        <bdi className="truncate">{visibleText(title)}</bdi>
         {onRemove && (
           <button
             type="button"

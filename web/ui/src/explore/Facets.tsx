@@ -8,7 +8,23 @@ import { FieldMenu } from "./FieldMenu";
 import { useFields } from "./useFields";
 
 /** In the order in which people ask; those that no record has are left out. */
-const FIRST_FIELDS = ["service", "level", "status", "name", "version", "env", "host"];
+const FIRST_FIELDS = [
+  "service",
+  "level",
+  "status_code",
+  "needle.status",
+  "attr.status",
+  "name",
+  "version",
+  "env",
+  "host",
+];
+/** `status` reads all three of these, so its counts would differ from those of its conditions. */
+const TITLES = new Map([
+  ["status_code", "status code"],
+  ["needle.status", "span status"],
+  ["attr.status", "status"],
+]);
 const STORAGE_KEY = "needle.facets";
 
 export function Facets({ open }: { open: boolean }) {
@@ -20,7 +36,7 @@ export function Facets({ open }: { open: boolean }) {
   return (
     <aside aria-label="Filters" className="facets" data-open={open}>
       {FIRST_FIELDS.map((name) => (
-        <Facet key={name} name={name} />
+        <Facet key={name} name={name} title={TITLES.get(name) ?? name} />
       ))}
       {added.map((name) => (
         <Facet

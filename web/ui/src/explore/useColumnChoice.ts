@@ -19,6 +19,7 @@ export interface ColumnChoice {
 
 /** Those of the settings and of the steps follow them. */
 const RECORD_COLUMNS = ["service", "level"];
+const REQUEST_COLUMNS = ["status_code"];
 /** In the address: no column. An empty parameter would be left out, and mean the defaults. */
 const NONE = ",";
 const NO_FIELDS: readonly string[] = [];
@@ -29,7 +30,8 @@ export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   const chosen = useSearch({ from: "/explore" })[parameter];
   const settings = useQuery(uiSettings).data;
   const defaults = useMemo(() => {
-    if (list === "requests") return distinct(settings?.request_columns ?? []);
+    if (list === "requests")
+      return distinct([...REQUEST_COLUMNS, ...(settings?.request_columns ?? [])]);
     const given = settings?.record_columns ?? [];
     return distinct([...RECORD_COLUMNS, ...given, ...query.fields]);
   }, [list, settings, query.fields]);
