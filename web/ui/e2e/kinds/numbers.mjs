@@ -27,6 +27,7 @@ async function servicesOf(scope) {
   const { services } = await ask("services", scope);
   const numbers = (one) => ({
     requests: one.requests,
+    count: one.requests > 0 ? one.requests : one.spans + one.logs,
     rate: one.requests > 0 ? one.request_rate : one.rate,
     errors: one.requests > 0 ? one.failed_share : one.error_ratio,
     p95: one.request_p95_ns,
@@ -46,7 +47,8 @@ function cellsOf(rows) {
 function assertService(services, [name, rate, errors, p95]) {
   const wanted = services.get(name);
   assert.ok(wanted, `${name} has no matching records`);
-  assertShows(rate, wanted.rate, `the rate of ${name}`);
+  const isRare = wanted.rate > 0 && wanted.rate < 0.01;
+  assertShows(rate, isRare ? wanted.count : wanted.rate, `the traffic of ${name}`);
   assertShows(errors, wanted.errors, `the errors of ${name}`);
   assertShows(p95, wanted.p95, `the p95 of ${name}`);
 }

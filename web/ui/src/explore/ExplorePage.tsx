@@ -11,6 +11,7 @@ import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { QueryProblem } from "../query/QueryProblem";
 import { viewFor } from "../query/useAsk";
 import { RecordsView } from "../records/RecordsView";
+import { FittedScope } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { useStoreIsEmpty } from "../welcome/useStoreIsEmpty";
 import { ColumnsMenu } from "./ColumnsMenu";
@@ -88,16 +89,18 @@ function Results() {
       )}
       {view !== "chart" && (
         <Suspense fallback={<div className="explore-charts" />}>
-          <Charts
-            query={query}
-            onCompare={(of, pick) => go({ view: "compare", of, pick })}
-            onShow={(condition) =>
-              go({
-                q: addCondition(withoutTable(query), condition),
-                view: view === "compare" ? "" : view,
-              })
-            }
-          />
+          <FittedScope>
+            <Charts
+              query={query}
+              onCompare={(of, pick) => go({ view: "compare", of, pick })}
+              onShow={(condition) =>
+                go({
+                  q: addCondition(withoutTable(query), condition),
+                  view: view === "compare" ? "" : view,
+                })
+              }
+            />
+          </FittedScope>
         </Suspense>
       )}
       <ExploreBar tab={shown.tab} showsFilters={filters} onFilters={() => setFilters(!filters)}>

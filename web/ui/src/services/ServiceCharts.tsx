@@ -9,6 +9,7 @@ import { zoomTo } from "../charts/Plot";
 import { Failure } from "../design/Notice";
 import { allOf } from "../query/edit";
 import { Notes } from "../query/Notes";
+import { FittedScope } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 import { OF_REQUESTS, type Counted } from "./requests";
@@ -37,7 +38,20 @@ async function load(scoped: Scoped, { failed }: Counted, signal: AbortSignal) {
   return { course: timeSeriesOf(table, columns), notes };
 }
 
-export function ServiceCharts({ q, counted }: { q: string; counted: Counted }) {
+interface ServiceChartsProps {
+  q: string;
+  counted: Counted;
+}
+
+export function ServiceCharts(props: ServiceChartsProps) {
+  return (
+    <FittedScope>
+      <Charts {...props} />
+    </FittedScope>
+  );
+}
+
+function Charts({ q, counted }: ServiceChartsProps) {
   const { data, error, refetch } = useAnswer("charts", allOf(q, counted.all), (scoped, signal) =>
     load(scoped, counted, signal),
   );

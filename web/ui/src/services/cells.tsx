@@ -2,7 +2,7 @@
 
 import type { ServiceSummary } from "../api";
 import { Spark } from "../design/Spark";
-import { formatLatency, formatRate, formatShare, otherErrors } from "./format";
+import { formatLatency, formatShare, formatTraffic, otherErrors } from "./format";
 import { numbersBefore, numbersOf, OF_RECORDS } from "./requests";
 import type { Trend } from "./trends";
 
@@ -27,7 +27,11 @@ function NumberCell({ text, unit, before, isWorse, values, tone = "quiet" }: Num
       ) : (
         <Spark values={values ?? []} tone={tone} className="h-4 w-16 max-sm:hidden" />
       )}
-      <span className={`sm:w-16 ${isWorse ? "font-semibold text-error" : ""}`}>{text}</span>
+      <span
+        className={`whitespace-nowrap sm:min-w-16 ${isWorse ? "font-semibold text-error" : ""}`}
+      >
+        {text}
+      </span>
     </span>
   );
 }
@@ -41,9 +45,9 @@ export function RateCell({ service, trend, title }: CellProps & { title: string 
   const [now, before] = [numbersOf(service), numbersBefore(service)];
   return (
     <NumberCell
-      text={formatRate(now.rate)}
+      text={formatTraffic(now)}
       unit={now.counted === OF_RECORDS && title !== "Records/s" ? "records" : undefined}
-      before={before && formatRate(before.rate)}
+      before={before && formatTraffic(before)}
       values={trend?.count}
     />
   );

@@ -3,12 +3,31 @@
 import type { ServiceSummary } from "../api";
 import { counted } from "../text/counted";
 import { formatDuration } from "../time/duration";
-import { numbersBefore, numbersOf, OF_RECORDS } from "./requests";
+import { numbersBefore, numbersOf, OF_RECORDS, type Numbers } from "./requests";
 
-export function formatRate(rate: number): string {
+/** Below this many a second, a count says more than a rate. */
+const RATE_MIN = 0.01;
+
+function formatRate(rate: number): string {
   if (rate === 0) return "0";
   if (rate >= 100) return Math.round(rate).toLocaleString("en");
-  return rate >= 1 ? rate.toFixed(1) : rate >= 0.01 ? rate.toFixed(2) : "< 0.01";
+  return rate >= 1 ? rate.toFixed(1) : rate.toFixed(2);
+}
+
+type Traffic = Pick<Numbers, "counted" | "count" | "rate">;
+
+const isRare = ({ rate }: Traffic) => rate > 0 && rate < RATE_MIN;
+
+/** Writes traffic for a column of rates: "0.50", or "12 total" if it is rare. */
+export function formatTraffic(traffic: Traffic): string {
+  return isRare(traffic) ? `${traffic.count.toLocaleString("en")} total` : formatRate(traffic.rate);
+}
+
+/** Writes traffic with its unit: "0.50 requests/s", or "12 requests" if it is rare. */
+export function describeTraffic(traffic: Traffic): string {
+  const { noun } = traffic.counted;
+  if (isRare(traffic)) return counted(traffic.count, noun === "requests" ? "request" : "record");
+  return `${formatRate(traffic.rate)} ${noun}/s`;
 }
 
 export function formatShare(share: number): string {
@@ -32,9 +51,10 @@ export function otherErrors(service: ServiceSummary): string | undefined {
 
 /** "0.5 requests/s · 2 % errors · p95 40 ms" */
 export function describeNumbers(service: ServiceSummary): string {
-  const { counted: what, rate, errorShare, p95 } = numbersOf(service);
+  const numbers = numbersOf(service);
+  const { errorShare, p95 } = numbers;
   const errors = otherErrors(service) ?? `${formatShare(errorShare)} errors`;
-  const parts = [`${formatRate(rate)} ${what.noun}/s`, errors];
+  const parts = [describeTraffic(numbers), errors];
   return [...parts, ...(p95 === null ? [] : [`p95 ${formatDuration(p95)}`])].join(" · ");
 }
 

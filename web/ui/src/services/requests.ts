@@ -19,6 +19,7 @@ export const OF_RECORDS: Counted = { noun: "records", all: "", failed: "has:erro
 /** What the pages show of a service: its requests, or without any, its records. */
 export interface Numbers {
   counted: Counted;
+  count: number;
   /** Per second. */
   rate: number;
   /** 0 to 1. */
@@ -31,6 +32,7 @@ export interface Numbers {
 export function numbersOf(service: NonNullable<ServiceSummary["before"]>): Numbers {
   return {
     counted: service.requests > 0 ? OF_REQUESTS : OF_RECORDS,
+    count: service.requests > 0 ? service.requests : service.spans + service.logs,
     rate: service.requests > 0 ? service.request_rate : service.rate,
     errorShare: service.failed_share ?? service.error_ratio,
     p50: service.request_p50_ns,

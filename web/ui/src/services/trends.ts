@@ -3,6 +3,7 @@
 import { aggregate, type Scoped, type ServiceSummary, type TableAnswer, type Times } from "../api";
 import { numberOf } from "../charts/numbers";
 import { allOf, narrowable } from "../query/edit";
+import { useFittedTimes } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 import { OF_RECORDS, OF_REQUESTS, type Counted } from "./requests";
@@ -40,14 +41,21 @@ function byService({ rows }: TableAnswer, times: Times): Map<string, Trend> {
 }
 
 function useTrendsOf({ noun, all, failed }: Counted, isNeeded: boolean) {
-  const { query, times } = useScope();
-  const load = async ({ q, ...range }: Scoped, signal: AbortSignal) => {
+  const { query, times: whole } = useScope();
+  const times = useFittedTimes();
+  const load = async ({ q }: Scoped, signal: AbortSignal) => {
     const numbers = `count(), count(where ${failed}) as errors, p95(duration)`;
-    const table = `${q} | ${numbers} by service every ${bucketSeconds(range)}s`;
-    return byService(await aggregate({ q: table, ...range }, signal), range);
+    const table = `${q} | ${numbers} by service every ${bucketSeconds(times)}s`;
+    return byService(await aggregate({ q: table, ...times }, signal), times);
   };
   const q = allOf(narrowable(query), all);
-  return useAnswer(`trends of ${noun}`, q, load, isNeeded && times.start !== undefined).data;
+  const isFitted = times !== whole;
+  return useAnswer(
+    `${isFitted ? "fitted " : ""}trends of ${noun}`,
+    q,
+    load,
+    isNeeded && times.start !== undefined,
+  ).data;
 }
 
 /** The numbers do not wait for the trends, and stand alone if the server refuses those. */

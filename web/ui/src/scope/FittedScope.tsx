@@ -1,0 +1,35 @@
+// Lets charts begin at the first record of a new store. No record lies before it, so they still
+// count the same records as the rest of the page.
+
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useMemo, type ReactNode } from "react";
+import { search } from "../api";
+import type { ResolvedRange } from "../time/range";
+import { fitted } from "./fit";
+import { InScope, useScope } from "./ScopeProvider";
+
+/** Returns the time range for charts. A range with a chosen end stays as it is. */
+export function useFittedTimes(): ResolvedRange {
+  const { range, times, asOf } = useScope();
+  const endsNow = range.to === "" && times.start !== undefined;
+  const { data: first } = useQuery({
+    // Older records can arrive at any time, so each refresh asks again.
+    queryKey: ["first-record", asOf],
+    queryFn: async ({ signal }) => {
+      const { records } = await search({ q: "*", order: "asc", limit: 1 }, signal);
+      return records[0]?.timestamp ?? null;
+    },
+    enabled: endsNow,
+    placeholderData: keepPreviousData,
+    retry: false,
+  });
+  return useMemo(() => (endsNow ? fitted(times, first) : times), [endsNow, times, first]);
+}
+
+/** Gives the charts within it that time range. */
+export function FittedScope({ children }: { children: ReactNode }) {
+  const scope = useScope();
+  const times = useFittedTimes();
+  const own = useMemo(() => ({ ...scope, times }), [scope, times]);
+  return <InScope value={own}>{children}</InScope>;
+}
