@@ -2,7 +2,7 @@
 // one learns it, and a typed pipe is drawn like a chosen one.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { useMemo } from "react";
+import { use, useMemo } from "react";
 import { aggregate, type TableAnswer } from "../api";
 import { formatCount, formatNanos } from "../charts/axes";
 import { LinesChart } from "../charts/LinesChart";
@@ -12,6 +12,7 @@ import { canFilter, recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
 import { slotColor, slotsAmong } from "../services/color";
+import { ServiceColors } from "../services/ServiceColors";
 import { useScope } from "../scope/ScopeProvider";
 import { AnswerTable } from "./AnswerTable";
 import { EarlierResults } from "../query/EarlierResults";
@@ -175,6 +176,7 @@ function Numbers({ answer, roles, placeKey }: NumbersProps) {
 export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: boolean }) {
   const { answer, roles, ofDurations } = props;
   const { times, zone } = useScope();
+  const usual = use(ServiceColors);
   const lines = useMemo(() => {
     const columns = columnsOf(answer, roles);
     const numbers = columns.numbers.filter((i) => isDuration(answer.columns[i]) === ofDurations);
@@ -182,9 +184,9 @@ export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: b
     const groups = columns.groups.map((i) => answer.columns[i]?.name);
     const isOfServices = numbers.length === 1 && groups.join() === "service";
     const names = all?.series.map((one) => one.name) ?? [];
-    const colors = isOfServices ? names.map(slotsAmong(names)).map(slotColor) : undefined;
+    const colors = isOfServices ? names.map(slotsAmong(names, usual)).map(slotColor) : undefined;
     return all && { ...all, colors };
-  }, [answer, roles, ofDurations]);
+  }, [answer, roles, ofDurations, usual]);
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],

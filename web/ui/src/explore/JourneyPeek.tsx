@@ -8,7 +8,7 @@ import { LevelWord, ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { isErrorStatus, levelOf } from "../level";
 import { shortMessage } from "../records/message";
-import { serviceColor } from "../services/color";
+import { useServiceColor } from "../services/ServiceColors";
 import { formatDuration, formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
 
@@ -115,6 +115,7 @@ function LogWords({ log }: { log: LogOrSpan }) {
 }
 
 function StepBar({ step, total, node }: { step: Step; total: number; node: JourneyNode }) {
+  const serviceColor = useServiceColor();
   const left = Math.min(100, Math.max(0, (step.after / total) * 100));
   const width = Math.min(100 - left, Math.max(0.5, (node.duration_ns / total) * 100));
   return (

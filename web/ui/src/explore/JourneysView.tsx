@@ -13,7 +13,7 @@ import { Failure } from "../design/Notice";
 import { Notes } from "../query/Notes";
 import { fieldColumn, FieldPairs } from "../records/fieldColumn";
 import { useScope } from "../scope/ScopeProvider";
-import { serviceColor } from "../services/color";
+import { useServiceColor } from "../services/ServiceColors";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
@@ -162,6 +162,7 @@ function RequestCell({ row }: { row: JourneySummary }) {
 const DOTS_MAX = 6;
 
 function ServiceDots({ services }: { services: readonly string[] }) {
+  const serviceColor = useServiceColor();
   return (
     <span className="flex items-center gap-1" title={services.map(visibleText).join(", ")}>
       {services.slice(0, DOTS_MAX).map((name) => (

@@ -1,4 +1,4 @@
-// Gives the services of one journey different colours, in all parts of its page.
+// Gives all parts of a page the same colours of services.
 
 import { createContext, useContext } from "react";
 import { serviceSlot, slotColor, type SlotOf } from "./color";

@@ -29,3 +29,9 @@ it("has a colour for every slot", () => {
   const colors = Array.from({ length: SLOT_COUNT }, (_, slot) => slotColor(slot));
   expect(new Set(colors).size).toBe(SLOT_COUNT);
 });
+
+it("keeps the settled colours on a page with some of the services", () => {
+  const settled = slotsAmong(["gateway", "inventory", "shipping"]);
+  for (const names of [["shipping"], ["inventory", "shipping"]])
+    expect(names.map(slotsAmong(names, settled))).toEqual(names.map(settled));
+});

@@ -1,6 +1,5 @@
-// The colour of a service follows from its name alone: the same in every browser, on every page, in
-// every link. Twelve hues in three shades keep most neighbours apart. Where two services of one
-// journey have the same colour, one of them gets another in that journey.
+// Derives the colour of a service from its name. Twelve hues in three shades keep most neighbours
+// apart. Where two services that are seen together have the same colour, one of them gets another.
 
 export const COLOR_COUNT = 12;
 const SHADES = 3;
@@ -28,9 +27,12 @@ export function serviceSlot(name: string): number {
 
 export type SlotOf = (name: string) => number;
 
-/** Slots for services that are seen together. They do not depend on the order of `names`. */
-export function slotsAmong(names: readonly string[]): SlotOf {
-  const taken = new Set(names.map(serviceSlot));
+/**
+ * Returns slots for services that are seen together. Each keeps its `usual` slot unless another one
+ * has it too. They do not depend on the order of `names`.
+ */
+export function slotsAmong(names: readonly string[], usual: SlotOf = serviceSlot): SlotOf {
+  const taken = new Set(names.map((name) => usual(name)));
   const takenHues = new Set([...taken].map((slot) => slot % COLOR_COUNT));
   const isHueTaken = (slot: number) => Number(takenHues.has(slot % COLOR_COUNT));
   const free = Array.from({ length: SLOT_COUNT }, (_, slot) => slot)
@@ -39,9 +41,9 @@ export function slotsAmong(names: readonly string[]): SlotOf {
   const moved = new Map<string, number | undefined>();
   for (const name of names.toSorted()) {
     // The first name of a slot keeps it.
-    if (!taken.delete(serviceSlot(name))) moved.set(name, free.shift());
+    if (!taken.delete(usual(name))) moved.set(name, free.shift());
   }
-  return (name) => moved.get(name) ?? serviceSlot(name);
+  return (name) => moved.get(name) ?? usual(name);
 }
 
 /** The CSS colour of a slot: the hue itself, nearer to the text, nearer to the page. */
@@ -50,8 +52,4 @@ export function slotColor(slot: number): string {
   const shade = Math.floor(slot / COLOR_COUNT);
   if (shade === 0) return hue;
   return `color-mix(in oklab, ${hue} ${shade === 1 ? 66 : 72}%, var(${shade === 1 ? "--text" : "--surface"}))`;
-}
-
-export function serviceColor(name: string): string {
-  return slotColor(serviceSlot(name));
 }

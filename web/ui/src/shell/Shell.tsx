@@ -10,6 +10,7 @@ import { QueryBox } from "../query/QueryBox";
 import { RangeMenu } from "../scope/RangeMenu";
 import { RefreshMenu } from "../scope/RefreshMenu";
 import { ScopeProvider } from "../scope/ScopeProvider";
+import { KnownColors } from "../services/KnownColors";
 import { ShareMenu } from "../share/ShareMenu";
 import { AnswerWarnings } from "./AnswerWarnings";
 import { HealthDot } from "./HealthDot";
@@ -67,7 +68,9 @@ function Frame() {
       <Unreachable />
       <AnswerWarnings />
       <main id="main" tabIndex={-1} className="flex min-h-0 flex-1 flex-col outline-none">
-        <Outlet />
+        <KnownColors>
+          <Outlet />
+        </KnownColors>
       </main>
       {help && (
         <Boundary>
