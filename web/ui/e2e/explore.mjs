@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
+import { errorBudget, linkToGrafana } from "./explore-recipes.mjs";
 import { IDS, records } from "./explore-records.mjs";
 import { sendRecords } from "./kinds/otlp.mjs";
 
@@ -235,6 +236,8 @@ try {
   });
   await onPage("a search without the server keeps the results", serverAway);
   await onPage("a further page that fails shows its error until the reader retries", failedPage);
+  await onPage("the recipe for an error budget gives a number, a board and an alert", errorBudget);
+  await onPage("the recipe for a link to Grafana has the service and the time", linkToGrafana);
 } finally {
   await browser.close();
 }
