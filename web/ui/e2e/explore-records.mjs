@@ -51,7 +51,11 @@ function checkout(n, time) {
     trace: hex(n + 4096, 32),
     id: hex(n + 4096, 16),
     ...(isNew === isFree && { error: "declined" }),
-    attributes: { tier: isFree ? "free" : "gold" },
+    attributes: {
+      tier: isFree ? "free" : "gold",
+      items: 2,
+      "http.status_code": isNew === isFree ? 500 : 200,
+    },
   };
 }
 

@@ -4,7 +4,7 @@
 //   NEEDLE_URL=http://127.0.0.1:7117 npm run explore
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
+import { api, assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
 import { errorBudget, linkToGrafana } from "./explore-recipes.mjs";
 import { IDS, records } from "./explore-records.mjs";
 import { sendRecords } from "./kinds/otlp.mjs";
@@ -79,6 +79,11 @@ async function queryApplies(page) {
   await open(page, "version:2.8.0 | count() by service", { view: "compare", pick: "failed" });
   const tier = page.locator(".difference").filter({ hasText: "tier" });
   await tier.getByTitle("20 of 20 selected", { exact: true }).waitFor();
+  await page.getByText("Selected (20)").first().waitFor();
+  await page
+    .getByText(/^tier is free in 100 % of the selected/)
+    .first()
+    .waitFor();
   await assertAccessible(page, "a comparison");
   await button(tier, "only").first().click();
   await page.waitForURL((url) => /version:2.8.0.*tier:free/.test(url.searchParams.get("q")));
@@ -114,6 +119,59 @@ async function facetsAndKeys(page) {
   await box(page).fill("");
   await box(page).pressSequentially("has:");
   await page.getByRole("option", { name: /^exception/ }).waitFor();
+}
+
+async function statusCodes(page) {
+  await open(page, "service:shop");
+  await table(page, "Journeys").getByRole("cell", { name: "500", exact: true }).first().waitFor();
+  const codes = page.getByRole("region", { name: "status code" });
+  await codes
+    .getByRole("listitem")
+    .filter({ hasText: /^50040$/ })
+    .waitFor();
+  await button(codes, "500").click();
+  await tab(page, "Records 40").click();
+  await button(codes, "500").click();
+  await hasQuery(page, "service:shop");
+  const failed = button(page.getByRole("region", { name: "span status" }), "error");
+  await failed.click();
+  await tab(page, "Records 40").waitFor();
+  await failed.click();
+  await hasQuery(page, "service:shop");
+  await table(page, "Records").getByRole("cell", { name: "–", exact: true }).first().waitFor();
+}
+
+async function sumOfAField(page) {
+  const choose = async (menu, typed) => {
+    await page.getByTitle(menu).click();
+    await page.getByRole("textbox", { name: "Find a field" }).fill(typed);
+    await page.getByRole("dialog", { name: menu }).getByRole("button").waitFor();
+    await assertAccessible(page, menu);
+    await page.keyboard.press("Enter");
+  };
+  await open(page, "service:shop | count()", { view: "chart" });
+  await page.getByRole("combobox", { name: "Show" }).selectOption("Sum");
+  await choose("Field to sum", "ITEM");
+  await hasQuery(page, "service:shop | sum(items)");
+  await choose("Field to group by", "tier");
+  await hasQuery(page, "service:shop | sum(items) by tier");
+  await page.getByRole("cell", { name: "80", exact: true }).first().waitFor();
+  await open(page, "service:shop");
+  await choose("Add a field", "tier");
+  await button(page.getByRole("region", { name: "tier" }), "gold").waitFor();
+}
+
+async function discardedMetrics(page) {
+  const status = await api("status");
+  await page.route("**/api/v1/status", (route) =>
+    route.fulfill({ json: { ...status, discarded_metric_points: 1_007 } }),
+  );
+  for (const path of ["status", "setup"]) {
+    await page.goto(`${base}/${path}`);
+    const notice = page.getByRole("status").filter({ hasText: "1,007 metric data points" });
+    await notice.getByText("OTEL_METRICS_EXPORTER=none").waitFor();
+    await assertAccessible(page, path);
+  }
 }
 
 async function columns(page) {
@@ -228,6 +286,9 @@ try {
   await onPage("lines without ids are listed, counted and compared", linesWithoutIds);
   await onPage("a query with a pipe applies to Compare and Live", queryApplies);
   await onPage("a facet takes several values, and a list is one tab stop", facetsAndKeys);
+  await onPage("status codes are a column, and a facet that counts like its query", statusCodes);
+  await onPage("menus of fields are searched, and Chart sums a field", sumOfAField);
+  await onPage("Status and Send data say that metrics are discarded", discardedMetrics);
   await onPage("columns and links come from the settings and from the reader", columns);
   await onPage("on a phone, the link to a record shows the lines around it", linesAround, {
     viewport: { width: 360, height: 800 },

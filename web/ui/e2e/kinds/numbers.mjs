@@ -64,6 +64,13 @@ export async function overview(page, scope) {
     await page.locator(".incident h2 .service-name").allTextContents(),
     causes.map((cause) => cause.service),
   );
+  const examples = page.getByRole("list", { name: "Examples" }).getByRole("listitem");
+  for (const text of await examples.allTextContents())
+    assert.match(
+      text,
+      /\d\d:\d\d:\d\d.*\d (ns|µs|ms|s|min)/,
+      "an example has a time and a duration",
+    );
   const failed = { ...scope, records: `${scope.records} has:error` };
   const { journeys } = await ask("journeys", failed, { limit: "6" });
   const failures = page.getByRole("region", { name: /^Recent/ }).getByRole("listitem");
