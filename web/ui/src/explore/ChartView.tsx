@@ -13,6 +13,7 @@ import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
 import { slotColor, slotsAmong } from "../services/color";
 import { ServiceColors } from "../services/ServiceColors";
+import { useFittedTimes } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { AnswerTable } from "./AnswerTable";
 import { EarlierResults } from "../query/EarlierResults";
@@ -187,10 +188,14 @@ export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: b
     const colors = isOfServices ? names.map(slotsAmong(names, usual)).map(slotColor) : undefined;
     return all && { ...all, colors };
   }, [answer, roles, ofDurations, usual]);
-  const range = useMemo<[number, number] | null>(
-    () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
-    [times],
-  );
+  const fitted = useFittedTimes();
+  const range = useMemo<[number, number] | null>(() => {
+    if (!times.start || !times.end || !fitted.start) return null;
+    // The first step can begin before the first record.
+    const firstStep = (lines?.xs[0] ?? Infinity) * 1000;
+    const start = Math.min(Date.parse(fitted.start), firstStep);
+    return [Math.max(Date.parse(times.start), start), Date.parse(times.end)];
+  }, [times, fitted, lines]);
   if (!lines) return null;
   return (
     <div className="min-w-0 flex-1">
