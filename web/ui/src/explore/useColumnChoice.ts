@@ -20,6 +20,8 @@ export interface ColumnChoice {
 /** Those of the settings and of the steps follow them. */
 const RECORD_COLUMNS = ["service", "level"];
 const REQUEST_COLUMNS = ["status_code"];
+/** The server takes no more names. Those of the settings have priority. */
+const COLUMNS_MAX = 32;
 /** In the address: no column. An empty parameter would be left out, and mean the defaults. */
 const NONE = ",";
 const NO_FIELDS: readonly string[] = [];
@@ -31,7 +33,9 @@ export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   const settings = useQuery(uiSettings).data;
   const defaults = useMemo(() => {
     if (list === "requests")
-      return distinct([...REQUEST_COLUMNS, ...(settings?.request_columns ?? [])]);
+      return distinct([...REQUEST_COLUMNS, ...(settings?.request_columns ?? [])]).slice(
+        -COLUMNS_MAX,
+      );
     const given = settings?.record_columns ?? [];
     return distinct([...RECORD_COLUMNS, ...given, ...query.fields]);
   }, [list, settings, query.fields]);
