@@ -24,6 +24,8 @@ pub(crate) fn measure(seed: u64, (logs, spans): (usize, usize), core: Option<usi
         ("why", ""),
         ("patterns", ""),
         ("errors", ""),
+        ("services/calls", ""),
+        ("services/calls", "service:cart"),
         ("compare", "status:error"),
         ("compare", "service:cart"),
         ("fields", "level:error"),

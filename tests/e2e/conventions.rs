@@ -9,7 +9,7 @@ use crate::harness::{Server, stdout_of};
 use crate::search::START;
 
 /// Each convention with its name in queries and its meaning.
-const ROWS: [(&str, &str, Convention); 21] = [
+const ROWS: [(&str, &str, Convention); 35] = [
     ("`method`", "the method of an HTTP request", table::METHOD),
     ("`path`", "its path", table::PATH),
     ("`route`", "the template of its path", table::ROUTE),
@@ -32,6 +32,20 @@ const ROWS: [(&str, &str, Convention); 21] = [
     ("", "the name of a database", table::DATABASE),
     ("", "the product behind a database", table::DATABASE_SYSTEM),
     ("", "the product behind a queue", table::MESSAGING_SYSTEM),
+    ("", "the host of a target, if the span has no URL", table::SERVER),
+    ("", "its port", table::SERVER_PORT),
+    ("", "the service that is the target", table::CALLED_SERVICE),
+    ("", "the route in a label", table::ROUTE_OF_LABEL),
+    ("", "the method and the path of an access line, as one text", table::REQUEST_LINE),
+    ("", "the label of a statement", table::STATEMENT_SUMMARY),
+    ("", "its verb", table::DATABASE_OPERATION),
+    ("", "its table", table::COLLECTION),
+    ("", "the queue or the topic of a message", table::DESTINATION),
+    ("", "a language model", table::MODEL),
+    ("", "its provider", table::MODEL_PROVIDER),
+    ("", "the tokens that it received", table::INPUT_TOKENS),
+    ("", "the tokens that it wrote", table::OUTPUT_TOKENS),
+    ("", "how a call of gRPC or a task ended", table::OUTCOME),
     ("", "the type of an exception", table::EXCEPTION_TYPE),
     ("", "its message", table::EXCEPTION_MESSAGE),
     ("", "its stack trace", table::STACK_TRACE),

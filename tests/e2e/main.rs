@@ -58,6 +58,7 @@ mod protocols;
 mod proxy;
 mod query_budget;
 mod reading;
+mod real_app;
 mod recipes;
 mod relations;
 mod retention;

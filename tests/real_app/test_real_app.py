@@ -91,6 +91,17 @@ def test_the_worker_calls_redis_outside_of_requests(api: Api) -> None:
     assert not any(span.get("parent_span_id") for span in heartbeats)
 
 
+def test_calls_name_the_repeated_statement(api: Api) -> None:
+    calls = api.get("services/calls", q="service:shop")["calls"]
+    repeated = [(call["label"], call["target_kind"]) for call in calls if call["repeated"]]
+    assert repeated == [("SELECT shop_category", "database")]
+
+
+def test_each_kind_of_target_is_told_apart(api: Api) -> None:
+    kinds = Counter(target["kind"] for target in api.get("services/calls")["targets"])
+    assert kinds == {"database": 1, "cache": 1, "queue": 1, "model": 1, "endpoint": 2}
+
+
 def test_each_service_sends_logs(api: Api) -> None:
     rows = api.rows("kind:log | count() by service")
     assert {service for service, _ in rows} == {"nginx", "prices", "shop", "worker"}

@@ -184,7 +184,7 @@ fn routes_that_follow_ids_begin_with_the_records_that_pass_the_steps() {
     assert_eq!(ask!(store, journeys, search(&text, 10)).unwrap().journeys.len(), 2);
     assert_eq!(ask!(store, slowest_journeys, search(&text, 10)).unwrap().journeys.len(), 2);
     let request = ServicesRequest { query: query(&text), ..ServicesRequest::default() };
-    assert_eq!(ask!(store, graph, request).unwrap().nodes[0].logs, 2);
+    assert_eq!(ask!(store, graph, request, PeerNaming::Hosts).unwrap().nodes[0].logs, 2);
     let request = Scope { query: query(&text), ..Scope::default() };
     assert_eq!(ask!(store, time_spent, request, None).unwrap().journeys.ids, 2);
 }
