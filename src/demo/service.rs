@@ -1,5 +1,6 @@
 //! One service of the shop: its own SDK, its own resource, its own clock.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
 
@@ -88,13 +89,29 @@ impl Service {
         self.name
     }
 
+    /// Serves a POST request.
+    pub(super) fn serve(
+        &self,
+        clock: &Clock,
+        headers: &Headers,
+        route: &'static str,
+        mut attributes: Vec<KeyValue>,
+    ) -> ActiveSpan<'_> {
+        attributes.extend([
+            KeyValue::new("http.request.method", "POST"),
+            KeyValue::new("http.route", route),
+            KeyValue::new("url.path", route),
+        ]);
+        self.receive(clock, headers, SpanKind::Server, format!("POST {route}"), attributes)
+    }
+
     /// Takes a call: a span of kind server (or consumer) whose parent is in the headers.
     pub(super) fn receive(
         &self,
         clock: &Clock,
         headers: &Headers,
         kind: SpanKind,
-        name: &'static str,
+        name: impl Into<Cow<'static, str>>,
         attributes: Vec<KeyValue>,
     ) -> ActiveSpan<'_> {
         let parent = TraceContextPropagator::new().extract_with_context(&Context::new(), headers);
@@ -106,7 +123,7 @@ impl Service {
         clock: &Clock,
         parent: &Context,
         kind: SpanKind,
-        name: &'static str,
+        name: impl Into<Cow<'static, str>>,
         attributes: Vec<KeyValue>,
     ) -> ActiveSpan<'_> {
         let builder = self
@@ -159,13 +176,15 @@ impl<'s> ActiveSpan<'s> {
         self.service.time(&self.clock)
     }
 
-    /// A call to another service, about to be made.
-    pub(super) fn call(&self, name: &'static str, service: &Service) -> ActiveSpan<'s> {
+    /// Begins a POST request. As instrumentations of HTTP clients do, it names the span by the
+    /// method.
+    pub(super) fn post(&self, host: &'static str, path: &str) -> ActiveSpan<'s> {
         let attributes = vec![
             KeyValue::new("http.request.method", "POST"),
-            KeyValue::new("server.address", service.name()),
+            KeyValue::new("server.address", host),
+            KeyValue::new("url.full", format!("http://{host}{path}")),
         ];
-        self.begin(SpanKind::Client, name, attributes)
+        self.begin(SpanKind::Client, "POST", attributes)
     }
 
     /// What a call carries: `traceparent`.

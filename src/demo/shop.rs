@@ -107,33 +107,21 @@ impl Shop {
         let user = format!("user-{}", number % 40);
         let request_ids = Value::Array(Array::String(vec![StringValue::from(request_id.clone())]));
         let attributes = vec![
-            KeyValue::new("http.request.method", "POST"),
-            KeyValue::new("url.path", "/checkout"),
             KeyValue::new("http.request.header.x-request-id", request_ids),
             KeyValue::new("user.id", user.clone()),
         ];
-        let work = self.gateway.receive(
-            &clock,
-            &Headers::new(),
-            SpanKind::Server,
-            "POST /checkout",
-            attributes,
-        );
+        let work = self.gateway.serve(&clock, &Headers::new(), "/checkout", attributes);
         let begun = clock.now();
         let header = || ("http.request.header.x-request-id", request_id.clone());
         work.log(Severity::Info, "POST /checkout".to_owned(), vec![header()]);
-        let attributes = vec![
-            KeyValue::new("http.request.method", "POST"),
-            KeyValue::new("server.address", super::untraced_service::NAME),
-        ];
-        let verify = work.begin(SpanKind::Client, "POST /verify", attributes);
+        let verify = work.post(super::untraced_service::NAME, "/verify");
         verify.pass(2).await;
         self.auth.verify(&clock, &request_id, &user, fate.lock_ms).await;
         verify.pass(2).await;
         verify.end();
 
         let order = Order { number, request_id: &request_id, fate, clock: &clock };
-        let call = work.call("POST /orders", &self.orders);
+        let call = work.post(self.orders.name(), "/orders");
         call.pass(1).await;
         let bought = self.order(&call.headers(), order).await;
         call.pass(1).await;
@@ -161,11 +149,10 @@ impl Shop {
         let Order { number, request_id, fate, clock } = order;
         let service = if fate.new_release { &self.new_orders } else { &self.orders };
         let attributes = vec![
-            KeyValue::new("http.request.method", "POST"),
             KeyValue::new("customer.region", fate.region),
             KeyValue::new("feature.new_tax", fate.new_release),
         ];
-        let work = service.receive(clock, headers, SpanKind::Server, "POST /orders", attributes);
+        let work = service.serve(clock, headers, "/orders", attributes);
         let ids = || vec![("request_id", request_id.to_owned()), ("order.id", number.to_string())];
         work.log(Severity::Info, format!("order {number} received"), ids());
         if fate.tax_fails() {
@@ -176,11 +163,11 @@ impl Shop {
             work.end();
             return Err(Failed);
         }
-        let reserve = work.call("POST /reserve", &self.inventory);
+        let reserve = work.post(self.inventory.name(), "/reserve");
         self.reserve(&reserve.headers(), order).await;
         reserve.end();
 
-        let charge = work.call("POST /charge", &self.payments);
+        let charge = work.post(self.payments.name(), "/charge");
         let paid = self.charge(&charge.headers(), order).await;
         charge.pass(1).await;
         if paid.is_err() {
@@ -197,7 +184,7 @@ impl Shop {
         }
         charge.end();
 
-        let ship = work.call("POST /label", &self.shipping);
+        let ship = work.post(self.shipping.name(), "/label");
         self.label(&ship.headers(), order).await;
         ship.end();
         self.confirm(&work, order).await;
@@ -207,16 +194,16 @@ impl Shop {
     }
 
     async fn reserve(&self, headers: &Headers, Order { number, fate, clock, .. }: Order<'_>) {
-        let attributes = vec![KeyValue::new("http.request.method", "POST")];
-        let work =
-            self.inventory.receive(clock, headers, SpanKind::Server, "POST /reserve", attributes);
+        let work = self.inventory.serve(clock, headers, "/reserve", Vec::new());
         work.pass(3).await;
         let query = vec![
             KeyValue::new("db.system.name", "postgresql"),
+            KeyValue::new("server.address", "pg-main"),
+            KeyValue::new("server.port", 5432),
             KeyValue::new("db.query.text", "UPDATE stock SET held = held + 1 WHERE sku = $1"),
             KeyValue::new("db.shard", fate.shard as i64),
         ];
-        let update = work.begin(SpanKind::Client, "UPDATE stock", query);
+        let update = work.begin(SpanKind::Client, "UPDATE", query);
         update.pass(fate.shard_ms).await;
         update.end();
         work.log(
@@ -232,15 +219,9 @@ impl Shop {
         headers: &Headers,
         Order { number, request_id, fate, clock }: Order<'_>,
     ) -> Result<(), Failed> {
-        let attributes = vec![KeyValue::new("http.request.method", "POST")];
-        let work =
-            self.payments.receive(clock, headers, SpanKind::Server, "POST /charge", attributes);
+        let work = self.payments.serve(clock, headers, "/charge", Vec::new());
         work.pass(4).await;
-        let bank = work.begin(
-            SpanKind::Client,
-            "POST /v2/charges",
-            vec![KeyValue::new("server.address", "bank.example")],
-        );
+        let bank = work.post("bank.example", "/v2/charges");
         bank.pass(25 + 10 * (number % 4)).await;
         if !fate.card_declined {
             bank.end();
@@ -271,9 +252,7 @@ impl Shop {
     }
 
     async fn label(&self, headers: &Headers, Order { number, clock, .. }: Order<'_>) {
-        let attributes = vec![KeyValue::new("http.request.method", "POST")];
-        let work =
-            self.shipping.receive(clock, headers, SpanKind::Server, "POST /label", attributes);
+        let work = self.shipping.serve(clock, headers, "/label", Vec::new());
         work.pass(7).await;
         work.log(
             Severity::Info,
@@ -289,8 +268,13 @@ impl Shop {
         work: &ActiveSpan<'_>,
         Order { number, request_id, clock, .. }: Order<'_>,
     ) {
-        let destination = || KeyValue::new("messaging.destination.name", "order.confirmed");
-        let publish = work.begin(SpanKind::Producer, "send order.confirmed", vec![destination()]);
+        let queue = || {
+            vec![
+                KeyValue::new("messaging.system", "rabbitmq"),
+                KeyValue::new("messaging.destination.name", "order.confirmed"),
+            ]
+        };
+        let publish = work.begin(SpanKind::Producer, "send order.confirmed", queue());
         let (headers, shop, request_id, clock) =
             (publish.headers(), self.clone(), request_id.to_owned(), clock.fork());
         publish.end();
@@ -302,7 +286,7 @@ impl Shop {
                 &headers,
                 SpanKind::Consumer,
                 "process order.confirmed",
-                vec![destination()],
+                queue(),
             );
             work.pass(12).await;
             work.log(

@@ -80,7 +80,7 @@ fn shop() -> BTreeSet<Call> {
     let calls = [
         ("gateway", "legacy-auth", "call", true),
         ("gateway", "orders", "call", false),
-        ("inventory", "postgresql", "call", false),
+        ("inventory", "pg-main", "call", false),
         ("orders", "inventory", "call", false),
         ("orders", "mailer", "message", false),
         ("orders", "payments", "call", false),

@@ -4,7 +4,7 @@ use needle_storage::model::conventions::STATUS;
 use needle_storage::model::{Record, SpanKind, StatusCode};
 
 use super::causes::{Finding, Measure, Name, Symptom, Timeline};
-use crate::language::{Query, listed, quoted_text};
+use crate::language::{LABEL, Query, listed, quoted_text};
 use crate::response::CauseComparison;
 
 /// A query for the records that show a finding, or else for its example journeys.
@@ -83,10 +83,9 @@ fn conditions(
     example: Option<&Record>,
 ) -> Option<Vec<String>> {
     let is = |field: &str, name: Name| format!("{field}:{}", listed(timeline.names.text(name)));
-    let named = |name: Name| match timeline.names.text(name).contains("<id>") || !name.is_some() {
-        true => None,
-        false => Some(is("name", name)),
-    };
+    let is_as_sent = |name: &Name| name.is_some() && !timeline.names.text(*name).contains("<id>");
+    let named = |name: Name| Some(name).filter(is_as_sent).map(|name| is("name", name));
+    let labelled = |label: Name| Some(label).filter(is_as_sent).map(|label| is(LABEL, label));
     let visits = || finding.rise.hurt.iter().map(|point| timeline.visit(point));
     let longer = |least_ns: Option<i64>| Some(format!("duration>={}ms", least_ns? / 1_000_000));
     let (service, others) = match finding.symptom {
@@ -100,7 +99,7 @@ fn conditions(
         }
         Symptom::Slow { measure: Measure::OutsideCall(name), .. } => (
             finding.service,
-            [named(name), longer(finding.rise.hurt.iter().map(|it| it.value).min())],
+            [labelled(name), longer(finding.rise.hurt.iter().map(|it| it.value).min())],
         ),
         Symptom::Slow { measure: Measure::Gap(caller), .. } => {
             let calls = || visits().filter_map(|visit| visit.call);
@@ -108,7 +107,7 @@ fn conditions(
                 .next()
                 .map(|first| first.name)
                 .filter(|name| calls().all(|it| it.name == *name));
-            (caller, [name.and_then(named), longer(calls().map(|call| call.duration_ns).min())])
+            (caller, [name.and_then(labelled), longer(calls().map(|call| call.duration_ns).min())])
         }
         Symptom::Silent { .. } | Symptom::Surge { .. } => (finding.service, [None, None]),
         _ => return None,

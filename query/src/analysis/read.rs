@@ -239,14 +239,16 @@ fn request_node(
     let (own, start) = (of(record.0), corrected(node.start));
     let logs = || records.logs.iter().map(|log| (log.time, of(log.record_id)));
     let errors = logs().filter_map(|(_, log)| log.error);
+    let is_named = node.is_span || records.is_request;
+    let [name, step] = [&node.name, &node.label].map(|text| match is_named {
+        true => names.operation(text),
+        false => Name::NONE,
+    });
     RequestNode {
         depth: node.depth,
         service: names.of(&node.service),
-        name: if node.is_span || records.is_request {
-            names.operation(&node.name)
-        } else {
-            Name::NONE
-        },
+        name,
+        step,
         kind: node.kind,
         time: start..start.saturating_add(node.duration_ns.max(0)),
         is_missing: node.missing,

@@ -16,6 +16,8 @@ pub(crate) struct RequestNode {
     pub(crate) service: Name,
     /// None for a node that consists of logs.
     pub(crate) name: Name,
+    /// Its label, which tells it from the other steps of its visit.
+    pub(crate) step: Name,
     pub(crate) kind: SpanKind,
     /// By the corrected clocks.
     pub(crate) time: Range<i64>,
@@ -111,6 +113,7 @@ pub(crate) struct Visit {
 /// A span in which a service waits for another one, or sends it a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Call {
+    /// Its label.
     pub(crate) name: Name,
     pub(crate) peer: Name,
     pub(crate) record: RecordKey,
@@ -161,7 +164,7 @@ pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
             Some((parent, visit)) if nodes[parent].service == node.service && !is_entry => {
                 let work = &mut works[visit];
                 work.steps.extend(
-                    node.name.is_some().then_some((node.time.start, Step::Span(node.name))),
+                    node.name.is_some().then_some((node.time.start, Step::Span(node.step))),
                 );
                 if is_call(node) {
                     work.calls.push((at, false));
@@ -202,7 +205,7 @@ fn is_call(node: &RequestNode) -> bool {
 
 fn call_of(node: &RequestNode) -> Call {
     Call {
-        name: node.name,
+        name: node.step,
         peer: node.peer,
         record: node.record,
         is_match: node.is_match,

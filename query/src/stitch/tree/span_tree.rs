@@ -184,7 +184,7 @@ impl Tree {
     /// Names a span in a reason: `the call "POST /orders" from gateway`.
     pub(crate) fn describe(&self, index: usize) -> String {
         let node = &self.nodes[index];
-        let name = node.name().map_or("", |name| &**name);
+        let name = node.label().map_or("", |label| &**label);
         let (what, relation) = match node.kind {
             SpanKind::PRODUCER => ("message", "from"),
             _ if node.is_calling() => ("call", "from"),
