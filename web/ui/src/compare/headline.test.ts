@@ -5,21 +5,22 @@ import { headlineOf } from "./headline";
 function field(name: string, selected: number, baseline = 0) {
   const totals = { selected_total: selected, baseline_total: 100 };
   const values = [{ value: "x", selected, baseline, score: 0.4, ...totals }];
-  return { field: name, score: 0.4, values };
+  return { field: name, score: 0.4, values, is_outcome: false };
 }
 
-const TOTALS = { selected_total: 60, baseline_total: 400, skipped: [] };
-const BY_STATUS = [{ field: "status", reason: "the query filters by it" }];
+const TOTALS = { selected_total: 60, baseline_total: 400 };
 
 test("shares are of all records, also of those without the field", () => {
   const headline = headlineOf({ ...TOTALS, fields: [field("model", 24, 40)] });
   expect(headline).toEqual({ field: "model", values: ["x"], selected: 0.4, baseline: 0.1 });
 });
 
-test("the status code of failures is no headline, but that of slow requests is", () => {
-  const fields = [field("http.status_code", 60), field("error.type", 60), field("version", 50)];
-  expect(headlineOf({ ...TOTALS, fields, skipped: BY_STATUS })?.field).toBe("version");
-  expect(headlineOf({ ...TOTALS, fields })?.field).toBe("http.status_code");
+test("a field is no headline if the server calls it an outcome", () => {
+  const status = field("http.status_code", 60);
+  const version = field("version", 50);
+  const outcome = { ...status, is_outcome: true };
+  expect(headlineOf({ ...TOTALS, fields: [outcome, version] })?.field).toBe("version");
+  expect(headlineOf({ ...TOTALS, fields: [status, version] })?.field).toBe("http.status_code");
 });
 
 test("what holds for most selected records comes first", () => {

@@ -7,9 +7,6 @@ export const VALUES_MAX = 4;
 /** The server scores each value. Below this, the two bars look alike. */
 const SCORE_MIN = 0.02;
 
-/** Matches the names of fields that say how a request ended. */
-const OUTCOME_FIELD = /status|(^|\.)(error|exception)(\.|$)|^celery\.state$/i;
-
 /** Values of one field, with their shares of all selected and of all other records. */
 export interface Headline {
   field: string;
@@ -18,7 +15,7 @@ export interface Headline {
   baseline: number;
 }
 
-type Comparison = Pick<CompareAnswer, "fields" | "skipped" | "selected_total" | "baseline_total">;
+type Comparison = Pick<CompareAnswer, "fields" | "selected_total" | "baseline_total">;
 
 /** Returns the values that are more frequent among the selected records. */
 export function tellingValues(field: FieldDifference): ValueDifference[] {
@@ -26,15 +23,12 @@ export function tellingValues(field: FieldDifference): ValueDifference[] {
 }
 
 /**
- * Returns the first difference that holds for most selected records, or else the first one. If the
- * records are selected by their status, their status code only restates that, and is passed over.
+ * Returns the first difference that holds for most selected records, or else the first one. A field
+ * that only restates how the selected records ended is passed over.
  */
 export function headlineOf(answer: Comparison): Headline | undefined {
-  const isByOutcome = answer.skipped.some(
-    ({ field, reason }) => field === "status" && reason === "the query filters by it",
-  );
   const candidates = answer.fields
-    .filter(({ field }) => !(isByOutcome && OUTCOME_FIELD.test(field)))
+    .filter((field) => !field.is_outcome)
     .map((field) => sharesOf(field, answer))
     .filter((one) => one.selected > one.baseline);
   return candidates.find((one) => one.selected >= 0.5) ?? candidates[0];
