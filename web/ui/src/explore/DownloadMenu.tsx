@@ -4,6 +4,7 @@ import { useMutation } from "@tanstack/react-query";
 import type { JourneysSort } from "../api";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
+import { requestRecords } from "../query/background";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { saveRecords, saveRequests, saveTable, type Saved } from "./downloads";
@@ -28,7 +29,7 @@ export function DownloadMenu({
   const scoped = { q: recordsPart(scope.query), ...scope.times };
   const download = useMutation({ mutationFn: (save: () => Promise<Saved>) => save() });
   const records = { ...scoped, order };
-  const requests = { ...scoped, sort, fields: requestColumns };
+  const requests = { ...scoped, q: requestRecords(scope.query), sort, fields: requestColumns };
   const files: Record<string, () => Promise<Saved>> = {
     ...(view === "chart" && { "Table as CSV": () => saveTable(tableRequest(scope)) }),
     ...(view === "journeys" && {

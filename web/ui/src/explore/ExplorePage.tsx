@@ -20,6 +20,7 @@ import "./explore.css";
 import { ExploreBar, VIEWS, type View } from "./ExploreBar";
 import { Facets } from "./Facets";
 import { JourneysView } from "./JourneysView";
+import { LeftOutBackground } from "./LeftOutBackground";
 import { PatternsView } from "./PatternsView";
 import { useColumnChoice } from "./useColumnChoice";
 import { hasNoJourneys, useJourneys } from "./useJourneys";
@@ -60,6 +61,7 @@ function useShown() {
   return {
     view,
     tab: chosen ?? view,
+    lacksRequests: view !== wanted,
     journeys,
     recordColumns,
     requestColumns,
@@ -180,10 +182,16 @@ function Content(shown: Shown) {
           onOrder={(order) => go({ order })}
           onFilter={(added) => go({ q: addCondition(query, added) })}
         >
-          {shown.tab === "journeys" && (
-            <Notice tone="info" className="m-2">
-              These records have no trace ID or request ID, so they are listed one by one.
-            </Notice>
+          {shown.lacksRequests && (
+            <LeftOutBackground
+              otherwise={
+                shown.tab === "journeys" && (
+                  <Notice tone="info" className="m-2">
+                    These records have no trace ID or request ID, so they are listed one by one.
+                  </Notice>
+                )
+              }
+            />
           )}
         </RecordsView>
       );

@@ -20,6 +20,7 @@ import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { EarlierResults } from "../query/EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
+import { LeftOutBackground } from "./LeftOutBackground";
 import type { FoundJourneys } from "./useJourneys";
 import { WithoutIds } from "./WithoutIds";
 
@@ -48,6 +49,7 @@ export function JourneysView({ found: query, fields, sort, onSort, placeKey }: J
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={query.isPlaceholderData}>
       <EarlierResults isShown={query.isPlaceholderData} />
       <Notes notes={pages?.[0]?.notes} />
+      <LeftOutBackground />
       <WithoutIds />
       <DataTable
         label="Journeys"

@@ -3,6 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { aggregate, patterns } from "../api";
 import { numberOf } from "../charts/numbers";
+import { requestRecords } from "../query/background";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useVolume } from "./useVolume";
@@ -25,7 +26,8 @@ export function useCounts(): Counts {
   const journeys = useQuery({
     queryKey: ["journey-count", q, times, asOf],
     queryFn: async ({ signal }) => {
-      const { rows } = await aggregate({ q: `${q} | journeys | count()`, ...times }, signal);
+      const counting = `${requestRecords(query)} | journeys | count()`;
+      const { rows } = await aggregate({ q: counting, ...times }, signal);
       return numberOf(rows[0]?.[0]) ?? 0;
     },
     ...options,

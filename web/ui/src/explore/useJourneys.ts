@@ -2,7 +2,7 @@
 
 import { journeys, type JourneysAnswer, type JourneysSort } from "../api";
 import { usePages } from "../api/usePages";
-import { recordsPart } from "../query/edit";
+import { requestRecords } from "../query/background";
 import { useScope } from "../scope/ScopeProvider";
 
 const PAGE_JOURNEYS = 30;
@@ -11,7 +11,7 @@ export type FoundJourneys = ReturnType<typeof useJourneys>;
 
 export function useJourneys(sort: JourneysSort, fields: readonly string[], enabled: boolean) {
   const { query, times, asOf } = useScope();
-  const q = recordsPart(query);
+  const q = requestRecords(query);
   return usePages<JourneysAnswer>({
     queryKey: ["journeys", q, times, asOf, sort, fields],
     queryFn: ({ pageParam, signal }) =>
