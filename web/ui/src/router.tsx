@@ -103,6 +103,14 @@ const serviceRoute = createRoute({
   beforeLoad: withRange,
 });
 
+const targetRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/targets",
+  component: lazyPage(() => import("./calls/TargetPage"), "TargetPage"),
+  validateSearch: validated("name"),
+  beforeLoad: withRange,
+});
+
 const errorsRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/errors",
@@ -193,6 +201,7 @@ export const router = createRouter({
     exploreRoute,
     servicesRoute,
     serviceRoute,
+    targetRoute,
     errorsRoute,
     boardsRoute,
     boardRoute,

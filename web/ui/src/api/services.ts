@@ -9,6 +9,8 @@ export type ServicesAnswer = Schemas["ServicesAnswer"];
 export type GraphNode = Schemas["GraphNode"];
 export type GraphEdge = Schemas["GraphEdge"];
 export type GraphAnswer = Schemas["GraphAnswer"];
+export type CallsAnswer = Schemas["CallsAnswer"];
+export type CallSummary = Schemas["CallSummary"];
 export type WhyAnswer = Schemas["WhyAnswer"];
 export type Cause = Schemas["Cause"];
 
@@ -21,7 +23,14 @@ export function servicesByChange(p: Scoped, signal?: AbortSignal): Promise<Servi
 }
 
 export function serviceGraph(p: Scoped, signal?: AbortSignal): Promise<GraphAnswer> {
-  return get("/api/v1/services/graph", fast(p), signal);
+  return get("/api/v1/services/graph", { ...fast(p), targets: true }, signal);
+}
+
+export function serviceCalls(
+  { q, start, end, target }: Scoped & { target: string | undefined },
+  signal?: AbortSignal,
+): Promise<CallsAnswer> {
+  return get("/api/v1/services/calls", { q, start, end, target, ...OR_PART }, signal);
 }
 
 export function why({ q, start, end }: Scoped, signal?: AbortSignal): Promise<WhyAnswer> {

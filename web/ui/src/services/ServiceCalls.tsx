@@ -1,7 +1,8 @@
 // Who calls a service, and whom it calls.
 
 import { Link } from "@tanstack/react-router";
-import type { GraphAnswer } from "../api";
+import type { GraphAnswer, GraphEdge } from "../api";
+import { TargetLink } from "../calls/TargetLink";
 import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
@@ -16,15 +17,18 @@ export function ServiceCalls({ name, q }: { name: string; q: string }) {
   const { data: graph, error, refetch } = useGraph(q);
   if (error && !graph) return <Failure error={error} retry={() => void refetch()} />;
   if (graph?.edges.length === 0) return null;
+  const hasInferred = graph?.edges.some(
+    ({ caller, callee, inferred }) => inferred && (caller === name || callee === name),
+  );
   return (
     <section
-      className="panel grid min-h-20 grid-cols-1 gap-x-8 gap-y-3 p-3 lg:grid-cols-2"
+      className="panel grid min-h-20 grid-cols-1 gap-y-3 p-3"
       aria-label="Calls"
       aria-busy={!graph}
     >
       {graph && <Peers title="Called by" name={name} graph={graph} side="caller" />}
       {graph && <Peers title="Calls" name={name} graph={graph} side="callee" />}
-      {graph && <CallSample graph={graph} className="col-span-full" />}
+      {graph && hasInferred && <CallSample graph={graph} className="col-span-full" />}
     </section>
   );
 }
@@ -43,20 +47,14 @@ function Peers({ title, name, graph, side }: PeersProps) {
   const edges = graph.edges
     .filter((edge) => edge[side === "caller" ? "callee" : "caller"] === name)
     .sort((a, b) => b.errors - a.errors || b.calls - a.calls);
-  const isExternal = (peer: string) => graph.nodes.some((n) => n.service === peer && n.external);
+  if (edges.length === 0) return null;
   return (
     <div>
       <h2 className="panel-title mb-1">{title}</h2>
-      {edges.length === 0 && <p className="py-1.5 text-sm text-muted">Nobody in this time</p>}
       <ul {...rows} className="plain-list">
         {edges.slice(0, CALLS_SHOWN).map((edge) => (
           <li key={edgeKey(edge)} className="flex flex-wrap items-center justify-between gap-x-4">
-            {/* A peer that sends no records has no page. */}
-            {isExternal(edge[side]) ? (
-              <ServiceName name={edge[side]} wraps />
-            ) : (
-              <ServiceLink name={edge[side]} logsOnly={edge.inferred} wraps />
-            )}
+            <PeerName name={edge[side]} edge={edge} graph={graph} />
             <CallNumbers edge={edge} />
           </li>
         ))}
@@ -71,5 +69,17 @@ function Peers({ title, name, graph, side }: PeersProps) {
         </Link>
       )}
     </div>
+  );
+}
+
+function PeerName({ name, edge, graph }: { name: string; edge: GraphEdge; graph: GraphAnswer }) {
+  const node = graph.nodes.find((one) => one.service === name);
+  if (!node?.external) return <ServiceLink name={name} logsOnly={edge.inferred} wraps />;
+  if (!node.target_kind) return <ServiceName name={name} wraps />;
+  return (
+    <TargetLink name={name} className="row-link flex min-w-0 items-center gap-2">
+      <ServiceName name={name} wraps className="font-medium" />
+      <span className="text-xs text-muted">{node.target_kind}</span>
+    </TargetLink>
   );
 }

@@ -2,6 +2,7 @@
 
 import { Link, useParams } from "@tanstack/react-router";
 import { fieldValues, type ServiceSummary } from "../api";
+import { OutgoingCalls } from "../calls/OutgoingCalls";
 import { DataLine } from "../components/Data";
 import { ServiceName } from "../components/Tags";
 import { Empty } from "../design/Empty";
@@ -61,11 +62,12 @@ function Service({ name }: { name: string }) {
         <Actions service={service} q={q} />
       </div>
       <ServiceCharts q={q} counted={numbersOf(service).counted} />
-      <ServiceCalls name={name} q={q} />
-      <div className="grid grid-cols-1 items-start gap-4 lg:auto-cols-fr lg:grid-flow-col lg:grid-cols-none">
+      <div className="flex flex-col gap-4 empty:hidden *:min-w-0 lg:flex-row lg:items-start lg:*:flex-1">
         <Operations service={service} q={q} />
-        {service.logs > 0 && <Messages q={q} />}
+        <ServiceCalls name={name} q={q} />
       </div>
+      {service.spans > 0 && <OutgoingCalls q={q} />}
+      {service.logs > 0 && <Messages q={q} />}
     </div>
   );
 }
@@ -139,7 +141,11 @@ function Actions({ service, q }: ServiceProps) {
     <div className="flex flex-wrap gap-2">
       <Link
         to="/explore"
-        search={{ ...search, q, view: hasRequests ? "journeys" : "records" }}
+        search={{
+          ...search,
+          q: allOf(q, numbersOf(service).counted.all),
+          view: hasRequests ? "journeys" : "records",
+        }}
         className="button"
       >
         <Icon name={hasRequests ? "journey" : "log"} /> {hasRequests ? "Requests" : "Records"}

@@ -22,7 +22,7 @@ const PAGES_ON_PHONE = 4;
 
 /** Other pages are about no time range. */
 export function hasRange(path: string): boolean {
-  return /^\/(overview|explore|services|errors|boards)\b/.test(path);
+  return /^\/(overview|explore|services|targets|errors|boards)\b/.test(path);
 }
 
 export function Navigation({ path }: { path: string }) {
