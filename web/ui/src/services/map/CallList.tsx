@@ -1,7 +1,9 @@
 // The calls of the map in words, the slowest first: for the keyboard, phones and exact numbers.
 
 import { Link } from "@tanstack/react-router";
-import type { GraphEdge } from "../../api";
+import type { ReactNode } from "react";
+import type { GraphEdge, GraphNode } from "../../api";
+import { TargetLink } from "../../calls/TargetLink";
 import { ServiceName } from "../../components/Tags";
 import { useOneTabStop } from "../../design/useOneTabStop";
 import { useScope } from "../../scope/ScopeProvider";
@@ -9,9 +11,8 @@ import { CallNumbers, edgeKey } from "../CallNumbers";
 import type { Excerpt } from "./excerpt";
 
 export function CallList({ excerpt, slow }: { excerpt: Excerpt; slow: ReadonlySet<GraphEdge> }) {
-  const { search } = useScope();
   const rows = useOneTabStop<HTMLUListElement>();
-  const external = new Set(excerpt.nodes.filter((node) => node.external).map((n) => n.service));
+  const nodes = new Map(excerpt.nodes.map((node) => [node.service, node]));
   const order = excerpt.edges.toSorted((a, b) => (b.p95_ns ?? -1) - (a.p95_ns ?? -1));
   return (
     <aside aria-label="Calls" className="map-calls">
@@ -19,13 +20,7 @@ export function CallList({ excerpt, slow }: { excerpt: Excerpt; slow: ReadonlySe
       <ul {...rows}>
         {order.map((edge) => (
           <li key={edgeKey(edge)} className="map-call">
-            <Link
-              to="/services/$name"
-              // A peer that sends no records has no page.
-              params={{ name: external.has(edge.callee) ? edge.caller : edge.callee }}
-              search={search}
-              className="row-link flex min-h-6 flex-wrap items-center gap-x-1.5"
-            >
+            <CalleeLink edge={edge} callee={nodes.get(edge.callee)}>
               <ServiceName name={edge.caller} wraps />
               <span className="flex min-w-0 gap-1.5">
                 <span aria-hidden="true" className="text-faint">
@@ -34,11 +29,35 @@ export function CallList({ excerpt, slow }: { excerpt: Excerpt; slow: ReadonlySe
                 <span className="sr-only">{edge.kind === "message" ? "sends to" : "calls"}</span>
                 <ServiceName name={edge.callee} inferred={edge.inferred} wraps />
               </span>
-            </Link>
+            </CalleeLink>
             <CallNumbers edge={edge} isSlow={slow.has(edge)} />
           </li>
         ))}
       </ul>
     </aside>
+  );
+}
+
+interface CalleeLinkProps {
+  edge: GraphEdge;
+  callee: GraphNode | undefined;
+  children: ReactNode;
+}
+
+/** Links to the page of the callee. For one without a page, it links to that of the caller. */
+function CalleeLink({ edge, callee, children }: CalleeLinkProps) {
+  const { search } = useScope();
+  const className = "row-link flex min-h-6 flex-wrap items-center gap-x-1.5";
+  if (callee?.target_kind)
+    return (
+      <TargetLink name={edge.callee} className={className}>
+        {children}
+      </TargetLink>
+    );
+  const name = callee?.external ? edge.caller : edge.callee;
+  return (
+    <Link to="/services/$name" params={{ name }} search={search} className={className}>
+      {children}
+    </Link>
   );
 }

@@ -10,20 +10,21 @@ import { NODE_TYPES, type FoldNode, type ServiceNode } from "./boxes";
 import { CallEdge, type CallEdgeType } from "./CallEdge";
 import type { Column, Excerpt } from "./excerpt";
 import { boxesOf, firstViewport, foldId, serviceId, type Box, type Size } from "./layout";
+import { pathOf, router } from "./routes";
 
 interface PictureProps {
   excerpt: Excerpt;
   services: readonly ServiceSummary[];
   focus: string;
   slow: ReadonlySet<GraphEdge>;
-  onFocus: (service: string) => void;
+  onChoose: (node: GraphNode) => void;
   onMore: () => void;
 }
 
 const EDGE_TYPES = { call: CallEdge };
 const NOWHERE: Box = { x: 0, y: 0, width: 0, height: 0 };
 
-export function Picture({ excerpt, services, focus, slow, onFocus, onMore }: PictureProps) {
+export function Picture({ excerpt, services, focus, slow, onChoose, onMore }: PictureProps) {
   const [screen, setScreen] = useState<Size>();
   const measure = useCallback((area: HTMLElement | null) => {
     if (area) setScreen({ width: area.clientWidth, height: area.clientHeight });
@@ -34,8 +35,8 @@ export function Picture({ excerpt, services, focus, slow, onFocus, onMore }: Pic
     [excerpt, services, focus, boxes],
   );
   const edges = useMemo(
-    () => [...callEdges(excerpt.edges, slow), ...(excerpt.columns ?? []).flatMap(foldEdges)],
-    [excerpt, slow],
+    () => [...callEdges(excerpt.edges, slow, boxes), ...(excerpt.columns ?? []).flatMap(foldEdges)],
+    [excerpt, slow, boxes],
   );
   const center = boxes.get(serviceId(focus)) ?? NOWHERE;
   return (
@@ -52,9 +53,7 @@ export function Picture({ excerpt, services, focus, slow, onFocus, onMore }: Pic
           nodesConnectable={false}
           nodesFocusable={false}
           edgesFocusable={false}
-          onNodeClick={(_, box) =>
-            box.type === "fold" ? onMore() : onFocus(box.data.node.service)
-          }
+          onNodeClick={(_, box) => (box.type === "fold" ? onMore() : onChoose(box.data.node))}
         >
           <Background gap={24} color="var(--line)" />
           <Controls showInteractive={false} orientation="horizontal" />
@@ -91,7 +90,13 @@ function nodesOf(
 const FAILED_SHARE_SHOWN = 0.02;
 
 /** As wide as there is traffic, red by errors, dashed where inferred, labelled with the p95. */
-function callEdges(edges: readonly GraphEdge[], slow: ReadonlySet<GraphEdge>): CallEdgeType[] {
+function callEdges(
+  edges: readonly GraphEdge[],
+  slow: ReadonlySet<GraphEdge>,
+  boxes: Map<string, Box>,
+): CallEdgeType[] {
+  const route = router([...boxes.values()]);
+  const boxOf = (service: string) => boxes.get(serviceId(service)) ?? NOWHERE;
   const most = Math.max(1, ...edges.map((edge) => edge.calls));
   const [outgoing, incoming] = [new Map<string, number>(), new Map<string, number>()];
   for (const { caller, callee } of edges) {
@@ -110,8 +115,8 @@ function callEdges(edges: readonly GraphEdge[], slow: ReadonlySet<GraphEdge>): C
       type: "call",
       source: serviceId(edge.caller),
       target: serviceId(edge.callee),
-      ...(labelAt &&
-        latency && { data: { labelAt }, label: `${edge.inferred ? "~" : ""}${latency}` }),
+      data: { path: pathOf(route(boxOf(edge.caller), boxOf(edge.callee))), labelAt },
+      ...(labelAt && latency && { label: `${edge.inferred ? "~" : ""}${latency}` }),
       style: {
         stroke: color,
         strokeWidth: 1.2 + 2.8 * Math.sqrt(edge.calls / most),

@@ -1,8 +1,8 @@
 // Who calls whom: around the service that changed most, as a map and as a list.
 
-import { Link, useSearch } from "@tanstack/react-router";
+import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
-import type { GraphAnswer, ServiceSummary } from "../../api";
+import type { GraphAnswer, GraphNode, ServiceSummary } from "../../api";
 import { Empty } from "../../design/Empty";
 import { LoadingRows } from "../../design/Loading";
 import { Segments } from "../../design/Segments";
@@ -67,7 +67,8 @@ function NoCalls() {
 
 function Calls({ graph, services }: { graph: GraphAnswer; services: ServiceSummary[] }) {
   const address = useSearch({ from: "/services" });
-  const { go } = useScope();
+  const { search, go } = useScope();
+  const navigate = useNavigate();
   const isNarrow = useNarrow();
   const [perColumn, setPerColumn] = useState(PER_COLUMN);
   const order = useMemo(() => byImportance(graph, services), [graph, services]);
@@ -89,6 +90,8 @@ function Calls({ graph, services }: { graph: GraphAnswer; services: ServiceSumma
     setPerColumn(PER_COLUMN);
     go({ focus: name, ...(steps === "all" && { steps: "" }) });
   };
+  const onChoose = ({ service: name, target_kind: kind }: GraphNode) =>
+    kind ? void navigate({ to: "/targets", search: { ...search, name } }) : onFocus(name);
   const onMore = () => setPerColumn(perColumn + MORE_PER_COLUMN);
   return (
     <div className="flex min-h-0 flex-1 flex-col">
@@ -107,7 +110,7 @@ function Calls({ graph, services }: { graph: GraphAnswer; services: ServiceSumma
         {!isNarrow && (
           <Picture
             key={`${address.focus} ${steps} ${excerpt.nodes.length}`}
-            {...{ excerpt, services, focus, slow, onFocus, onMore }}
+            {...{ excerpt, services, focus, slow, onChoose, onMore }}
           />
         )}
         <CallList excerpt={excerpt} slow={slow} />

@@ -34,7 +34,7 @@ function ServiceBox({ data: { node, summary, isFocus } }: NodeProps<ServiceNode>
       <Handles />
       <ServiceName name={node.service} inferred={node.inferred} wraps className="font-medium" />
       <span className="truncate text-muted">
-        {node.external && visibleText(node.system ?? "external")}
+        {node.external && (node.target_kind ?? visibleText(node.system ?? "external"))}
         {summary && <State service={summary} />}
       </span>
     </div>
