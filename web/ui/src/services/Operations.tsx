@@ -1,7 +1,7 @@
 // The operations of a service, the most frequent first.
 
 import { Link } from "@tanstack/react-router";
-import { aggregate, type ServiceSummary, type Value } from "../api";
+import { aggregate, type Scoped, type ServiceSummary, type Value } from "../api";
 import { numberOf } from "../charts/numbers";
 import { DataLine } from "../components/Data";
 import { Failure } from "../design/Notice";
@@ -14,6 +14,9 @@ import { formatLatency, formatShare } from "./format";
 import { OF_REQUESTS } from "./requests";
 
 const OPERATIONS_SHOWN = 20;
+const LABEL = "needle.label";
+/** Matches the name of a span that says only its HTTP method. */
+const METHOD = /^(HTTP )?(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|CONNECT|TRACE|QUERY|HTTP)$/;
 
 /** What is counted, and the field that names its operation. */
 interface Grouping {
@@ -24,7 +27,7 @@ interface Grouping {
 }
 
 function groupingOf({ requests_from: source, spans }: ServiceSummary): Grouping | null {
-  if (source === "access_lines") return { ...OF_REQUESTS, title: "Requests", field: "path" };
+  if (source === "access_lines") return { ...OF_REQUESTS, title: "Requests", field: LABEL };
   if (source === "server_spans" || source === "entry_spans")
     return { ...OF_REQUESTS, title: "Requests", field: "name" };
   // Such a service only calls others. Other logs than access lines name no operation.
@@ -37,14 +40,26 @@ export function Operations({ service, q }: { service: ServiceSummary; q: string 
   return grouping && <OperationTable q={allOf(q, grouping.all)} grouping={grouping} />;
 }
 
+/** Counts by the field of the grouping. Names are faster than labels, but may be only methods. */
+async function load(scoped: Scoped, { failed, field }: Grouping, signal: AbortSignal) {
+  const countBy = async (by: string) => {
+    const table = `${scoped.q} | count(), count(where ${failed}) as failed, p95(duration) by ${by}`;
+    const q = `${table} | limit ${OPERATIONS_SHOWN + 1}`;
+    const { rows } = await aggregate({ ...scoped, q }, signal);
+    return { field: by, table, rows };
+  };
+  const found = await countBy(field);
+  const areMethods = found.rows.every((row) => METHOD.test(valueText(row[0] ?? "")));
+  return field !== LABEL && found.rows.length > 0 && areMethods ? countBy(LABEL) : found;
+}
+
 function OperationTable({ q, grouping }: { q: string; grouping: Grouping }) {
-  const { title, failed, field } = grouping;
   const { search } = useScope();
   const body = useOneTabStop<HTMLTableSectionElement>();
-  const table = `${q} | count(), count(where ${failed}) as failed, p95(duration) by ${field}`;
-  const first = `${table} | limit ${OPERATIONS_SHOWN + 1}`;
-  const { data, error, refetch } = useAnswer("operations", first, aggregate);
-  const rows = data?.rows ?? [];
+  const { data, error, refetch } = useAnswer(`operations ${grouping.field}`, q, (scoped, signal) =>
+    load(scoped, grouping, signal),
+  );
+  const { rows = [], field = "", table = "" } = data ?? {};
   return (
     <section className="panel p-3" aria-label="Operations" aria-busy={!data && !error}>
       <h2 className="panel-title mb-1">Operations</h2>
@@ -53,7 +68,7 @@ function OperationTable({ q, grouping }: { q: string; grouping: Grouping }) {
         <thead>
           <tr>
             <th scope="col">Name</th>
-            <th scope="col">{title}</th>
+            <th scope="col">{grouping.title}</th>
             <th scope="col">Errors</th>
             <th scope="col">p95</th>
           </tr>
@@ -83,7 +98,7 @@ function Operation({ q, field, row }: { q: string; field: string; row: Value[] }
         <Link
           to="/explore"
           search={{ ...search, q: allOf(q, name && condition(field, name)), sort: "slowest" }}
-          className="row-link"
+          className="row-link line-clamp-3 wrap-anywhere whitespace-normal"
         >
           <DataLine text={name || "(no name)"} />
         </Link>
