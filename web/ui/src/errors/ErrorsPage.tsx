@@ -15,13 +15,16 @@ import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { groupColumns, NarrowGroup } from "./columns";
+import { FoldedGroups } from "./FoldedGroups";
+import { foldGroups } from "./folding";
 import { GroupDetail } from "./GroupDetail";
 
 /** How many groups are asked for: at first, and after each "Show more". */
 const LIMITS = [100, 300, 1_000] as const;
 const TREND_BUCKETS = 24;
 const SORTS = [
-  ["count", "Most frequent"],
+  ["requests", "Most requests"],
+  ["count", "Most records"],
   ["first", "First seen"],
   ["last", "Last seen"],
 ] as const;
@@ -31,7 +34,6 @@ export function ErrorsPage() {
   const { q: typed, query, times, asOf, go } = useScope();
   const q = recordsPart(query);
   const limit = LIMITS.find((one) => String(one) === address.limit) ?? LIMITS[0];
-  const sorting = { id: address.sort ?? "count", desc: address.order !== "asc" };
   const found = useQuery({
     queryKey: ["error-groups", q, times, asOf, limit],
     queryFn: ({ signal }) => errorGroups({ q, ...times, limit, buckets: TREND_BUCKETS }, signal),
@@ -40,6 +42,13 @@ export function ErrorsPage() {
     retry: false,
   });
   const answer = found.data;
+  const hasRequests = answer?.groups.some((group) => group.requests > 0) ?? false;
+  const sorts = SORTS.filter(([id]) => hasRequests || id !== "requests");
+  const wanted = address.sort ?? "requests";
+  const sorting = {
+    id: wanted === "requests" && !hasRequests ? "count" : wanted,
+    desc: address.order !== "asc",
+  };
   if (query.error) return <QueryProblem text={typed} {...query.error} />;
   return (
     <div className="flex min-h-0 flex-1 flex-col" aria-busy={found.isPlaceholderData}>
@@ -47,6 +56,8 @@ export function ErrorsPage() {
         <h1 className="text-lg font-semibold">Errors</h1>
         {answer && (
           <p className="text-sm text-muted tabular-nums">
+            {answer.total_requests > 0 &&
+              `${counted(answer.total_requests, "affected request")} · `}
             {counted(answer.total, "error")} in {counted(answer.total_groups, "group")}
           </p>
         )}
@@ -56,7 +67,7 @@ export function ErrorsPage() {
           value={sorting.id}
           onChange={(event) => go({ sort: event.target.value, order: "" })}
         >
-          {SORTS.map(([id, label]) => (
+          {sorts.map(([id, label]) => (
             <option key={id} value={id}>
               {label}
             </option>
@@ -78,7 +89,8 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
   const { answer, sorting, limit } = props;
   const { search, zone, go } = useScope();
   const { groups, total_groups: total } = answer;
-  const columns = useMemo(() => groupColumns(groups, zone), [groups, zone]);
+  const rows = useMemo(() => foldGroups(groups), [groups]);
+  const columns = useMemo(() => groupColumns(rows, zone), [rows, zone]);
   const more = LIMITS.find((one) => one > limit);
   return (
     <>
@@ -89,13 +101,18 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
         <DataTable
           label="Error groups"
           columns={columns}
-          rows={groups}
+          rows={rows}
           rowKey={(group) => group.id}
           placeKey={`errors ${JSON.stringify([search, sorting])}`}
           sorting={sorting}
           onSort={({ id, desc }) => go({ sort: id, order: desc ? "" : "asc" })}
           unfoldsOnClick
-          detail={(group) => <GroupDetail group={group} />}
+          detail={(group) => (
+            <>
+              <FoldedGroups groups={group.folded} />
+              <GroupDetail group={group} />
+            </>
+          )}
           narrow={(group) => <NarrowGroup group={group} zone={zone} />}
         />
       )}

@@ -5,10 +5,21 @@ import { DataLine } from "../components/Data";
 import { ServiceName } from "../components/Tags";
 import type { Column } from "../design/DataTable";
 import { Spark } from "../design/Spark";
+import { counted } from "../text/counted";
 import type { Zone } from "../time/instant";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
+import type { LeadingGroup } from "./folding";
 
-export function groupColumns(groups: readonly ErrorGroup[], zone: Zone): Column<ErrorGroup>[] {
+const REQUESTS: Column<LeadingGroup> = {
+  id: "requests",
+  title: "Requests",
+  width: "80px",
+  numeric: true,
+  sortBy: (group) => group.requests,
+  cell: (group) => <span className="font-medium">{group.requests.toLocaleString("en")}</span>,
+};
+
+export function groupColumns(groups: readonly LeadingGroup[], zone: Zone): Column<LeadingGroup>[] {
   const time = (id: string, title: string, of: (group: ErrorGroup) => string) => ({
     id,
     title,
@@ -31,9 +42,10 @@ export function groupColumns(groups: readonly ErrorGroup[], zone: Zone): Column<
       sortBy: (group) => group.service,
       cell: (group) => <ServiceName name={group.service} className="max-w-full" />,
     },
+    ...(groups.some((group) => group.requests > 0) ? [REQUESTS] : []),
     {
       id: "count",
-      title: "Count",
+      title: "Records",
       width: "72px",
       numeric: true,
       sortBy: (group) => group.count,
@@ -57,7 +69,10 @@ export function groupColumns(groups: readonly ErrorGroup[], zone: Zone): Column<
   ];
 }
 
-function Summary({ group }: { group: ErrorGroup }) {
+/** Shows what a group is, and how much is folded below it. */
+export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
+  const folded = "folded" in group ? group.folded : [];
+  const foldedRecords = folded.reduce((all, one) => all + one.count, 0);
   return (
     <div className="py-1.5">
       <p className="flex items-center gap-2">
@@ -72,17 +87,26 @@ function Summary({ group }: { group: ErrorGroup }) {
           <DataLine text={group.location} />
         </p>
       )}
+      {folded.length > 0 && (
+        <p className="truncate text-xs text-muted">
+          + {counted(folded.length, "group")} of the same requests,{" "}
+          {counted(foldedRecords, "record")}
+        </p>
+      )}
     </div>
   );
 }
 
-export function NarrowGroup({ group, zone }: { group: ErrorGroup; zone: Zone }) {
+export function NarrowGroup({ group, zone }: { group: LeadingGroup; zone: Zone }) {
   return (
     <div className="text-sm">
       <Summary group={group} />
+      <p className="text-xs tabular-nums">
+        {group.requests > 0 && `${counted(group.requests, "request")} · `}
+        {counted(group.count, "record")}
+      </p>
       <p className="flex items-center gap-3 text-xs text-muted tabular-nums">
         <ServiceName name={group.service} className="flex-1" />
-        <span className="shrink-0">{group.count.toLocaleString("en")} ×</span>
         <Spark values={group.trend} tone="error" className="h-4 w-14 shrink-0" />
         <TimeCell time={group.last_seen} zone={zone} />
       </p>
