@@ -7,7 +7,7 @@ import { DataLine } from "../components/Data";
 import { Empty } from "../design/Empty";
 import { LoadingRows } from "../design/Loading";
 import { recordsPart, withoutTable } from "../query/edit";
-import { Notes } from "../query/Notes";
+import { isSuggestion, Notes } from "../query/Notes";
 import { useScope } from "../scope/ScopeProvider";
 import { clockAt, instantOfMillis } from "../time/instant";
 import { describeRange } from "../time/range";
@@ -41,7 +41,7 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
       !isPartial(here.data.completeness),
     retry: false,
   });
-  if (here.isPending) return <LoadingRows />;
+  if (here.isPending || suggested.isLoading) return <LoadingRows />;
   const isLimited = times.start !== undefined || times.end !== undefined;
   const place = isLimited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
   if (here.data?.records[0])
@@ -54,21 +54,29 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
       </Empty>
     );
   const isCut = isPartial(here.data?.completeness);
+  const notes = (suggested.data ?? here.data)?.notes ?? [];
+  const suggestions = notes.filter(isSuggestion);
+  const isSuggested = suggestions.length > 0;
   return (
     <Empty title={isCut ? `No ${what} in what could be searched` : `No ${what}${place}`}>
-      {!hasNotes && <Notes notes={(suggested.data ?? here.data)?.notes} />}
+      {!hasNotes && (
+        <Notes notes={[...suggestions, ...notes.filter((note) => !isSuggestion(note))]} />
+      )}
       {isCut ? (
         <p>The rest may have matches. Choose a shorter time range, or name a service.</p>
       ) : (
-        isLimited && here.data && <Elsewhere q={q} />
+        isLimited && here.data && <Elsewhere q={q} onlyMatches={isSuggested} />
       )}
       {q !== "" && !isCut && <Advice />}
+      {q !== "" && !isCut && !isSuggested && (
+        <p className="text-sm">Words match whole words; add * for the rest of a word.</p>
+      )}
     </Empty>
   );
 }
 
-/** Where in all time the matches are. */
-function Elsewhere({ q }: { q: string }) {
+/** Says where in all time the matches are. With `onlyMatches`, it is silent if there are none. */
+function Elsewhere({ q, onlyMatches }: { q: string; onlyMatches: boolean }) {
   const { asOf, zone, go } = useScope();
   const { data: answer } = useQuery({
     queryKey: ["elsewhere", q, asOf],
@@ -80,7 +88,7 @@ function Elsewhere({ q }: { q: string }) {
   const full = answer.buckets.filter((bucket) => bucket.count > 0);
   const [first, last] = [full[0], full.at(-1)];
   if (!first || !last)
-    return (
+    return onlyMatches ? null : (
       <p>
         {isCut
           ? "Other times could only be searched in part. Try another time range."
@@ -112,16 +120,11 @@ function Advice() {
     queryFn: ({ signal }) => advise(withoutTable(query), times, signal),
     retry: false,
   });
-  return (
-    <>
-      {advice.data?.map((one) => (
-        <p key={one.label}>
-          <button type="button" className="link text-left" onClick={() => go({ q: one.q })}>
-            <DataLine text={one.label} />
-          </button>
-        </p>
-      ))}
-      <p className="text-sm">Words match whole words; add * for the rest of a word.</p>
-    </>
-  );
+  return advice.data?.map((one) => (
+    <p key={one.label}>
+      <button type="button" className="link text-left" onClick={() => go({ q: one.q })}>
+        <DataLine text={one.label} />
+      </button>
+    </p>
+  ));
 }

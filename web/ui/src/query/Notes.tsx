@@ -7,6 +7,14 @@ import { Notice } from "../design/Notice";
 import { describing } from "./described";
 import { useAsk } from "./useAsk";
 
+/** What stands before a query that the server offers. */
+const OFFER = ": try ";
+
+/** Returns whether a note offers another query. */
+export function isSuggestion(note: string): boolean {
+  return note.includes(`${OFFER}\``);
+}
+
 export function Notes({ notes }: { notes?: readonly string[] | undefined }) {
   return notes?.map((note) => (
     <Notice key={note} tone="warn" className="m-2 text-left wrap-anywhere">
@@ -28,7 +36,7 @@ export function Notes({ notes }: { notes?: readonly string[] | undefined }) {
 /** Notes also quote names and parts of queries. A suggestion has a step, or follows "try". */
 function Code({ text, lead }: { text: string; lead: string }) {
   const ask = useAsk();
-  const isOffered = lead.endsWith(": try ");
+  const isOffered = lead.endsWith(OFFER);
   const enabled = isOffered || text.includes("|");
   const { data: query } = useQuery({ ...describing(text), enabled });
   const code = <DataLine text={text} className="font-mono" />;
