@@ -95,3 +95,22 @@ export async function assertLeadsOn(page, visit) {
   }
   assert.deepEqual(await main.getByRole("alert").allInnerTexts(), [], "the page shows a failure");
 }
+
+/** No line of the map runs behind a box. It may touch the border of one. */
+export async function assertLinesAvoidBoxes(page) {
+  const hidden = await page.locator(".react-flow__edge-path").evaluateAll((paths) => {
+    const boxes = [...document.querySelectorAll(".map-node")];
+    const areas = boxes.map((box) => box.getBoundingClientRect());
+    return paths.flatMap((path) => {
+      for (let at = 0; at < path.getTotalLength(); at += 10) {
+        const { x, y } = path.getPointAtLength(at).matrixTransform(path.getScreenCTM());
+        const index = areas.findIndex(
+          (area) => x > area.left + 2 && x < area.right - 2 && y > area.top && y < area.bottom,
+        );
+        if (index >= 0) return [boxes[index].textContent];
+      }
+      return [];
+    });
+  });
+  assert.deepEqual(hidden, [], "lines run behind these boxes");
+}

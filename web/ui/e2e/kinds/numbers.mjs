@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { api } from "../browser.mjs";
+import { assertLinesAvoidBoxes } from "./checks.mjs";
 
 const UNITS = { "%": 0.01, ns: 1, µs: 1e3, ms: 1e6, s: 1e9, min: 60e9, h: 3_600e9 };
 
@@ -72,7 +73,8 @@ export async function overview(page, scope) {
       "an example has a time and a duration",
     );
   const failed = { ...scope, records: `${scope.records} has:error` };
-  const { journeys } = await ask("journeys", failed, { limit: "6" });
+  const ofRequests = { ...scope, records: `${failed.records} -is:background` };
+  const { journeys } = await ask("journeys", ofRequests, { limit: "6" });
   const failures = page.getByRole("region", { name: /^Recent/ }).getByRole("listitem");
   const { count } = await ask("count", failed);
   assert.equal(await failures.count(), journeys.length || Math.min(6, count), "recent failures");
@@ -92,7 +94,7 @@ export async function table(page, scope) {
 export async function map(page, scope) {
   const [services, { edges }] = await Promise.all([
     servicesOf(scope),
-    ask("services/graph", scope),
+    ask("services/graph", scope, { targets: "true" }),
   ]);
   const calls = await page.locator(".map-call").evaluateAll((all) =>
     all.map((call) => ({
@@ -108,6 +110,7 @@ export async function map(page, scope) {
       `${count} calls of ${ends}`,
     );
   }
+  await assertLinesAvoidBoxes(page);
   for (const cells of await cellsOf(page.locator(".map-node:has(.service-name)"))) {
     const [name, state] = cells.slice(-2);
     const wanted = services.get(name);
@@ -130,10 +133,21 @@ export async function service(page, scope) {
   assert.equal(total, services.get(scope.service).requests, "the requests of all operations");
 }
 
+export async function target(page, scope) {
+  const name = new URL(page.url()).searchParams.get("name");
+  const [wanted] = (await ask("services/calls", scope, { target: name })).targets;
+  const summary = page.getByRole("region", { name: "Summary" }).locator("p").first();
+  if (!wanted) return assert.equal(await summary.count(), 0, "the totals without calls");
+  const [calls, errors, time] = (await summary.textContent()).split(" · ");
+  assertShows(calls, wanted.calls, `the calls to ${name}`);
+  assertShows(errors, wanted.errors, `the failed calls to ${name}`);
+  assertShows(time, wanted.total_ns, `the time of ${name}`);
+}
+
 export async function explore(page, scope) {
   const [{ count }, { rows }, { total }] = await Promise.all([
     ask("count", scope),
-    ask("aggregate", { ...scope, records: `${scope.records} | journeys | count()` }),
+    ask("aggregate", { ...scope, records: `${scope.records} -is:background | journeys | count()` }),
     ask("patterns", scope, { limit: "1" }),
   ]);
   const tabs = { Requests: rows[0]?.[0] ?? 0, Records: count, Patterns: total };
@@ -146,8 +160,10 @@ export async function explore(page, scope) {
 }
 
 export async function errorGroups(page, scope) {
-  const { total, total_groups: groups } = await ask("errors", scope);
-  const [all, kinds] = (await page.locator(".page-head p").textContent()).split(" in ");
+  const { total, total_groups: groups, total_requests: requests } = await ask("errors", scope);
+  const head = await page.locator(".page-head p").textContent();
+  const [kinds, all, affected = "0"] = head.split(/ · | in /).toReversed();
+  assertShows(affected, requests, "the number of affected requests");
   assertShows(all, total, "the number of errors");
   assertShows(kinds, groups, "the number of groups");
 }

@@ -21,6 +21,7 @@ export async function pagesOfData(service, times) {
   const failed = { q: `service:${service} has:error`, limit: "1", ...times };
   const [journey] = (await api("journeys", failed)).journeys;
   const [record] = (await api("search", failed)).records;
+  const [target] = (await api("services/calls", times)).targets;
   const ofJourney = (view) => ({ path: `/journey/${journey.id}`, search: { view }, names: true });
   return entries({
     overview: { ...scoped("/overview"), shows: "tbody tr", names: true, numbers: numbers.overview },
@@ -36,6 +37,11 @@ export async function pagesOfData(service, times) {
       shows: "canvas",
       names: true,
       numbers: numbers.service,
+    },
+    target: {
+      ...scoped("/targets", { name: target?.name ?? "nothing" }),
+      shows: ".call-table",
+      ...(target && { names: true, numbers: numbers.target }),
     },
     errors: { ...scoped("/errors"), shows: ROW, names: true, numbers: numbers.errorGroups },
     board: { ...scoped(await saveBoard()), shows: "canvas", names: true, numbers: numbers.board },
