@@ -65,7 +65,8 @@ fn server(folder: &Path) -> Server {
                 otlp::text_attribute("http.route", "/cart"),
                 otlp::text_attribute("version", version),
             ];
-            let call = otlp::child_of(&span, "POST /charge", time, time + 900 * MS);
+            let mut call = otlp::child_of(&span, "POST /charge", time, time + 900 * MS);
+            call.kind = 3;
             spans.push(otlp::spans_of(service, vec![span]));
             spans.push(otlp::spans_of("bank", vec![call]));
         }

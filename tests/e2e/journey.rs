@@ -93,11 +93,11 @@ fn services_have_numbers_of_spans_logs_and_errors() {
         services,
         [
             json!({"name": "edge", "spans": 2, "logs": 1, "errors": 0, "self_time_ns": 90 * MS,
-                "exclusive_time_ns": 90 * MS, "inferred": false}),
+                "exclusive_time_ns": 90 * MS, "waiting_time_ns": 0, "inferred": false}),
             json!({"name": "ledger", "spans": 0, "logs": 2, "errors": 0, "self_time_ns": 40 * MS,
-                "exclusive_time_ns": 40 * MS, "inferred": true}),
+                "exclusive_time_ns": 40 * MS, "waiting_time_ns": 0, "inferred": true}),
             json!({"name": "stock", "spans": 1, "logs": 1, "errors": 2, "self_time_ns": 170 * MS,
-                "exclusive_time_ns": 170 * MS, "inferred": false}),
+                "exclusive_time_ns": 170 * MS, "waiting_time_ns": 0, "inferred": false}),
         ]
     );
     assert_eq!(journey["completeness"]["missing_parents"], 0, "{journey}");

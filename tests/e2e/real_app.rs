@@ -196,3 +196,19 @@ fn the_html_file_of_a_journey_has_its_records_as_text() {
     }
     server.get("/api/v1/journey/carried-by-nothing/export", &[]).expect(404);
 }
+
+#[test]
+fn a_text_from_the_screen_is_found_or_leads_to_a_query_that_finds_it() {
+    let server = with_recording();
+    let answer = server.get("/api/v1/services/calls", &[]).expect(200);
+    let calls = list(&answer, "calls").iter();
+    let texts = calls.flat_map(|call| ["label", "target", "statement"].map(|key| &call[key]));
+    for text in BTreeSet::from_iter(texts.filter_map(Value::as_str)) {
+        let found = server.get("/api/v1/search", &[("q", text), ("suggest", "true")]).expect(200);
+        if list(&found, "records").is_empty() {
+            let notes = list(&found, "notes").iter().filter_map(Value::as_str);
+            let offered = notes.filter_map(|note| note.split_once("try `")?.1.strip_suffix('`'));
+            assert!(offered.into_iter().any(|it| !server.search(it).is_empty()), "{text}: {found}");
+        }
+    }
+}

@@ -84,6 +84,20 @@ fn pages_refresh_and_show_errors_releases_and_boards() {
     run_script("daily", &[("NEEDLE_URL", &server.url())]);
 }
 
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn the_calls_and_errors_of_a_real_application_are_read() {
+    let server = Server::start();
+    run_script("real-services", &[("NEEDLE_URL", &server.url())]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn the_journeys_of_a_real_application_are_read_and_saved() {
+    let server = Server::start();
+    run_script("real-journeys", &[("NEEDLE_URL", &server.url())]);
+}
+
 /// Starts `needle demo`, and returns it with its URL.
 fn start_demo() -> (Process, String) {
     let any_port = "127.0.0.1:0";

@@ -13,7 +13,9 @@ use needle_storage::Search;
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::selection::Selection;
-use crate::language::{LABEL, Query, TARGET, describe, is_field_name, listed};
+use crate::language::{
+    LABEL, Query, STATEMENT_PATTERN, TARGET, describe, is_field_name, listed, regex_text,
+};
 use crate::limits::{
     ACROSS_PROBE_CHECKS_MAX, ACROSS_RECORDS_MAX, ACROSS_TERMS_MAX, PROBED_RECORDS_MAX,
 };
@@ -38,7 +40,8 @@ impl Selection {
     pub(super) fn suggestion(&self, is_requested: bool) -> Option<String> {
         let is_few = self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
         let on_names = || self.note_on_name().or_else(|| self.note_on_label());
-        let probe = || on_names().or_else(|| self.note_across_records());
+        let on_texts = || on_names().or_else(|| self.note_on_statement());
+        let probe = || on_texts().or_else(|| self.note_across_records());
         (is_requested || is_few).then(probe).flatten().or_else(|| self.note_on_values(is_few))
     }
 
@@ -93,6 +96,17 @@ impl Selection {
         [(LABEL, "labels"), (TARGET, "targets")].into_iter().find_map(|(field, what)| {
             let query = format!("{}{field}:{value}{}", &text[..first.start], &text[end..]);
             self.is_found(&query).then(|| format!("words do not search {what}: try `{query}`"))
+        })
+    }
+
+    /// Suggests a search of statements for pasted SQL, whose quotes and placeholders are no words.
+    fn note_on_statement(&self) -> Option<String> {
+        let text = self.query.translated_text().trim().trim_matches('…').trim();
+        text.contains(['?', '%', '$', '=', '(']).then_some(())?;
+        let value = regex_text(&regex::escape(text));
+        [STATEMENT_PATTERN, "needle.statement"].into_iter().find_map(|field| {
+            let query = format!("{field}:{value}");
+            self.is_found(&query).then(|| format!("words do not search SQL: try `{query}`"))
         })
     }
 

@@ -6,7 +6,7 @@
 //! large difference among few records does not come before a smaller one among many.
 
 use needle_storage::model::conventions::{
-    EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, STACK_TRACE, STATUS, duration_keys,
+    EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, STACK_TRACE, STATUS, VERSION, duration_keys,
 };
 use needle_storage::predicate::{Field, Predicate};
 use needle_storage::{
@@ -139,7 +139,10 @@ impl ComparePlan {
             }
         }
         fields.sort_by(|one, other| {
-            other.score.total_cmp(&one.score).then_with(|| one.field.cmp(&other.field))
+            other
+                .score
+                .total_cmp(&one.score)
+                .then_with(|| order_of_tie(one).cmp(&order_of_tie(other)))
         });
         let total = fields.len();
         fields.truncate(self.limit);
@@ -158,6 +161,12 @@ impl ComparePlan {
             completeness: completeness(&coverage),
         }
     }
+}
+
+/// Among fields with the same score the version comes first. A release also changes the ids of the
+/// process and of the instance.
+fn order_of_tie(difference: &FieldDifference) -> (bool, &str) {
+    (!VERSION.has(difference.field.trim_start_matches("resource.")), &difference.field)
 }
 
 /// The attributes whose values differ, of records and of resources, among those with a wanted key.
