@@ -103,7 +103,7 @@ fn the_graph_has_a_node_for_each_target_only_on_request() {
     let server = with_recording();
     let names = |parameters| {
         let graph = server.get("/api/v1/services/graph", parameters).expect(200);
-        BTreeSet::from_iter(list(&graph, "nodes").iter().map(|it| it["name"].to_string()))
+        BTreeSet::from_iter(list(&graph, "nodes").iter().map(|it| it["service"].to_string()))
     };
     let targets = [DATABASE, "redis localhost:6379", "openai localhost:11434", "localhost:9000"];
     let targets = BTreeSet::from(targets.map(|name| json!(name).to_string()));
@@ -145,14 +145,17 @@ fn a_failure_behind_nginx_names_its_exception_and_has_a_normal_request() {
     }
 }
 
-/// A value without the ids that a server gives to the records that it receives.
-fn without_record_ids(mut value: Value) -> Value {
+/// A value without the ids that a server gives to its records. OTLP has the service of a log line
+/// as `service.name`.
+fn comparable(mut value: Value) -> Value {
     match &mut value {
         Value::Object(object) => {
-            object.retain(|key, _| !matches!(key.as_str(), "record_id" | "completeness"));
-            object.values_mut().for_each(|it| *it = without_record_ids(it.take()));
+            object.retain(|key, _| {
+                !matches!(key.as_str(), "record_id" | "completeness" | "service.name")
+            });
+            object.values_mut().for_each(|it| *it = comparable(it.take()));
         }
-        Value::Array(items) => items.iter_mut().for_each(|it| *it = without_record_ids(it.take())),
+        Value::Array(items) => items.iter_mut().for_each(|it| *it = comparable(it.take())),
         _ => {}
     }
     value
@@ -173,7 +176,7 @@ fn the_otlp_file_of_a_journey_gives_the_same_tree_on_another_server() {
         let file = folder.path().join(format!("{id}.jsonl"));
         fs::write(&file, stdout_of(&server.cli(&["trace", id, "-o", "otlp"]))).unwrap();
         stdout_of(&other.cli(&["send", file.to_str().unwrap()]));
-        assert_eq!(without_record_ids(other.journey(id)), without_record_ids(server.journey(id)));
+        assert_eq!(comparable(other.journey(id)), comparable(server.journey(id)));
     }
 }
 

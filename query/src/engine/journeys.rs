@@ -199,7 +199,9 @@ fn stitch(
         Ok(outline) => outline,
         Err(not_searched) => return Ok(Err(not_searched)),
     };
-    outline.journey.head.first_error = first_error::of_journey(&earlier, &outline.journey)?;
+    let summary = list::summary_without_error(&outline.journey);
+    outline.journey.head.first_error =
+        first_error::of_journey(&earlier, &outline.journey, summary)?;
     note_filter(context.snapshot.filter(), &mut outline.journey.head.completeness.reasons);
     let name = JourneySnapshot { until, now, digest: outline.digest() };
     Ok(Ok((outline, name)))

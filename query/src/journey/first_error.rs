@@ -13,7 +13,6 @@ use needle_storage::model::conventions::{
 use needle_storage::model::{Attributes, Record, UnixNanos, Value};
 use needle_storage::{ReadError, short_message};
 
-use super::list::summary_without_error;
 use super::records::first_records;
 use crate::journey::{SearchReader, ids_of};
 use crate::language::Query;
@@ -33,8 +32,8 @@ pub(crate) fn of(
 pub(crate) fn of_journey(
     read: &impl SearchReader,
     journey: &Journey,
+    mut summary: JourneySummary,
 ) -> Result<Option<JourneyError>, ReadError> {
-    let mut summary = summary_without_error(journey);
     if summary.errors == 0 {
         return Ok(None);
     }

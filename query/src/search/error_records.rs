@@ -1,7 +1,7 @@
 //! Reads the errors of a time range, each with the text of its group.
 //!
-//! A table of a rollup lists the time, the id and the request of each error. So it serves any time range and any
-//! buckets, and only records without a rollup are scanned.
+//! A table of a rollup lists the time, the id and the request of each error. So it serves any
+//! time range and any buckets, and only records without a rollup are scanned.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

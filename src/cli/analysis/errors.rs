@@ -106,7 +106,7 @@ impl Row for ErrorGroup {
     }
 }
 
-/// A group and those with the same requests. A terminal of so many `columns` gets long lines wrapped.
+/// A group and those with the same requests. Long lines are wrapped to `columns`.
 fn lines(
     group: &ErrorGroup,
     folded: &[&ErrorGroup],

@@ -137,8 +137,8 @@ impl QueryEngine {
     }
 }
 
-/// The node that says which kind of request a journey is: its root, or behind proxies, the span that
-/// served their request.
+/// The node that says which kind of request a journey is: its root, or behind proxies, the span
+/// that served their request.
 fn entry_of(journey: &Journey) -> Option<&Node> {
     let root = journey.nodes.iter().find(|node| !node.missing)?;
     let first_span = journey.nodes.iter().find(|node| node.is_span);

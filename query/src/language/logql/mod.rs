@@ -9,6 +9,7 @@ mod parser_choice;
 mod pipeline;
 mod stored_labels;
 mod template;
+mod template_actions;
 #[cfg(test)]
 mod tests;
 mod tree;

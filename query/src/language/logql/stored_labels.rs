@@ -11,7 +11,7 @@ use needle_storage::line_forms::{
     BROKEN_JSON_LINE, JSON_LINE, LabelSource, LineParser, UNKNOWN_LINE,
 };
 
-use super::template;
+use super::template_actions;
 use super::tree::{self, LabelFilter, Stage};
 use crate::language::fields::{LINE_FORM, SEVERITY_TEXT};
 use crate::language::foreign::{FormCounts, Matcher, Translated, all_of, any_of, negated};
@@ -76,7 +76,7 @@ pub(super) fn label_uses<'q>(
             Stage::Filter(filter) => each_tested(filter, &mut add),
             Stage::Unwrap(name, unit) => add(name, *unit == "number"),
             Stage::LineFormat(text) => {
-                template::labels(text).into_iter().for_each(|name| add(name, false));
+                template_actions::labels(text).into_iter().for_each(|name| add(name, false));
             }
             Stage::LabelFormat(sources) => {
                 for (name, source) in sources {
@@ -85,7 +85,9 @@ pub(super) fn label_uses<'q>(
                             [old, name].into_iter().for_each(|name| add(name, false));
                         }
                         tree::LabelSource::Template(text) => {
-                            template::labels(text).into_iter().for_each(|name| add(name, false));
+                            template_actions::labels(text)
+                                .into_iter()
+                                .for_each(|name| add(name, false));
                         }
                     }
                 }

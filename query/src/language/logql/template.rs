@@ -2,6 +2,7 @@
 //! "Template functions" in the manual of Loki.
 
 use super::labels::LabelPlan;
+use super::template_actions::next_action;
 use crate::language::error::within_limit;
 use crate::language::foreign::{
     KnownKeys, Scanner, all_of, any_of, go_regex, negated, single_quoted,
@@ -54,41 +55,6 @@ pub(super) fn expression(template: &str, plan: &LabelPlan, keys: &KnownKeys) -> 
         (expression, None) => Ok(expression),
         (_, Some(_)) => Err("the template has `else` or `end` without `if`".to_owned()),
     }
-}
-
-/// The labels that a valid template reads.
-pub(super) fn labels(mut template: &str) -> Vec<&str> {
-    let mut labels = Vec::new();
-    while let Ok((_, Some(mut action))) = next_action(&mut template) {
-        while let Some(next) = action.rest().chars().next() {
-            if action.has(".") {
-                labels.push(action.take(action.word().len()));
-            } else if !action.is_at_string() || action.string().is_err() {
-                action.take(action.quantity().len().max(action.word().len()).max(next.len_utf8()));
-            }
-        }
-    }
-    labels
-}
-
-/// Takes the text before the next action from a template, and that action.
-fn next_action<'t>(template: &mut &'t str) -> Written<(&'t str, Option<Scanner<'t>>)> {
-    let Some((text, inner)) = template.split_once("{{") else {
-        return Ok((std::mem::take(template), None));
-    };
-    let trimmed = inner.strip_prefix('-').filter(|it| it.starts_with(char::is_whitespace));
-    let (text, inner) = trimmed.map_or((text, inner), |inner| (text.trim_end(), inner));
-    let mut ahead = Scanner::new(inner, &[("/*", "*/")]);
-    while !ahead.rest().starts_with("}}") {
-        let next = ahead.rest().chars().next().ok_or("the template lacks `}}`")?;
-        if !ahead.is_at_string() || ahead.string().is_err() {
-            ahead.take(next.len_utf8());
-        }
-    }
-    let (action, rest) = (&inner[..ahead.position()], &ahead.rest()[2..]);
-    let trimmed = action.strip_suffix('-').filter(|it| it.ends_with(char::is_whitespace));
-    *template = if trimmed.is_some() { rest.trim_start() } else { rest };
-    Ok((text, Some(Scanner::new(trimmed.unwrap_or(action), &[("/*", "*/")]))))
 }
 
 struct Reader<'t, 'p> {

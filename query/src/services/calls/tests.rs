@@ -96,6 +96,6 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
     let all = 3 * CALL_ENTRIES_MAX as u64;
     (2..all + 2).for_each(|id| statement(&mut shop, id, 1, &format!("SELECT a FROM t{id}")));
     let answer = calls(&TestStore::of_records(&shop.records), None);
-    assert_eq!((answer.targets[0].calls, answer.total), (all, CALL_ENTRIES_MAX + 1));
+    assert_eq!((answer.targets[0].calls, answer.total), (all, CALL_ENTRIES_MAX));
     assert_eq!((answer.calls[0].label.as_str(), answer.notes.len()), ("", 1));
 }

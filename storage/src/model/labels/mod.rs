@@ -1,8 +1,8 @@
 //! Says what a span does and whom it calls, by its attributes.
 //!
-//! Instrumentations name spans `SELECT` or `GET`. The *label* of a span adds the table or the route:
-//! `SELECT orders`, `GET /products/{id}`. It has no ids, so equal steps have equal labels. An access
-//! line has the label of its request. The *target* of a call is its other side:
+//! Instrumentations name spans `SELECT` or `GET`. The *label* of a span adds the table or the
+//! route: `SELECT orders`, `GET /products/{id}`. It has no ids, so equal steps have equal labels.
+//! An access line has the label of its request. The *target* of a call is its other side:
 //! `postgresql pg-main:5432`.
 //!
 //! The keys are those of OpenTelemetry's semantic conventions for HTTP, databases, messaging and

@@ -1,7 +1,7 @@
 //! Finds the verb and the table of an SQL statement, and its pattern.
 //!
-//! Statements come in every dialect, with the placeholders of every driver, and may be cut. A parser
-//! would refuse many of them, so this reads only their tokens.
+//! Statements come in every dialect, with the placeholders of every driver, and may be cut. A
+//! parser would refuse many of them, so this reads only their tokens.
 
 /// The verbs that read or change rows.
 const ROW_VERBS: [&str; 7] = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE", "UPSERT"];
