@@ -249,6 +249,10 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) label: String,
     #[serde(default)]
+    target: Option<String>,
+    #[serde(default)]
+    children: usize,
+    #[serde(default)]
     pub(crate) start: Timestamp,
     #[serde(default)]
     pub(crate) corrected_by_ns: i64,
@@ -278,6 +282,11 @@ pub(crate) fn label_or_name<'t>(label: &'t str, name: &'t str) -> &'t str {
 }
 
 impl Node {
+    /// The target of a call, unless a node below it shows the other side.
+    pub(crate) fn waited_for(&self) -> Option<&str> {
+        self.target.as_deref().filter(|_| self.children == 0)
+    }
+
     /// Whether its times are estimated from log lines. The node of an access line has no span
     /// either, but its times were measured.
     pub(crate) fn is_estimated(&self) -> bool {

@@ -133,8 +133,7 @@ fn a_failure_behind_nginx_names_its_exception_and_has_a_normal_request() {
     let normal = requests(|it| it["route"] == "quote/<int:id>/" && it["status"] == 200);
     for request in failed_requests() {
         let journey = server.journey(id_of(&request));
-        let exception =
-            json!({"type": "KeyError", "message": "'discount'", "location": "shop/views.py quote"});
+        let exception = json!({"type": "KeyError", "message": "'discount'", "location": "shop/views.py quote, line 57"});
         assert_eq!(journey["first_error"]["exception"], exception);
         assert_eq!(journey["nodes"][0]["label"], "GET /quote/{id}/");
         assert_eq!(find(list(&journey, "targets"), "name", DATABASE)["calls"], 3);
@@ -213,5 +212,20 @@ fn a_text_from_the_screen_is_found_or_leads_to_a_query_that_finds_it() {
             let offered = notes.filter_map(|note| note.split_once("try `")?.1.strip_suffix('`'));
             assert!(offered.into_iter().any(|it| !server.search(it).is_empty()), "{text}: {found}");
         }
+    }
+}
+
+#[test]
+fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
+    let server = with_recording();
+    let path = failed_requests()[0]["path"].as_str().unwrap().to_owned();
+    for (route, query, offer) in [
+        ("search", "service:nginx has:error", "service:nginx is:failed"),
+        ("errors", "service:nginx", "service:nginx is:failed"),
+        ("search", &path, &format!("*:{path}")),
+    ] {
+        let answer = server.get(&format!("/api/v1/{route}"), &[("q", query)]).expect(200);
+        let note = list(&answer, "notes")[0].as_str().unwrap();
+        assert!(note.ends_with(&format!("try `{offer}`")), "{query}: {note}");
     }
 }

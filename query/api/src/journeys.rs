@@ -90,7 +90,7 @@ pub struct ThrownException {
     pub kind: String,
     /// The first line of its message.
     pub message: String,
-    /// The innermost frame of the first stack that the service recorded.
+    /// The innermost frame of the first stack that the service recorded, with its line.
     #[schema(required)]
     pub location: Option<String>,
 }

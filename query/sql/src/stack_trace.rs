@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use regex::Regex;
+use regex::{Captures, Regex};
 
 /// Outer frames differ by caller.
 const FRAMES_MAX: usize = 8;
@@ -51,6 +51,9 @@ static TYPE: LazyLock<Regex> = LazyLock::new(|| {
     constant(r"(?m)(?:^|\s)((?:[\w$]+[.\\])*[\w$]*(?:Exception|Error))(?::|\r?$)")
 });
 
+/// The number of the line in a frame.
+static LINE: LazyLock<Regex> = LazyLock::new(|| constant(r"(?:, line |:line |\.\w+[:(])(\d+)"));
+
 const JAVA_CAUSE: &str = "\nCaused by: ";
 
 /// A text with at least one frame.
@@ -81,6 +84,23 @@ impl<'a> StackTrace<'a> {
 
     /// The innermost frames of the program's own code, or else of any code.
     pub fn frames(self) -> Vec<String> {
+        self.own_frames().1.iter().take(FRAMES_MAX).map(name_of).collect()
+    }
+
+    /// The first of those frames, with its line if the trace has it.
+    pub fn place(self) -> Option<String> {
+        let (text, frames) = self.own_frames();
+        let frame = frames.first()?;
+        let matched = frame.get_match();
+        let end = text[matched.end()..].find('\n').map_or(text.len(), |at| matched.end() + at);
+        Some(match LINE.captures(&text[matched.start()..end]) {
+            Some(line) => format!("{}, line {}", name_of(frame), &line[1]),
+            None => name_of(frame),
+        })
+    }
+
+    /// All such frames, the innermost first, and the text that they are in.
+    fn own_frames(self) -> (&'a str, Vec<Captures<'a>>) {
         let text = self.cause().unwrap_or(self).0;
         // Before the frame `panic`, Go lists the function that has recovered.
         let text = text.rfind("\npanic(").map_or(text, |at| &text[at..]);
@@ -91,15 +111,37 @@ impl<'a> StackTrace<'a> {
         if frames.iter().any(|frame| !LIBRARY.is_match(&frame[0])) {
             frames.retain(|frame| !LIBRARY.is_match(&frame[0]));
         }
-        let name = |frame: &regex::Captures<'_>| {
-            let parts = Vec::from_iter(frame.iter().skip(1).flatten().map(|part| part.as_str()));
-            GENERATED.replace_all(&parts.join(" "), "$1$2").into_owned()
-        };
-        frames.iter().take(FRAMES_MAX).map(name).collect()
+        (text, frames)
     }
 
     /// Python prints the innermost frame and the exception last.
     fn is_python(self) -> bool {
         self.0.contains("  File \"")
+    }
+}
+
+fn name_of(frame: &Captures<'_>) -> String {
+    let parts = Vec::from_iter(frame.iter().skip(1).flatten().map(|part| part.as_str()));
+    GENERATED.replace_all(&parts.join(" "), "$1$2").into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_place_has_the_line_in_each_language() {
+        for (trace, place) in [
+            ("    at pay (/app/src/cart.js:17:9)", "pay src/cart.js, line 17"),
+            ("\tat shop.Cart.pay(Cart.java:17)\n\tat a.B.c(B.java:3)", "shop.Cart.pay, line 17"),
+            ("\tat shop.Cart.pay(Unknown Source)\n\tat a.B.c(B.java:3)", "shop.Cart.pay"),
+            ("   at Shop.Cart.Pay(Int32 id) in /app/Cart.cs:line 17", "Shop.Cart.Pay, line 17"),
+            ("  File \"/app/shop/cart.py\", line 17, in pay", "shop/cart.py pay, line 17"),
+            ("main.pay(0x1)\n\t/app/cart.go:17 +0x1d", "main.pay, line 17"),
+            ("/app/lib/cart.rb:17:in 'pay'", "lib/cart.rb pay, line 17"),
+            ("#0 /app/Cart.php(17): Cart->pay()", "Cart->pay, line 17"),
+        ] {
+            assert_eq!(StackTrace(trace).place().as_deref(), Some(place));
+        }
     }
 }

@@ -41,8 +41,30 @@ impl Selection {
         let is_few = self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
         let on_names = || self.note_on_name().or_else(|| self.note_on_label());
         let on_texts = || on_names().or_else(|| self.note_on_statement());
-        let probe = || on_texts().or_else(|| self.note_across_records());
+        let on_errors = || self.note_on_failed_requests();
+        let probe = || on_errors().or_else(on_texts).or_else(|| self.note_across_records());
         (is_requested || is_few).then(probe).flatten().or_else(|| self.note_on_values(is_few))
+    }
+
+    /// Suggests `*:/cart` for the word `/cart`, if that misses records with this path.
+    pub(super) fn note_on_path(&self, is_requested: bool) -> Option<String> {
+        let path = self.query.translated_text().trim();
+        let is_path = path.starts_with('/') && !path.contains(char::is_whitespace);
+        let may_probe = is_requested || self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
+        (is_path && may_probe && self.is_found(&format!("path:{} -{path}", listed(path)))).then(|| {
+            format!("words search messages and lines, but more records have this path: try `*:{path}`")
+        })
+    }
+
+    /// Suggests `is:failed` for `has:error`. An access line with a status of 5xx has no level.
+    pub(super) fn note_on_failed_requests(&self) -> Option<String> {
+        let text = self.query.translated_text();
+        let terms = describe(text, None).clauses.into_iter().next()?.terms;
+        let is_on_errors = |term: &&Term| !term.negated && text[term.range()].contains("has:error");
+        let range = terms.iter().find(is_on_errors)?.range();
+        let query = format!("{}is:failed{}", &text[..range.start], &text[range.end..]);
+        self.is_found(&query)
+            .then(|| format!("no record is an error, but requests have failed: try `{query}`"))
     }
 
     /// Suggests `*:a` for the word `a`. Few records are probed, and for more the note has no proof.

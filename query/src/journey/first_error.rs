@@ -93,7 +93,7 @@ fn exception_of(record: &Record) -> Option<ThrownException> {
         Some(ThrownException {
             kind: clip(kind.to_owned()),
             message: clip(error.title()),
-            location: error.trace().and_then(|it| it.frames().into_iter().next()).map(clip),
+            location: error.trace().and_then(|trace| trace.place()).map(clip),
         })
     })
 }
@@ -116,7 +116,8 @@ fn outcome(record: &Record) -> String {
     format!("{subject} failed{code}").trim_start().to_owned()
 }
 
-fn ended(record: &Record) -> UnixNanos {
+/// The time of a log, or the end of a span.
+pub(crate) fn ended(record: &Record) -> UnixNanos {
     match record {
         Record::Log(log) => log.common.time,
         Record::Span(span) => span.common.time.saturating_add_signed(span.duration_ns.max(0)),

@@ -46,9 +46,9 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
         lines.push(format!("pause: no records for {length} from {start} on (shortened above)"));
     }
     for gap in &journey.gaps {
-        let Some(node) = journey.nodes.iter().find(|node| node.node_id == gap.node_id) else {
-            continue;
-        };
+        let node = journey.nodes.iter().find(|node| node.node_id == gap.node_id);
+        // The time of a call is that of its target.
+        let Some(node) = node.filter(|node| node.waited_for().is_none()) else { continue };
         let (length, start) = (human_duration(gap.duration_ns), clock(timestamp(gap.start), zone));
         lines.push(shown(&format!(
             "gap: {} {} has no records for {length} from {start} on",

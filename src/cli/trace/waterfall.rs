@@ -111,7 +111,7 @@ impl<'a> Waterfall<'a> {
     pub(crate) fn lines(&self) -> anyhow::Result<Vec<String>> {
         let mut lines = vec![shown(&self.journey.completeness.words())];
         lines.extend(self.head());
-        lines.extend(self.exception_lines());
+        lines.extend(self.failure_lines());
         let rows = self.rows();
         let labels: Vec<Label> = rows.iter().map(|row| self.label(row)).collect();
         let label_columns = labels
@@ -199,15 +199,17 @@ impl<'a> Waterfall<'a> {
         lines
     }
 
-    /// The exception with which the journey began to fail, and its place.
-    fn exception_lines(&self) -> Vec<String> {
-        let Some(JourneyError { service, exception: Some(thrown), .. }) = &self.journey.first_error
-        else {
+    /// The error with which the journey began to fail, and its place.
+    fn failure_lines(&self) -> Vec<String> {
+        let Some(JourneyError { service, text, exception, .. }) = &self.journey.first_error else {
             return Vec::new();
         };
-        let place = thrown.location.as_ref().map(|at| format!(", at {at}")).unwrap_or_default();
-        let (sign, kind, message) = (self.glyphs.error, &thrown.kind, &thrown.message);
-        let text = shown(&format!("{sign} {kind}: {message} (in {service}{place})"));
+        let thrown = exception.as_ref().map(|it| format!("{}: {}", it.kind, it.message));
+        let location = exception.as_ref().and_then(|it| it.location.as_ref());
+        let place = location.map(|at| format!(", at {at}")).unwrap_or_default();
+        let first_line = text.lines().next().unwrap_or_default();
+        let (sign, what) = (self.glyphs.error, thrown.as_deref().unwrap_or(first_line));
+        let text = shown(&format!("{sign} {what} (in {service}{place})"));
         wrapped(&text, self.look.columns).iter().map(|line| self.paint.on(ERROR, line)).collect()
     }
 
@@ -294,7 +296,10 @@ impl<'a> Waterfall<'a> {
         let log_only = node.is_estimated();
         let name = match (log_only, node.logs.len()) {
             (true, lines) => format!("(logs only) {}", plural(lines as u64, "line")),
-            (false, _) => shown(label_or_name(&node.label, &node.name)),
+            (false, _) => {
+                let label = label_or_name(&node.label, &node.name);
+                shown(&node.waited_for().map_or(label.to_owned(), |it| format!("{label} on {it}")))
+            }
         };
         let about = if log_only { "~" } else { "" };
         Label {

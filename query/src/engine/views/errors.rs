@@ -65,6 +65,11 @@ impl QueryEngine {
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
             let total_requests = requests_of_all(&groups);
             groups.truncate(limit);
+            let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
+            if total == 0 && !scope.query.has_steps() {
+                let none = context.select(&all.narrowed("has:error")?.query, start, end)?;
+                notes.extend(none.note_on_failed_requests());
+            }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,
                 total_groups,
@@ -72,7 +77,7 @@ impl QueryEngine {
                 total_requests,
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
-                notes: context.notes(&scope.query, &scope.query.filter, (start, end), false),
+                notes,
                 completeness: completeness(&context.snapshot.coverage_of_parts()),
             })
         })

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use crate::journey::first_error::ended;
 use crate::response::ErrorGroup;
 
 /// Two groups have the same requests if each shares at least nine in ten with the other.
@@ -9,11 +10,12 @@ const SHARED_TENTHS_MIN: usize = 9;
 /// A request with errors of more groups says nothing about two of them.
 const GROUPS_OF_REQUEST_MAX: usize = 32;
 
-/// Folds groups with the same `requests` into the one that says most: it has a place in the code,
-/// and few records.
+/// Folds groups with the same `requests` into their origin: the exception that ended first, or else
+/// the error that did.
 pub(super) fn fold_by_requests(groups: &mut [ErrorGroup], requests: &[Vec<u64>]) {
     let mut order = Vec::from_iter(0..groups.len());
-    order.sort_by_key(|at| (groups[*at].location.is_none(), groups[*at].count));
+    let is_plain = |group: &ErrorGroup| group.kind.is_none() && group.location.is_none();
+    order.sort_by_key(|at| (is_plain(&groups[*at]), ended(&groups[*at].example)));
     let leads = folded_into(&Vec::from_iter(order.iter().map(|at| requests[*at].as_slice())));
     for (at, lead) in order.iter().zip(leads) {
         groups[*at].folded_into = lead.map(|lead| groups[order[lead]].id.clone());

@@ -8,7 +8,7 @@ use needle_storage::model::conventions::{
     Convention, DATABASE_SYSTEM, INPUT_TOKENS, OUTPUT_TOKENS,
 };
 use needle_storage::model::labels::{Derived, LabelSource, LabelSourceReader, Target, TargetKind};
-use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, column};
+use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, Within, column};
 use needle_storage::predicate::{Comparison, Field, FieldReader, FieldTest, Predicate};
 use serde::{Deserialize, Serialize};
 
@@ -17,8 +17,10 @@ use crate::language::background_calls;
 use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX};
 use crate::rollups::sketch::SketchBuilder;
 
-pub(super) const COLUMNS: [&str; 4] =
-    [column::SERVICE_NAME, column::TRACE_ID, column::STATUS_CODE, column::DURATION];
+pub(super) const COLUMNS: [&str; 5] =
+    [column::SERVICE_NAME, column::TRACE_ID, column::STATUS_CODE, column::DURATION, column::SCOPE];
+
+pub(super) const SCOPE_NAME: &str = "scope.name";
 
 /// The conditions and the fields that a scan of calls reads.
 pub(super) struct CallFields {
@@ -48,21 +50,27 @@ pub(super) static FIELDS: LazyLock<CallFields> = LazyLock::new(|| {
 });
 
 /// What equal calls have in common.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct CallKey {
     pub(super) target: Option<Target>,
     /// None for the calls beyond the limit, and for a label that is too long.
     pub(super) label: Option<String>,
     pub(super) statement: Option<String>,
     pub(super) is_background: bool,
+    /// The instrumentation that has recorded a statement.
+    pub(super) scope_name: Option<String>,
 }
 
 impl CallKey {
-    fn of(source: &LabelSource<'_>, is_background: bool) -> CallKey {
+    /// `scope` is typed JSON.
+    fn of(source: &LabelSource<'_>, is_background: bool, scope: Option<&str>) -> CallKey {
         let label = source.label().filter(|label| label.len() <= CALL_LABEL_BYTES_MAX);
         let is_short = |target: &Target| target.to_string().len() <= CALL_LABEL_BYTES_MAX;
+        let target = source.target().filter(is_short);
+        let is_statement = target.as_ref().is_some_and(|it| it.kind == TargetKind::Database);
         CallKey {
-            target: source.target().filter(is_short),
+            scope_name: scope.filter(|_| is_statement && label.is_some()).and_then(name_of_scope),
+            target,
             statement: source.statement_pattern().filter(|_| label.is_some()),
             label: label.map(String::from),
             is_background,
@@ -76,7 +84,7 @@ impl CallKey {
         let is_wider =
             self.label.is_some() || self.target.is_some() && entries >= 2 * CALL_ENTRIES_MAX;
         let is_background = self.is_background;
-        is_wider.then_some(CallKey { target, label: None, statement: None, is_background })
+        is_wider.then_some(CallKey { target, is_background, ..CallKey::default() })
     }
 
     /// Whether a target has this name, or an address that the name ends with.
@@ -87,6 +95,16 @@ impl CallKey {
         };
         self.target.as_ref().is_some_and(|target| has_address(target) || target.to_string() == name)
     }
+}
+
+fn name_of_scope(json: &str) -> Option<String> {
+    let mut name = None;
+    Within::Scope.for_each_entry(json, &mut |key, value| {
+        if key == SCOPE_NAME && name.is_none() {
+            name = Some(value.text());
+        }
+    });
+    name.filter(|name| name.len() <= CALL_LABEL_BYTES_MAX)
 }
 
 /// The sums of some calls.
@@ -144,8 +162,10 @@ impl CallCounter {
             let is_background = background.next_if_eq(row).is_some();
             let row = *row as usize;
             let source = sources.get(row);
-            let new = || self.number(CallKey::of(&source, is_background));
-            let number = *known.entry((source, is_background)).or_insert_with(new);
+            let scope = || view.scope()?.get(row);
+            let scope_code = view.scope().and_then(|scopes| scopes.code(row));
+            let new = || self.number(CallKey::of(&source, is_background, scope()));
+            let number = *known.entry((source, is_background, scope_code)).or_insert_with(new);
             let key = &self.keys[number];
             let is_model = key.target.as_ref().is_some_and(|it| it.kind == TargetKind::Model);
             let stated = |reader: &mut FieldReader<'_, '_>| reader.text(row)?.parse().ok();

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashMap};
 use needle_storage::model::TraceId;
 use needle_storage::model::labels::{Target, TargetKind};
 
-use super::Entries;
-use super::counter::{CallKey, Totals};
+use super::counter::{CallKey, SCOPE_NAME, Totals};
+use super::{Entries, copies};
 use crate::language::{LABEL, STATEMENT_PATTERN, TARGET, listed};
 use crate::limits::{CALL_ENTRIES_MAX, CALLS_LISTED};
 use crate::response::{CallSummary, CallsAnswer, CallsRequest, RepeatedCall, TargetSummary};
@@ -15,13 +15,14 @@ use crate::rollups::durations::Durations;
 
 /// The answer without its completeness. Each `query` has only the conditions of its entry.
 pub(super) fn answer(
-    entries: Entries,
+    mut entries: Entries,
     requests: &HashMap<&str, u64>,
     request: &CallsRequest,
 ) -> CallsAnswer {
     let is_full = entries.all.len() >= CALL_ENTRIES_MAX;
     let keys = Vec::from_iter(entries.all.keys().cloned());
     let neighbours = Neighbours::of(&keys);
+    let mut notes = copies::remove(&mut entries);
     let mut calls = Vec::new();
     for ((service, key), (totals, durations)) in entries.all {
         let carried = neighbours.carried_by(&service, &key);
@@ -55,7 +56,10 @@ pub(super) fn answer(
         "there are more than {CALL_ENTRIES_MAX} different calls, so further ones are counted \
          together without a label: name a service, or use a shorter time range"
     );
-    let notes = Vec::from_iter(is_full.then_some(note));
+    notes.extend(is_full.then_some(note));
+    if let Some(target) = request.target.as_ref().filter(|_| total == 0) {
+        notes.push(format!("no call has the target {target}: the list of all calls has the names"));
+    }
     CallsAnswer { calls, total, targets, notes, ..CallsAnswer::default() }
 }
 
@@ -97,7 +101,7 @@ fn targets_of(calls: &[CallSummary]) -> Vec<TargetSummary> {
 struct Neighbours<'k> {
     /// The targets that are no endpoints, by service and address.
     by_address: HashMap<(&'k str, &'k str), &'k Target>,
-    /// The statement patterns and whether they run in the background, by service, target and label.
+    /// The keys, by service, target and label.
     variants: HashMap<Operation<'k>, Vec<&'k CallKey>>,
 }
 
@@ -142,6 +146,9 @@ impl<'k> Neighbours<'k> {
         let variants = &self.variants[&operation(service, key)];
         if variants.iter().any(|other| other.statement != key.statement) {
             all.push(equals(STATEMENT_PATTERN, key.statement.as_deref()));
+        }
+        if variants.iter().any(|other| other.scope_name != key.scope_name) {
+            all.push(equals(SCOPE_NAME, key.scope_name.as_deref()));
         }
         if variants.iter().any(|other| other.is_background != key.is_background) {
             all.push(format!("{}is:background", if key.is_background { "" } else { "-" }));

@@ -1,4 +1,4 @@
-use needle_storage::model::{Record, SpanKind, Tenant};
+use needle_storage::model::{Record, SpanKind, Tenant, Value};
 
 use crate::language::Query;
 use crate::limits::CALL_ENTRIES_MAX;
@@ -98,4 +98,20 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
     let answer = calls(&TestStore::of_records(&shop.records), None);
     assert_eq!((answer.targets[0].calls, answer.total), (all, CALL_ENTRIES_MAX));
     assert_eq!((answer.calls[0].label.as_str(), answer.notes.len()), ("", 1));
+}
+
+#[test]
+fn a_statement_that_two_instrumentations_record_counts_once() {
+    let mut shop = Shop::default();
+    let scopes = ["orm", "driver", "orm", "driver", "other driver"];
+    for (id, name) in (2..).zip(scopes) {
+        statement(&mut shop, id, 1, "SELECT a FROM items");
+        let scope = vec![("name".to_owned(), Value::String(name.to_owned()))];
+        shop.edit_span(|span| span.common.scope = scope.into());
+    }
+    let store = TestStore::of_records(&shop.records);
+    let answer = calls(&store, None);
+    let counts = answer.calls.iter().map(|call| (call.calls, count(&store, &call.query)));
+    assert_eq!(Vec::from_iter(counts), [(2, 2), (1, 1)]);
+    assert_eq!((answer.targets[0].calls, answer.notes.len()), (3, 1));
 }

@@ -100,8 +100,8 @@ impl Pair<'_> {
         if let Some((weight, shifts)) = self.sent() {
             add(Relation::Sent, weight, shifts);
         }
-        let is_longer = self.is_parent_longer();
-        if is_named || is_longer || self.may_have_given_up() {
+        let is_longer = self.is_parent_longer() && !serves(parent, child);
+        if is_named || is_longer || self.may_have_given_up() || serves(child, parent) {
             let passed = self.passed_on(is_named) * name;
             add(Relation::Callee, passed * self.by_status() * self.as_long(), self.shifts());
             let has_failed = if child.failed { 0.3 } else { 0.001 };
@@ -231,6 +231,8 @@ impl Pair<'_> {
             density((parent - child - 1.0).max(0.0))
         } else if self.parent.has_given_up() {
             density(overrun).max(0.3 / (child + 1.0))
+        } else if serves(self.child, self.parent) {
+            density(overrun).max(0.03 / (child + 1.0))
         } else {
             0.02 * density(overrun)
         }
@@ -320,6 +322,15 @@ impl Pair<'_> {
             by_sides
         }
     }
+}
+
+/// Whether the first span of a trace has the request of a web server's line. That server then
+/// stands in front, even if the span is longer: an application may go on after its response.
+fn serves(span: &Party, front: &Party) -> bool {
+    span.side == Side::Span
+        && span.needs_parent
+        && front.line.as_ref().is_some_and(|line| line.client.is_some())
+        && is_same_request(&span.label, &front.label) == Some(true)
 }
 
 /// How many milliseconds a party may seem shorter than one that it called, by rounding.

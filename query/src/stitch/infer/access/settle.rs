@@ -32,7 +32,11 @@ pub(crate) fn settle(tree: &mut Tree, calls: &CallIndex) {
         let node = &mut tree.nodes[index];
         (node.start, node.end) = match content {
             Some(content) if line.duration_ns.is_none() => (content.start, content.end),
-            Some(content) if line.is_coarse() => centered(&line, content),
+            Some(content) if line.is_coarse() => {
+                // What goes on after the response does not move the start.
+                let end = content.start.saturating_add_signed(line.duration_ns.unwrap_or(0));
+                centered(&line, Interval { end: content.end.min(end), ..content })
+            }
             _ => (line.start, line.end()),
         };
     }
