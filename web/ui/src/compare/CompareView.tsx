@@ -5,6 +5,7 @@ import { useState } from "react";
 import type { ComparePlan } from "../api";
 import { DataLine } from "../components/Data";
 import { ServiceName } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { Empty } from "../design/Empty";
 import { Failure } from "../design/Notice";
 import { EarlierResults } from "../query/EarlierResults";
@@ -16,7 +17,7 @@ import { visibleText } from "../text/visible";
 import { formatDuration } from "../time/duration";
 import "./compare.css";
 import { FieldDifferences } from "./FieldDifferences";
-import { planning, sidesOf, type Choice, type Step } from "./plan";
+import { keyOfStep, planning, sidesOf, type Choice, type Step } from "./plan";
 import { Steps } from "./Steps";
 import { wordsOf } from "./words";
 
@@ -134,7 +135,7 @@ function Findings({ plan, choice }: { plan: ComparePlan; choice: Choice }) {
 function ExtraTime({ plan }: { plan: ComparePlan }) {
   const [chosen, setChosen] = useState<Step | null>(null);
   const step =
-    plan.steps.find((one) => one.service === chosen?.service && one.name === chosen.name) ??
+    plan.steps.find((one) => chosen && keyOfStep(one) === keyOfStep(chosen)) ??
     plan.steps[plan.culprit ?? -1];
   return (
     <div className="grid grid-cols-1 items-start gap-4 lg:grid-cols-2">
@@ -147,7 +148,8 @@ function ExtraTime({ plan }: { plan: ComparePlan }) {
           <h3 className="mb-3 flex flex-wrap items-center gap-2 text-sm">
             <span className="font-semibold">Slow calls of</span>{" "}
             <ServiceName name={step.service} inferred={step.inferred} />{" "}
-            <DataLine text={step.name} className="font-medium" />
+            <DataLine text={step.label} className="font-medium" />
+            <TargetNote target={step.target} />
           </h3>
           <SlowCalls step={step} />
         </section>

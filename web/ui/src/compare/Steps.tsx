@@ -2,10 +2,11 @@
 
 import type { ComparePlan } from "../api";
 import { ServiceName } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { Meter } from "../design/Meter";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
-import type { Step } from "./plan";
+import { keyOfStep, type Step } from "./plan";
 
 interface StepsProps {
   plan: ComparePlan;
@@ -35,7 +36,7 @@ export function Steps({ plan: { steps, journeys }, chosen, onChoose }: StepsProp
         <tbody>
           {steps.map((step) => (
             <Row
-              key={`${step.service} ${step.name}`}
+              key={keyOfStep(step)}
               step={step}
               most={most}
               isChosen={step === chosen}
@@ -73,7 +74,8 @@ function Row({ step, most, isChosen, onChoose }: RowProps) {
           onClick={() => onChoose(step)}
         >
           <ServiceName name={step.service} inferred={step.inferred} />
-          <bdi className="truncate font-medium">{visibleText(step.name)}</bdi>
+          <bdi className="truncate font-medium">{visibleText(step.label)}</bdi>
+          <TargetNote target={step.target} />
         </button>
       </td>
       <td>

@@ -20,6 +20,11 @@ export interface Sides {
 
 export type Step = ComparePlan["steps"][number];
 
+/** Returns what tells a step from the others of a plan. */
+export function keyOfStep({ service, label, target }: Step): string {
+  return JSON.stringify([service, label, target]);
+}
+
 export function planning(scope: Pick<Scope, "query" | "times" | "asOf">, { of, pick }: Choice) {
   const { times, asOf } = scope;
   const q = recordsPart(scope.query);

@@ -5,6 +5,7 @@ import { journey, type ApiError, type Journey, type JourneyNode, type LogOrSpan 
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { LevelWord, ServiceName } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { Failure } from "../design/Notice";
 import { isErrorStatus, levelOf } from "../level";
 import { shortMessage } from "../records/message";
@@ -97,8 +98,9 @@ function NodeWords({ node }: { node: JourneyNode }) {
         className="max-w-[40%] shrink-0 text-muted"
       />
       <span className={`truncate ${failed ? "text-error" : ""}`}>
-        <DataLine text={node.name ?? ""} />
+        <DataLine text={node.label} />
       </span>
+      <TargetNote target={node.target} />
     </>
   );
 }

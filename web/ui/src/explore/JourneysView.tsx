@@ -137,14 +137,9 @@ function useColumns(
   }, [rows, fields, zone, width]);
 }
 
-/** The root's service stands before its operation. A request of logs has a title instead. */
-function rootOf({ root, services, title }: JourneySummary): { service: string; name: string } {
-  const service =
-    services
-      .filter((one) => `${root} `.startsWith(`${one} `))
-      .sort()
-      .at(-1) ?? "";
-  return { service, name: title ?? root.slice(service.length).trim() };
+/** Returns the service and the label of the root. A request of logs has a title instead. */
+function rootOf(row: JourneySummary): { service: string; name: string } {
+  return { service: row.root_service, name: row.title ?? row.root_label };
 }
 
 function RequestCell({ row }: { row: JourneySummary }) {

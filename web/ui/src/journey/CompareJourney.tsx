@@ -5,6 +5,7 @@ import { journeyDiff, type ApiError, type JourneyDiff } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
 import { shortenId } from "../ids/shorten";
@@ -94,7 +95,7 @@ function Differences({ diff, otherNanos }: { diff: JourneyDiff; otherNanos: numb
             <td>{formatSigned(nanos - otherNanos)}</td>
           </tr>
           {diff.steps.map((step) => (
-            <Row key={`${step.service}\n${step.name}`} step={step} />
+            <Row key={`${step.service}\n${step.label}\n${step.target}`} step={step} />
           ))}
         </tbody>
       </table>
@@ -116,7 +117,8 @@ function Row({ step }: { step: Step }) {
       <td>
         <span className="flex items-center gap-x-2 max-lg:flex-wrap">
           <ServiceName name={step.service} className="max-w-full shrink-0" />
-          <DataLine text={step.name} className="truncate text-muted" />
+          <DataLine text={step.label} className="truncate text-muted" />
+          <TargetNote target={step.target} />
           {word && <span className="badge">{word}</span>}
           {here.errors > there.errors && <span className="font-medium text-error">failed</span>}
         </span>

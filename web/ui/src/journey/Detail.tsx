@@ -8,6 +8,7 @@ import { Icon } from "../design/Icon";
 import { RawRecord, RecordFields, type Filter } from "../components/RecordFields";
 import { Notice } from "../design/Notice";
 import { LevelWord, ServiceName } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
 import { RecordLinks } from "../records/RecordLinks";
@@ -21,7 +22,7 @@ import {
   FLAG_INFERRED,
   isRequest,
   LEVELS,
-  nameOf,
+  labelOf,
   rowsOfSubtreeLogs,
   serviceOf,
   type JourneyModel,
@@ -190,6 +191,7 @@ function Title({ model, row, node, log }: TitleProps) {
       <div className="flex flex-wrap items-center gap-x-3 text-sm text-muted">
         {node?.span && <ServiceName name={serviceOf(model, row)} />}
         {node?.span && node.kind && <span>{node.kind.toLowerCase()}</span>}
+        <TargetNote target={node?.target} />
       </div>
     </>
   );
@@ -199,7 +201,7 @@ function titleOf(model: JourneyModel, row: number, node: JourneyNode | undefined
   if (node?.missing) return "Missing parent";
   // "logs only" is no name.
   const isUnnamed = node?.inferred && !node.span && !isRequest(node.node_id);
-  return (isUnnamed ? serviceOf(model, row) : nameOf(model, row)) || "(no name)";
+  return (isUnnamed ? serviceOf(model, row) : labelOf(model, row)) || "(no name)";
 }
 
 function Message({ log }: { log: LogOrSpan }) {
@@ -213,7 +215,7 @@ function Message({ log }: { log: LogOrSpan }) {
 const isUndecided = (why: Inference) => (why.candidates?.length ?? 0) > 0;
 
 function About({ node }: { node: JourneyNode }) {
-  const status = node.span?.status_message;
+  const status = node.span?.status_message || node.failure?.message;
   return (
     <div className="space-y-2">
       {node.missing && (

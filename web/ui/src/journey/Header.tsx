@@ -14,7 +14,7 @@ import { formatDuration } from "../time/duration";
 import { parseInstant } from "../time/instant";
 import { TimeCell } from "../time/TimeCell";
 import { counted } from "../text/counted";
-import { FLAG_MISSING, nameOf, serviceOf, type JourneyModel } from "./model";
+import { FLAG_MISSING, labelOf, serviceOf, type JourneyModel } from "./model";
 import { untilPause } from "./ownTime";
 import { totalOf } from "./summary";
 import { SummaryMenu } from "./SummaryMenu";
@@ -33,9 +33,9 @@ export function Header({ head, model, loading, finished, reload }: HeaderProps) 
   const name =
     root < 0
       ? ""
-      : nameOf(model, root) === "logs only"
+      : labelOf(model, root) === "logs only"
         ? serviceOf(model, root)
-        : nameOf(model, root);
+        : labelOf(model, root);
   const errors = totalOf(head, "errors");
   return (
     <header className="journey-head">

@@ -3,6 +3,7 @@
 
 import { DataLine } from "../components/Data";
 import { LevelWord } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
 import { shortMessage } from "../records/message";
@@ -18,8 +19,9 @@ import {
   FLAG_ERROR,
   FLAG_INFERRED,
   FLAG_MISSING,
-  nameOf,
+  labelOf,
   serviceOf,
+  targetOf,
   type JourneyModel,
 } from "./model";
 import type { RowContext } from "./rowContext";
@@ -150,8 +152,9 @@ function NodeWords({
         </span>
       )}
       <bdi className="wf-operation">
-        {logsOnly ? "logs only" : visibleText(nameOf(model, node))}
+        {logsOnly ? "logs only" : visibleText(labelOf(model, node))}
       </bdi>
+      <TargetNote target={targetOf(model, node)} />
       {hidden > 0 && <span className="wf-count">+{hidden.toLocaleString("en")}</span>}
       {model.nodes === null && (model.logsTotal[node] ?? 0) > 0 && (
         <span className="wf-count">{counted(model.logsTotal[node] ?? 0, "log")}</span>
@@ -174,7 +177,7 @@ export function groupText(
   model: JourneyModel,
   { members, totalNanos, slowest }: AlikeGroup,
 ): string {
-  const name = visibleText(nameOf(model, members[0] ?? 0)) || "(no name)";
+  const name = visibleText(labelOf(model, members[0] ?? 0)) || "(no name)";
   return `${members.length.toLocaleString("en")} × ${name} · total ${formatDuration(totalNanos)} · max ${formatDuration(model.duration[slowest] ?? 0)}`;
 }
 
@@ -184,6 +187,7 @@ function GroupWords({ model, group }: { model: JourneyModel; group: AlikeGroup |
     <>
       <Dot service={serviceOf(model, group.first)} inferred={false} />
       <bdi className="wf-operation wf-group">{groupText(model, group)}</bdi>
+      <TargetNote target={targetOf(model, group.first)} />
       {group.failed > 0 && <span className="wf-errors">{group.failed.toLocaleString("en")} ✗</span>}
     </>
   );

@@ -1,4 +1,4 @@
-// Siblings of one service and name: a batch of fifty alike steps is one row until it is unfolded.
+// Finds siblings that do the same: a batch of fifty alike steps is one row until it is unfolded.
 
 import { errorsIn, type JourneyModel } from "./model";
 
@@ -45,15 +45,12 @@ export function findAlike(model: JourneyModel): Alike {
   return { groups, groupOf };
 }
 
-/** Children of one parent by service and name. */
+/** Groups the children of each parent by service, name, label and target. */
 function membersOf(model: JourneyModel): Iterable<number[]> {
-  const names = model.names.length + 1;
-  const services = model.serviceNames.length + 1;
-  const lists = new Map<number, number[]>();
+  const { parent, service, name, label, target } = model;
+  const lists = new Map<string, number[]>();
   for (let node = 0; node < model.count; node += 1) {
-    const parent = (model.parent[node] ?? -1) + 1;
-    // Below 2^53: a million nodes by ten thousand names by a hundred services.
-    const key = (parent * names + (model.name[node] ?? 0)) * services + (model.service[node] ?? 0);
+    const key = `${parent[node]} ${service[node]} ${name[node]} ${label[node]} ${target[node]}`;
     const list = lists.get(key);
     if (list) list.push(node);
     else lists.set(key, [node]);

@@ -2,7 +2,15 @@
 // everything unfolded.
 
 import { messageOf, valueText } from "../text/value";
-import { FLAG_ERROR, LEVEL_ERROR, nameOf, serviceOf, type JourneyModel } from "./model";
+import {
+  FLAG_ERROR,
+  LEVEL_ERROR,
+  labelOf,
+  nameOf,
+  serviceOf,
+  targetOf,
+  type JourneyModel,
+} from "./model";
 import { everyRow } from "./rows";
 
 export function errorRows(model: JourneyModel): number[] {
@@ -24,7 +32,14 @@ const haystacks = new WeakMap<object, string>();
 function haystack(model: JourneyModel, row: number): string {
   // Of a large journey only this much is here.
   if (row >= 0 && model.nodes === null)
-    return `${serviceOf(model, row)}\n${nameOf(model, row)}\n${model.ids[row]}`
+    return [
+      serviceOf(model, row),
+      nameOf(model, row),
+      labelOf(model, row),
+      targetOf(model, row),
+      model.ids[row],
+    ]
+      .join("\n")
       .normalize()
       .toLowerCase();
   const owner = row < 0 ? model.logs[~row] : model.nodes?.[row];
@@ -36,6 +51,8 @@ function haystack(model: JourneyModel, row: number): string {
     const parts = [
       node?.service,
       node?.name,
+      node?.label,
+      node?.target,
       record?.service,
       record ? messageOf(record) : "",
       record?.span_id,

@@ -42,6 +42,7 @@ function node(
     parent_node_id: parent,
     service: "s",
     name: `op ${id}`,
+    label: extra.name ?? `op ${id}`,
     start: at(start),
     duration_ns: duration * 1e6,
     logs_total: extra.logs?.length ?? 0,

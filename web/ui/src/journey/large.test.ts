@@ -26,6 +26,8 @@ const SKELETON: Skeleton = {
     parent: [-1, 0, 1, 0, 0, 4],
     service: { values: ["web", "till", ""], codes: [0, 0, 0, 1, 2, 0] },
     name: { values: ["GET /", "SELECT", ""], codes: [0, 1, 1, 2, 2, 1] },
+    label: { values: ["GET /", "SELECT orders", ""], codes: [0, 1, 1, 2, 2, 1] },
+    target: { values: ["", "postgresql"], codes: [0, 1, 1, 0, 0, 1] },
     kind: { values: ["server"], codes: [0, 0, 0, 0, 0, 0] },
     status: { values: ["unset", "error"], codes: [0, 0, 1, 0, 0, 0] },
     start_after_ns: [0, 10, 20, 30, 40, 50],
@@ -36,6 +38,7 @@ const SKELETON: Skeleton = {
   },
   critical: [0, 1],
   missing: [4],
+  middleware: [],
   inferred: [
     { node: 3, reason: "it logs within a", confidence: 0.6, candidates: [] },
     { node: 5, reason: "same request", confidence: 0.5, candidates: [] },
@@ -72,6 +75,7 @@ describe("a skeleton", () => {
 
   it("is searched by what it holds", () => {
     expect(findRows(model, "select")).toEqual([1, 2, 5]);
+    expect(findRows(model, "orders postgresql")).toEqual([1, 2, 5]);
     expect(findRows(model, "till inferred-")).toEqual([3]);
   });
 
@@ -97,7 +101,7 @@ describe("marks", () => {
   const marks = buildMarks(head, buildSkeleton(SKELETON));
 
   it("stand at the nodes that are here", () => {
-    expect(marks.gaps.get(1)).toEqual([{ from: 15, until: 34_000_015, peer: "" }]);
+    expect(marks.gaps.get(1)).toEqual([{ from: 15, until: 34_000_015, peer: "postgresql" }]);
     expect([marks.gapRows, marks.gapCount]).toEqual([[1], 1]);
   });
 

@@ -1,10 +1,9 @@
 // Where spans recorded nothing for long, and what they most likely waited for.
 
-import type { JourneyHead, JourneyNode } from "../api";
-import { valueText } from "../text/value";
+import type { JourneyHead } from "../api";
 import { formatDuration } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
-import type { JourneyModel } from "./model";
+import { targetOf, type JourneyModel } from "./model";
 
 export interface Gap {
   /** Nanoseconds after the journey's origin. */
@@ -32,29 +31,11 @@ export function buildMarks(head: Pick<JourneyHead, "gaps">, model: JourneyModel)
     if (node === undefined || !start) continue;
     const from = nanosBetween(start, model.origin);
     const list = gaps.get(node) ?? [];
-    list.push({ from, until: from + gap.duration_ns, peer: peerOf(model.nodes?.[node]) });
+    list.push({ from, until: from + gap.duration_ns, peer: targetOf(model, node) });
     gaps.set(node, list);
   }
   const gapCount = [...gaps.values()].reduce((sum, list) => sum + list.length, 0);
   return { gaps, gapRows: [...gaps.keys()].sort((a, b) => a - b), gapCount };
-}
-
-const PEER_KEYS = [
-  "service.peer.name",
-  "peer.service",
-  "db.system.name",
-  "db.system",
-  "messaging.system",
-  "server.address",
-  "net.peer.name",
-];
-
-/** Whom a client span calls. */
-export function peerOf(node: JourneyNode | undefined): string {
-  if (!/client|producer/i.test(node?.kind ?? "")) return "";
-  const attributes = node?.span?.attributes ?? {};
-  const key = PEER_KEYS.find((one) => attributes[one] !== undefined);
-  return key === undefined ? "" : valueText(attributes[key]);
 }
 
 /** "Waiting for postgresql, 3.04 s"; "No spans or logs for 34 ms" */

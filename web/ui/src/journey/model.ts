@@ -37,6 +37,11 @@ export interface Outline {
   serviceNames: readonly string[];
   name: Uint32Array;
   names: readonly string[];
+  label: Uint32Array;
+  labels: readonly string[];
+  target: Uint32Array;
+  /** The empty text stands for nodes that call nothing. */
+  targets: readonly string[];
   /** Why nodes stand where no span says so. */
   inferred: ReadonlyMap<number, Inference>;
   /**
@@ -90,6 +95,8 @@ function outlineOf(nodes: readonly JourneyNode[], origin: Instant): Outline {
   const count = nodes.length;
   const services = new Texts();
   const names = new Texts();
+  const labels = new Texts();
+  const targets = new Texts();
   const outline = {
     origin,
     ids: nodes.map((node) => node.node_id),
@@ -101,6 +108,10 @@ function outlineOf(nodes: readonly JourneyNode[], origin: Instant): Outline {
     serviceNames: services.values,
     name: Uint32Array.from(nodes, (node) => names.codeOf(node.name ?? "")),
     names: names.values,
+    label: Uint32Array.from(nodes, (node) => labels.codeOf(node.label)),
+    labels: labels.values,
+    target: Uint32Array.from(nodes, (node) => targets.codeOf(node.target ?? "")),
+    targets: targets.values,
     inferred: new Map(
       nodes.flatMap((node, i) => (node.inferred ? [[i, node.inferred] as const] : [])),
     ),
@@ -271,6 +282,14 @@ export function serviceOf(model: JourneyModel, node: number): string {
 
 export function nameOf(model: JourneyModel, node: number): string {
   return model.names[model.name[node] ?? 0] ?? "";
+}
+
+export function labelOf(model: JourneyModel, node: number): string {
+  return model.labels[model.label[node] ?? 0] ?? "";
+}
+
+export function targetOf(model: JourneyModel, node: number): string {
+  return model.targets[model.target[node] ?? 0] ?? "";
 }
 
 /** Errors in the node, its logs and everything below. */

@@ -167,7 +167,10 @@ function Item({
         record={item.record}
         words={words}
         fields={fields}
-        color={colorOf(`${messageOf(item.record)} ${item.record.service}`, highlights)}
+        color={colorOf(
+          `${item.record.label ?? messageOf(item.record)} ${item.record.service}`,
+          highlights,
+        )}
         // The arrow keys lead from the newest record to the others.
         isStop={isLast || isOpen}
         isOpen={isOpen}

@@ -40,7 +40,7 @@ function Example({ request }: { request: JourneySummary }) {
   return (
     <li className="flex flex-wrap items-baseline gap-x-3">
       <JourneyLink id={request.id} className={LINK_CLASS}>
-        <DataLine text={request.title || request.root || "Request"} />
+        <DataLine text={request.title || request.root_label || "Request"} />
       </JourneyLink>
       <span className="flex gap-3 text-xs whitespace-nowrap text-muted tabular-nums">
         <TimeCell time={request.start} zone={zone} />

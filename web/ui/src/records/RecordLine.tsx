@@ -6,7 +6,7 @@ import { ServiceName } from "../components/Tags";
 import { useScope } from "../scope/ScopeProvider";
 import { TimeCell } from "../time/TimeCell";
 import "./line.css";
-import { LevelOrKind, MadeFields, Message } from "./RecordMessage";
+import { MadeFields, Message, RecordLevel } from "./RecordMessage";
 
 interface RecordLineProps {
   record: LogOrSpan;
@@ -54,7 +54,7 @@ export function RecordLine(props: RecordLineProps) {
       <TimeCell time={record.timestamp} zone={zone} exact clockOnly />
       <ServiceName name={record.service} />
       <span>
-        <LevelOrKind record={record} />
+        <RecordLevel record={record} />
       </span>
       <span className="record-line-message">
         <MadeFields record={record} names={fields} />

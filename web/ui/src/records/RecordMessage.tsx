@@ -3,6 +3,7 @@
 import type { LogOrSpan } from "../api";
 import { DataLine } from "../components/Data";
 import { LevelWord } from "../components/Tags";
+import { TargetNote } from "../components/TargetNote";
 import { levelOf } from "../level";
 import { formatDuration } from "../time/duration";
 import { madeField, shortMessage, reasonOf } from "./message";
@@ -24,6 +25,7 @@ export function Message({ record, words, wrap = false, loud = true }: MessagePro
       <span className={record.kind === "log" ? "font-mono text-xs" : "font-medium"}>
         <DataLine text={text} words={words} className={isBad && loud ? "text-error" : ""} />
       </span>
+      <TargetNote target={record.target} className="ml-2" />
       {record.duration_ns !== undefined && (
         <span className="ml-2 text-xs text-muted tabular-nums">
           {formatDuration(record.duration_ns)}
@@ -38,13 +40,10 @@ export function Message({ record, words, wrap = false, loud = true }: MessagePro
   );
 }
 
-/** The level of a log, or the kind of a span that did not fail. */
-export function LevelOrKind({ record }: { record: LogOrSpan }) {
+/** Shows the level of a log or of a failed span, and nothing for other records. */
+export function RecordLevel({ record }: { record: LogOrSpan }) {
   const level = levelOf(record);
-  if (level !== "none") return <LevelWord level={level} />;
-  if (record.kind === "log") return null;
-  const kind = record.span_kind ?? "unspecified";
-  return <span className="text-xs text-faint">{kind === "unspecified" ? "span" : kind}</span>;
+  return level === "none" ? null : <LevelWord level={level} />;
 }
 
 /** The fields that steps gave a record, where there is no room for columns. */

@@ -10,9 +10,9 @@ export function journeyIdOf(record: LogOrSpan): string | undefined {
   return record.trace_id ?? record.request_ids?.[0];
 }
 
-/** A message without the time, level, logger and ids that stand before it. */
+/** Returns a span's label, or a message without the time, level, logger and ids before it. */
 export function shortMessage(record: LogOrSpan): string {
-  return record.short_body ?? messageOf(record);
+  return record.label ?? record.short_body ?? messageOf(record);
 }
 
 /** Why a record is an error, where its message does not say so. */
