@@ -7,6 +7,7 @@ import { JourneyLink } from "../components/JourneyLink";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { TargetNote } from "../components/TargetNote";
 import { Failure } from "../design/Notice";
+import { timeOfLog } from "../journey/logTime";
 import { isErrorStatus, levelOf } from "../level";
 import { shortMessage } from "../records/message";
 import { useServiceColor } from "../services/ServiceColors";
@@ -34,7 +35,7 @@ function stepsOf(answer: Journey): Step[] {
     { key: node.node_id, after: after(node.start), node, log: null, depth: node.depth },
     ...(node.logs ?? []).map((log) => ({
       key: `log${log.record_id}`,
-      after: after(log.timestamp),
+      after: origin ? timeOfLog(log.timestamp, origin, after(node.start)) : 0,
       node: null,
       log,
       depth: node.depth + 1,

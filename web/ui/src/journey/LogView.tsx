@@ -16,8 +16,9 @@ import { RecordDetail } from "../records/RecordDetail";
 import { Message } from "../records/RecordMessage";
 import { useScope } from "../scope/ScopeProvider";
 import { formatSigned } from "../time/duration";
-import { nanosBetween, parseInstant } from "../time/instant";
+import { parseInstant } from "../time/instant";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
+import { timeOfLog } from "./logTime";
 import type { JourneyModel } from "./model";
 
 interface LogViewProps {
@@ -102,8 +103,8 @@ interface LinesProps {
 
 /** "+3.11 ms": how long after the beginning of the journey. */
 function timeAfter(start: string, record: LogOrSpan): string {
-  const [origin, instant] = [parseInstant(start), parseInstant(record.timestamp)];
-  return origin && instant ? formatSigned(nanosBetween(instant, origin)) : "";
+  const origin = parseInstant(start);
+  return origin ? formatSigned(timeOfLog(record.timestamp, origin, 0)) : "";
 }
 
 function Lines({ head, logs, onFilter, onEnd, footer }: LinesProps) {

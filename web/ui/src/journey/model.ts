@@ -4,6 +4,7 @@
 import type { Inference, JourneyNode, LogOrSpan } from "../api";
 import { levelOf, type Level, isErrorStatus } from "../level";
 import { nanosBetween, parseInstant, type Instant } from "../time/instant";
+import { timeOfLog } from "./logTime";
 
 export const FLAG_ERROR = 1;
 export const FLAG_CRITICAL = 2;
@@ -214,13 +215,12 @@ function buildLogs(nodes: readonly JourneyNode[], origin: Instant): LogColumns {
   const logTime = new Float64Array(total);
   const logLevel = new Uint8Array(total);
   nodes.forEach((node, i) => {
-    const timed = (node.logs ?? []).map((log) => {
-      const instant = parseInstant(log.timestamp);
-      return {
-        log,
-        time: instant ? nanosBetween(instant, origin) + (node.corrected_by_ns ?? 0) : 0,
-      };
-    });
+    const start = nanosBetween(parseInstant(node.start) ?? origin, origin);
+    const correction = node.corrected_by_ns;
+    const timed = (node.logs ?? []).map((log) => ({
+      log,
+      time: timeOfLog(log.timestamp, origin, start - correction) + correction,
+    }));
     for (const { log, time } of timed.sort((a, b) => a.time - b.time)) {
       const at = logs.push(log) - 1;
       logNode[at] = i;
