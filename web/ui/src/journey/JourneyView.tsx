@@ -185,6 +185,7 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
             <Waterfall
               model={model}
               rows={fold.rows}
+              depths={fold.depths}
               collapsed={fold.collapsed}
               groups={fold.alike.groups}
               openGroups={fold.openGroups}

@@ -145,6 +145,14 @@ function useScrollToSelected(
   }, [scroller, selected, at, rowHeight]);
 }
 
+/** Returns the node, or else its nearest ancestor with a row: folded middleware has none. */
+function nearestShown({ model, rows }: RowContext, node: number): number {
+  let shown = node;
+  while (!rows.includes(shown) && (model.parent[shown] ?? -1) >= 0)
+    shown = model.parent[shown] ?? 0;
+  return shown;
+}
+
 /** Arrow keys as in a tree; answers whether the key meant anything. */
 function moveSelection(
   key: string,
@@ -181,7 +189,7 @@ function moveSelection(
     },
     ArrowLeft: () => {
       if (folds && isOpen) context.onToggle(row);
-      else if (selected !== null && above >= 0) context.onSelect(above);
+      else if (selected !== null && above >= 0) context.onSelect(nearestShown(context, above));
       return true;
     },
   };

@@ -52,7 +52,7 @@ export function WaterfallRow({
   narrow,
 }: WaterfallRowProps) {
   const { model } = context;
-  const depth = (model.depth[nodeOfRow(model, row)] ?? 0) + (row < 0 ? 1 : 0);
+  const depth = (context.depths[nodeOfRow(model, row)] ?? 0) + (row < 0 ? 1 : 0);
   const group = groupOfRow(row);
   const isOpen = group === null ? context.collapsed[row] !== 1 : context.openGroups.has(group);
   const look = `${row < 0 ? " is-log" : ""}${context.found.has(row) ? " is-found" : ""}${dimmed ? " is-dimmed" : ""}`;
@@ -175,8 +175,9 @@ function NodeWords({
 /** "48 × parse chunk · total 12.8 s · max 355 ms" */
 export function groupText(
   model: JourneyModel,
-  { members, totalNanos, slowest }: AlikeGroup,
+  { members, totalNanos, slowest, isMiddleware }: AlikeGroup,
 ): string {
+  if (isMiddleware) return `${members.length.toLocaleString("en")} × middleware`;
   const name = visibleText(labelOf(model, members[0] ?? 0)) || "(no name)";
   return `${members.length.toLocaleString("en")} × ${name} · total ${formatDuration(totalNanos)} · max ${formatDuration(model.duration[slowest] ?? 0)}`;
 }

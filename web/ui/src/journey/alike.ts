@@ -1,5 +1,7 @@
-// Finds siblings that do the same: a batch of fifty alike steps is one row until it is unfolded.
+// Finds the nodes that share one row until it is unfolded: siblings that do the same, such as a
+// batch of fifty steps, and runs of middleware.
 
+import { middlewareRuns } from "./middleware";
 import { errorsIn, type JourneyModel } from "./model";
 
 /** Fewer are read faster than a summary of them. */
@@ -15,6 +17,8 @@ export interface AlikeGroup {
   totalNanos: number;
   slowest: number;
   failed: number;
+  /** Whether it is a run of middleware, whose row does not hide what is below its members. */
+  isMiddleware: boolean;
 }
 
 export interface Alike {
@@ -29,7 +33,13 @@ export interface Alike {
 export function findAlike(model: JourneyModel): Alike {
   const groupOf = new Int32Array(model.count).fill(-1);
   const groups = new Map<number, AlikeGroup>();
-  for (const members of membersOf(model)) {
+  for (const members of middlewareRuns(model)) {
+    const [first = 0] = members;
+    for (const node of members) groupOf[node] = first;
+    // Failures have their own rows.
+    groups.set(first, { ...summary(model, members), first, failed: 0, isMiddleware: true });
+  }
+  for (const members of membersOf(model, groupOf)) {
     if (members.length < ALIKE_MIN) continue;
     const group = summary(model, members);
     const own = new Set([
@@ -40,16 +50,17 @@ export function findAlike(model: JourneyModel): Alike {
     const [first] = hidden;
     if (first === undefined || hidden.length < 2) continue;
     for (const node of hidden) groupOf[node] = first;
-    groups.set(first, { ...group, first });
+    groups.set(first, { ...group, first, isMiddleware: false });
   }
   return { groups, groupOf };
 }
 
-/** Groups the children of each parent by service, name, label and target. */
-function membersOf(model: JourneyModel): Iterable<number[]> {
+/** Groups the children of each parent that are in no group yet by service, name, label and target. */
+function membersOf(model: JourneyModel, groupOf: Int32Array): Iterable<number[]> {
   const { parent, service, name, label, target } = model;
   const lists = new Map<string, number[]>();
   for (let node = 0; node < model.count; node += 1) {
+    if (groupOf[node] !== -1) continue;
     const key = `${parent[node]} ${service[node]} ${name[node]} ${label[node]} ${target[node]}`;
     const list = lists.get(key);
     if (list) list.push(node);
@@ -58,7 +69,10 @@ function membersOf(model: JourneyModel): Iterable<number[]> {
   return lists.values();
 }
 
-function summary(model: JourneyModel, members: number[]): Omit<AlikeGroup, "first"> {
+function summary(
+  model: JourneyModel,
+  members: number[],
+): Omit<AlikeGroup, "first" | "isMiddleware"> {
   let totalNanos = 0;
   let failed = 0;
   let slowest = members[0] ?? 0;

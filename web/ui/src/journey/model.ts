@@ -11,6 +11,7 @@ export const FLAG_CRITICAL = 2;
 /** Not measured: no span was sent for it. */
 export const FLAG_INFERRED = 4;
 export const FLAG_MISSING = 8;
+export const FLAG_MIDDLEWARE = 16;
 
 export const LEVELS: readonly Level[] = [
   "none",
@@ -154,6 +155,7 @@ function flagsOf(node: JourneyNode): number {
     (node.critical ? FLAG_CRITICAL : 0) |
     // A span whose place is inferred was measured all the same.
     (node.inferred && !node.span && !isRequest(node.node_id) ? FLAG_INFERRED : 0) |
+    (node.middleware ? FLAG_MIDDLEWARE : 0) |
     (node.missing ? FLAG_MISSING : 0)
   );
 }

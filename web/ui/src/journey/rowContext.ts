@@ -8,6 +8,7 @@ import type { Stage } from "./stage";
 export interface RowContext {
   model: JourneyModel;
   rows: Int32Array;
+  depths: Uint16Array;
   collapsed: Uint8Array;
   groups: ReadonlyMap<number, AlikeGroup>;
   openGroups: ReadonlySet<number>;

@@ -64,7 +64,7 @@ export function visibleRows(model: JourneyModel, folding: Folding, logMode: LogM
     const group = alike.groupOf[node] ?? -1;
     if (group === node) rows[count++] = rowOfGroup(group);
     if (group >= 0 && !openGroups.has(group)) {
-      node = model.subtreeEnd[node] ?? node + 1;
+      node = isInRun(alike, node) ? node + 1 : (model.subtreeEnd[node] ?? node + 1);
       continue;
     }
     rows[count++] = node;
@@ -77,6 +77,22 @@ export function visibleRows(model: JourneyModel, folding: Folding, logMode: LogM
   }
   while (open.length > 0) close();
   return rows.slice(0, count);
+}
+
+/** Tells whether a node is a member of a run of middleware. */
+function isInRun(alike: Alike, node: number): boolean {
+  return alike.groups.get(alike.groupOf[node] ?? -1)?.isMiddleware ?? false;
+}
+
+/** Returns for each node the number of its ancestors that have a row. */
+export function shownDepths(model: JourneyModel, { alike, openGroups }: Folding): Uint16Array {
+  const depths = new Uint16Array(model.count);
+  model.parent.forEach((parent, node) => {
+    if (parent < 0) return;
+    const isHidden = isInRun(alike, parent) && !openGroups.has(alike.groupOf[parent] ?? -1);
+    depths[node] = (depths[parent] ?? 0) + (isHidden ? 0 : 1);
+  });
+  return depths;
 }
 
 /** Everything unfolded: the order in which matches and errors follow each other. */
@@ -137,7 +153,7 @@ export function reveal(
   while (node >= 0) {
     opened[node] = 0;
     const group = alike.groupOf[node] ?? -1;
-    if (group >= 0) groups.add(group);
+    if (group >= 0 && !isInRun(alike, node)) groups.add(group);
     node = model.parent[node] ?? -1;
   }
   return { collapsed: opened, openGroups: groups };

@@ -7,6 +7,7 @@ import {
   FLAG_CRITICAL,
   FLAG_ERROR,
   FLAG_INFERRED,
+  FLAG_MIDDLEWARE,
   FLAG_MISSING,
   outlineModel,
   type JourneyModel,
@@ -38,7 +39,7 @@ export function buildSkeleton(skeleton: Skeleton): JourneyModel {
   });
 }
 
-function flagsOf({ columns, critical, missing, inferred }: Skeleton): Uint8Array {
+function flagsOf({ columns, critical, missing, middleware, inferred }: Skeleton): Uint8Array {
   const failed = columns.status.values.map(isErrorStatus);
   const flags = Uint8Array.from(columns.status.codes, (code) => (failed[code] ? FLAG_ERROR : 0));
   const set = (node: number, flag: number) => {
@@ -46,6 +47,7 @@ function flagsOf({ columns, critical, missing, inferred }: Skeleton): Uint8Array
   };
   for (const node of critical) set(node, FLAG_CRITICAL);
   for (const node of missing) set(node, FLAG_MISSING);
+  for (const node of middleware) set(node, FLAG_MIDDLEWARE);
   for (const { node } of inferred)
     if (UNMEASURED.test(columns.node_id[node] ?? "")) set(node, FLAG_INFERRED);
   return flags;

@@ -8,6 +8,7 @@ import {
   groupOfRow,
   initialCollapse,
   reveal,
+  shownDepths,
   stepLevel,
   visibleRows,
   type Folding,
@@ -16,6 +17,8 @@ import {
 
 export interface Fold extends Folding {
   rows: Int32Array;
+  /** How far each node is indented. */
+  depths: Uint16Array;
   /** Of a node or a group. */
   toggle: (row: number, open?: boolean) => void;
   step: (direction: "collapse" | "expand") => void;
@@ -72,6 +75,7 @@ export function useFold(
   );
   const folding = useMemo<Folding>(() => ({ ...state, alike }), [state, alike]);
   const rows = useMemo(() => visibleRows(model, folding, logMode), [model, folding, logMode]);
+  const depths = useMemo(() => shownDepths(model, folding), [model, folding]);
   const latest = useRef({ model, folding, first, onChange });
   latest.current = { model, folding, first, onChange };
 
@@ -107,5 +111,5 @@ export function useFold(
     (row: number) => set(reveal(latest.current.model, latest.current.folding, row)),
     [set],
   );
-  return { ...folding, rows, toggle, step, reveal: revealRow };
+  return { ...folding, rows, depths, toggle, step, reveal: revealRow };
 }
