@@ -8,6 +8,7 @@ export type Inference = Schemas["Inference"];
 export type JourneyNode = Schemas["Node"];
 export type ClockOffset = Schemas["ClockOffset"];
 export type JourneyHead = Schemas["JourneyHead"];
+export type JourneyError = Schemas["JourneyError"];
 export type Journey = Schemas["Journey"];
 export type Skeleton = Schemas["Skeleton"];
 export type JourneySummary = Schemas["JourneySummary"];

@@ -1,7 +1,7 @@
 // The journey of an id: loading, failing, or shown.
 
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
-import { useCallback, useMemo } from "react";
+import { use, useCallback, useMemo } from "react";
 import { Icon } from "../design/Icon";
 import { Notice } from "../design/Notice";
 import { useScope } from "../scope/ScopeProvider";
@@ -24,7 +24,11 @@ export function JourneyScreen() {
   );
   const address = useMemo(() => ({ id, params, change }), [id, params, change]);
   const services = state.loaded?.head.services;
-  const slotOf = useMemo(() => slotsAmong(services?.map((one) => one.name) ?? []), [services]);
+  const usual = use(ServiceColors);
+  const slotOf = useMemo(
+    () => slotsAmong(services?.map((one) => one.name) ?? [], usual),
+    [services, usual],
+  );
   if (!state.loaded) return state.error ? <Failed id={id} state={state} /> : <Loading id={id} />;
   return (
     <ServiceColors value={slotOf}>

@@ -16,7 +16,8 @@ import { ServiceColors } from "../services/ServiceColors";
 import { onThemeChange } from "../theme/theme";
 import { CompareJourney } from "./CompareJourney";
 import { Detail } from "./Detail";
-import { errorRows, findRows, stepThrough } from "./find";
+import { errorRows, findRows, rowOfSpan, stepThrough } from "./find";
+import { FirstError } from "./FirstError";
 import { Header } from "./Header";
 import "./journey.css";
 import { NodeSource, type LoadedJourney } from "./load";
@@ -97,6 +98,11 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
     const row = stepThrough(model, rows, selected, step);
     if (row !== null) show(row);
   };
+  const showFirstError = () => {
+    const row = rowOfSpan(model, head.first_error?.span_id) ?? errors[0];
+    if (view !== "timeline") change({ view: "timeline" });
+    if (row !== undefined) show(row);
+  };
   const filter = (added: string) =>
     void navigate({ to: "/explore", search: { ...search, q: added, view: "records" } });
   useJourneyKeys({
@@ -129,9 +135,9 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
           </Notice>
         </div>
       )}
+      {head.first_error && <FirstError error={head.first_error} onShow={showFirstError} />}
       <TimeByService
-        services={head.services}
-        clock={head.clock ?? []}
+        head={head}
         corrected={params.corrected === "true"}
         focus={focus}
         onFocus={setFocus}

@@ -1,12 +1,9 @@
 // Shows the summary of a journey, and copies it.
 
-import { useQuery } from "@tanstack/react-query";
-import { journeys, type JourneyHead } from "../api";
+import type { JourneyHead } from "../api";
 import { CopyAction } from "../design/Copy";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
-import { Failure } from "../design/Notice";
-import { condition } from "../query/edit";
 import { summaryOf } from "./summary";
 
 interface SummaryProps {
@@ -34,18 +31,11 @@ export function SummaryMenu(props: SummaryProps) {
 }
 
 function Summary({ title, head }: SummaryProps) {
-  // Only the list of journeys says which error came first.
-  const { data, error, isPending } = useQuery({
-    queryKey: ["first-error", head.id, head.end],
-    queryFn: ({ signal }) => journeys({ q: condition("id", head.id), limit: 1 }, signal),
-  });
-  const firstError = data?.journeys[0]?.first_error;
-  const text = summaryOf({ title, head, firstError, link: location.href });
+  const text = summaryOf({ title, head, link: location.href });
   return (
-    <div className="w-[min(560px,calc(100vw-32px))] space-y-3 p-3" aria-busy={isPending}>
-      {error && <Failure error={error} />}
+    <div className="w-[min(560px,calc(100vw-32px))] space-y-3 p-3">
       <pre className="data font-mono text-xs leading-5 whitespace-pre-wrap">{text}</pre>
-      {!isPending && <CopyAction text={() => text} label="Copy summary" />}
+      <CopyAction text={() => text} label="Copy summary" />
     </div>
   );
 }

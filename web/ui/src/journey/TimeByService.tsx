@@ -1,58 +1,50 @@
-// Where the time went: each service's own time as a part of one bar, the largest first. Time of a
-// service that only logs is estimated from its lines, and stands in its place.
+// Shows where the time went: each service and each target as a part of one bar, the largest first.
+// The time of a service that only logs is estimated from its lines.
 
-import type { ClockOffset, JourneyService } from "../api";
+import type { ClockOffset, JourneyHead } from "../api";
 import { ServiceName } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
 import { useServiceColor } from "../services/ServiceColors";
 import { visibleText } from "../text/visible";
 import { formatSigned } from "../time/duration";
-import { bySelfTime, timeText } from "./serviceTime";
+import { TARGET_COLOR, TargetLink } from "./TargetLink";
+import { timeParts, timeText, type TimePart } from "./timeParts";
 
-interface TimeByServiceProps {
-  services: readonly JourneyService[];
-  clock: readonly ClockOffset[];
-  corrected: boolean;
+interface Focus {
   focus: string | null;
   onFocus: (service: string | null) => void;
 }
 
+interface TimeByServiceProps extends Focus {
+  head: JourneyHead;
+  corrected: boolean;
+}
+
 const NAMED = 3;
 
-export function TimeByService({ services, clock, corrected, focus, onFocus }: TimeByServiceProps) {
-  const serviceColor = useServiceColor();
-  const order = bySelfTime(services);
-  const total = order.reduce((sum, one) => sum + one.self_time_ns, 0) || 1;
-  const others = order.length - NAMED;
+export function TimeByService({ head, corrected, focus, onFocus }: TimeByServiceProps) {
+  const colorOf = usePartColor();
+  const parts = timeParts(head);
+  const total = parts.reduce((sum, part) => sum + part.nanos, 0) || 1;
+  const others = parts.length - NAMED;
   return (
     <section aria-label="Where the time went" className="journey-time">
       <h2 className="shrink-0 text-sm text-muted max-sm:hidden">Where the time went</h2>
       <ol className="flex min-w-0 items-center gap-x-4 overflow-hidden text-sm">
-        {order.slice(0, NAMED).map((one) => (
-          <li key={one.name} className="min-w-0">
-            <button
-              type="button"
-              className="flex min-h-6 max-w-full items-center gap-1.5 rounded hover:underline"
-              aria-pressed={focus === one.name}
-              onClick={() => onFocus(focus === one.name ? null : one.name)}
-            >
-              <ServiceName
-                name={one.name}
-                inferred={one.inferred}
-                className={focus === one.name ? "font-semibold" : "font-medium"}
-              />
-              <span className="shrink-0 text-muted tabular-nums">{timeText(one)}</span>
-            </button>
+        {parts.slice(0, NAMED).map((part) => (
+          <li key={part.key} className="flex min-w-0 items-center gap-1.5 font-medium">
+            <PartName part={part} focus={focus} onFocus={onFocus} />
+            <span className="shrink-0 font-normal text-muted tabular-nums">{timeText(part)}</span>
           </li>
         ))}
       </ol>
       <span aria-hidden="true" className="journey-time-bar">
-        {order.map((one) => (
+        {parts.map((part) => (
           <span
-            key={one.name}
-            className={one.inferred ? "is-estimated" : ""}
-            style={{ flexGrow: one.self_time_ns / total, background: serviceColor(one.name) }}
+            key={part.key}
+            className={part.service?.inferred ? "is-estimated" : ""}
+            style={{ flexGrow: part.nanos / total, background: colorOf(part) }}
           />
         ))}
       </span>
@@ -63,27 +55,39 @@ export function TimeByService({ services, clock, corrected, focus, onFocus }: Ti
         button={
           <>
             {others > 0 ? `${others} more` : "Details"}
-            <Skewed clock={clock} />
+            <Skewed clock={head.clock} />
             <Icon name="down" size={11} />
           </>
         }
       >
-        {() => (
-          <AllServices
-            services={order}
-            clock={clock}
-            corrected={corrected}
-            focus={focus}
-            onFocus={onFocus}
-          />
-        )}
+        {() => <AllParts head={head} corrected={corrected} focus={focus} onFocus={onFocus} />}
       </Menu>
     </section>
   );
 }
 
-/** Less is noise of the estimate. */
-const SKEW_SHOWN_NANOS = 500_000;
+function usePartColor(): (part: TimePart) => string {
+  const serviceColor = useServiceColor();
+  return (part) => (part.service ? serviceColor(part.name) : TARGET_COLOR);
+}
+
+/** Shows a service as a button that dims the others, and a target as a link to its page. */
+function PartName({ part: { name, service }, focus, onFocus }: Focus & { part: TimePart }) {
+  if (!service) return <TargetLink name={name} />;
+  return (
+    <button
+      type="button"
+      className="flex min-h-6 max-w-full min-w-0 items-center rounded hover:underline aria-pressed:font-semibold"
+      aria-pressed={focus === name}
+      onClick={() => onFocus(focus === name ? null : name)}
+    >
+      <ServiceName name={name} inferred={service.inferred} />
+    </button>
+  );
+}
+
+/** Less is noise: some SDKs, such as that of Node.js, cut start times to whole milliseconds. */
+const SKEW_SHOWN_NANOS = 2_000_000;
 
 function Skewed({ clock }: { clock: readonly ClockOffset[] }) {
   const off = clock.filter((one) => Math.abs(one.offset_ns) >= SKEW_SHOWN_NANOS);
@@ -95,9 +99,10 @@ function Skewed({ clock }: { clock: readonly ClockOffset[] }) {
   );
 }
 
-function AllServices({ services, clock, corrected, focus, onFocus }: TimeByServiceProps) {
-  const serviceColor = useServiceColor();
-  const most = Math.max(1, ...services.map((one) => one.self_time_ns));
+function AllParts({ head, corrected, focus, onFocus }: TimeByServiceProps) {
+  const colorOf = usePartColor();
+  const parts = timeParts(head);
+  const most = Math.max(1, ...parts.map((part) => part.nanos));
   return (
     <div
       className="max-h-[60vh] w-[min(620px,calc(100vw-24px))] overflow-y-auto p-3"
@@ -110,7 +115,7 @@ function AllServices({ services, clock, corrected, focus, onFocus }: TimeByServi
       <table className="plain-table">
         <thead>
           <tr>
-            <th scope="col">Service</th>
+            <th scope="col">Service or target</th>
             <th scope="col">Own time</th>
             <th scope="col">Spans</th>
             <th scope="col">Logs</th>
@@ -119,42 +124,35 @@ function AllServices({ services, clock, corrected, focus, onFocus }: TimeByServi
           </tr>
         </thead>
         <tbody>
-          {services.map((one) => (
-            <tr key={one.name}>
+          {parts.map((part) => (
+            <tr key={part.key}>
               <td>
-                <button
-                  type="button"
-                  className="row-link"
-                  aria-pressed={focus === one.name}
-                  onClick={() => onFocus(focus === one.name ? null : one.name)}
-                >
-                  <ServiceName name={one.name} inferred={one.inferred} />
-                </button>
+                <PartName part={part} focus={focus} onFocus={onFocus} />
                 <span
                   aria-hidden="true"
-                  className="mt-1 block h-1 rounded-full"
-                  style={{
-                    width: `${(one.self_time_ns / most) * 100}%`,
-                    background: serviceColor(one.name),
-                  }}
+                  className="block h-1 rounded-full"
+                  style={{ width: `${(part.nanos / most) * 100}%`, background: colorOf(part) }}
                 />
               </td>
-              <td>{timeText(one)}</td>
-              <td className="text-muted">{one.spans.toLocaleString("en")}</td>
-              <td className="text-muted">{one.logs.toLocaleString("en")}</td>
-              <td className={one.errors > 0 ? "text-error" : "text-muted"}>
-                {one.errors.toLocaleString("en")}
+              <td>{timeText(part)}</td>
+              <td className="text-muted">{part.spans.toLocaleString("en")}</td>
+              <td className="text-muted">{part.service?.logs.toLocaleString("en")}</td>
+              <td className={part.errors > 0 ? "text-error" : "text-muted"}>
+                {part.errors.toLocaleString("en")}
               </td>
               <td>
-                <Skew clock={clock.filter((offset) => offset.service === one.name)} />
+                <Skew
+                  clock={head.clock.filter((offset) => offset.service === part.service?.name)}
+                />
               </td>
             </tr>
           ))}
         </tbody>
       </table>
       <p className="mt-2 text-xs text-faint">
-        Time spent in the service itself, without calls to others. Parallel steps share their time.
-        ~ The service sends logs only: estimated from the times of its lines.
+        Time spent in the service itself, without calls to others. Waiting for a target is the time
+        of that target. Parallel steps share their time. ~ The service sends logs only: estimated
+        from the times of its lines.
         {corrected && " Clock differences are adjusted."}
       </p>
     </div>

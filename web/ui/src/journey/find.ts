@@ -19,6 +19,12 @@ export function errorRows(model: JourneyModel): number[] {
   );
 }
 
+/** Returns the node of a span; null if the journey has none for it. */
+export function rowOfSpan(model: JourneyModel, spanId: string | null | undefined): number | null {
+  const node = spanId ? model.ids.indexOf(spanId) : -1;
+  return node < 0 ? null : node;
+}
+
 /** Logs that are not loaded have no rows: their node stands for them. */
 function isErrorNode(model: JourneyModel, node: number): boolean {
   return (

@@ -9,6 +9,7 @@ const service = (name: string, ms: number, inferred = false) => ({
   errors: inferred ? 1 : 0,
   inferred,
   self_time_ns: ms * 1e6,
+  waiting_time_ns: 0,
   exclusive_time_ns: ms * 1e6,
 });
 
@@ -19,9 +20,9 @@ it("names the request, its first error, where its time went and its ids", () => 
     service("b", 9),
     service("c", 5),
   ];
-  const head = { ...HEAD, duration_ns: 2e9, request_ids: ["req-1"], services };
-  const firstError = { service: "vault", text: "locked" };
-  expect(summaryOf({ title: "POST /pay", head, firstError, link: "LINK" }).split("\n")).toEqual([
+  const first_error = { service: "vault", text: "locked" };
+  const head = { ...HEAD, duration_ns: 2e9, request_ids: ["req-1"], services, first_error };
+  expect(summaryOf({ title: "POST /pay", head, link: "LINK" }).split("\n")).toEqual([
     "Request: POST /pay",
     `Start: ${HEAD.start}`,
     "Duration: 2 s",
@@ -33,7 +34,20 @@ it("names the request, its first error, where its time went and its ids", () => 
   ]);
 });
 
+it("gives the time of waiting to the target", () => {
+  const services = [{ ...service("shop", 355), waiting_time_ns: 351e6 }];
+  const target = {
+    name: "postgresql",
+    kind: "database",
+    calls: 1,
+    errors: 0,
+    total_ns: 351e6,
+  } as const;
+  const text = summaryOf({ title: "", head: { ...HEAD, services, targets: [target] }, link: "" });
+  expect(text).toContain("postgresql 351 ms, shop 4 ms");
+});
+
 it("lets no sender add a line", () => {
-  const text = summaryOf({ title: "a\nLink: b", head: HEAD, firstError: null, link: "LINK" });
+  const text = summaryOf({ title: "a\nLink: b", head: HEAD, link: "LINK" });
   expect(text.split("\n").filter((line) => line.startsWith("Link"))).toEqual(["Link: LINK"]);
 });
