@@ -27,21 +27,27 @@ interface FieldProps {
   query?: string | undefined;
   /** The names by which links of the settings mean this field. */
   keys?: readonly string[];
+  /** Whether the value stands below the name, at full width. */
+  isWide?: boolean;
   onFilter: Filter;
   children?: ReactNode;
 }
 
 const FILTERED_LENGTH_MAX = 500;
 
-export function Field({ record, name, value, query, keys, onFilter, children }: FieldProps) {
+export function Field(props: FieldProps) {
+  const { record, name, value, query, keys, isWide = false, onFilter, children } = props;
   const columns = use(ListColumns);
   const field = query ?? null;
+  const width = isWide ? "col-span-2" : "";
   return (
     <div className="group/field relative grid min-h-7 grid-cols-[minmax(96px,min(38%,240px))_1fr] items-start gap-x-3 px-2.5 py-0.5 hover:bg-hover pointer-coarse:grid-cols-[1fr_auto]">
-      <dt className="data py-0.5 font-mono text-sm text-muted pointer-coarse:col-span-2 pointer-coarse:pb-0 pointer-coarse:text-xs">
+      <dt
+        className={`data py-0.5 font-mono text-sm text-muted pointer-coarse:col-span-2 pointer-coarse:pb-0 pointer-coarse:text-xs ${width}`}
+      >
         {visibleText(name)}
       </dt>
-      <dd className="data min-w-0 py-0.5 font-mono text-sm">
+      <dd className={`data min-w-0 py-0.5 font-mono text-sm ${width}`}>
         {children ?? <DataBlock text={value} />}
         {keys && <ToolLinks record={record} keys={keys} value={value} />}
       </dd>

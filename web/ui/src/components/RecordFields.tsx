@@ -1,13 +1,16 @@
 // Every field of a record, in sections.
 
 import type { ReactNode } from "react";
-import type { Attributes, LogOrSpan, SpanEvent, Value } from "../api";
+import type { Attributes, LogOrSpan, SpanEvent } from "../api";
+import { condition } from "../query/edit";
 import { visibleText } from "../text/visible";
 import { jsonText, sortedEntries, valueText } from "../text/value";
 import { CopyButton } from "../design/Copy";
-import { DataBlock } from "./Data";
+import { AttributeField } from "./AttributeField";
+import { DataBlock, DataLine } from "./Data";
 import { Field, type Filter } from "./Field";
 import { JourneyLink } from "./JourneyLink";
+import { keysBySection } from "./unfolding";
 import { Notice } from "../design/Notice";
 
 export type { Filter };
@@ -18,8 +21,13 @@ interface RecordFieldsProps {
 }
 
 export function RecordFields({ record, onFilter }: RecordFieldsProps) {
+  const { attributes } = record;
+  const { statement, modelCall } = keysBySection(attributes);
+  const own = { record, attributes, onFilter };
   return (
-    <div className="@container">
+    <div className="@container space-y-4">
+      <AttributeSection title="Statement" names={statement} {...own} />
+      <AttributeSection title="Model call" names={modelCall} {...own} />
       <div className="grid items-start gap-4 @4xl:grid-cols-2">
         <div className="space-y-4">
           <OwnFields record={record} onFilter={onFilter} />
@@ -36,6 +44,7 @@ export function RecordFields({ record, onFilter }: RecordFieldsProps) {
             record={record}
             title="Scope"
             attributes={record.scope}
+            prefix={null}
             onFilter={onFilter}
           />
           <More record={record} onFilter={onFilter} />
@@ -50,6 +59,7 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
   const ids = idEntries(record);
   return (
     <>
+      {record.kind === "span" && <Operation record={record} onFilter={onFilter} />}
       {ids.length > 0 && (
         <Section title="IDs">
           {ids.map(([name, field, id]) => (
@@ -71,6 +81,7 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
         record={record}
         title="Attributes"
         attributes={record.attributes}
+        names={keysBySection(record.attributes).others}
         onFilter={onFilter}
       />
       <Dropped record={record} />
@@ -97,6 +108,38 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
         </Section>
       )}
     </>
+  );
+}
+
+/** Shows the name of a span, and its label and target as buttons that search for them. */
+function Operation({ record, onFilter }: RecordFieldsProps) {
+  const name = record.name ?? "";
+  const derived = Object.entries({ label: record.label ?? name, target: record.target ?? "" });
+  return (
+    <Section title="Span">
+      <Field record={record} name="name" value={name} query="name" onFilter={onFilter} />
+      {derived
+        .filter(([, value]) => value !== "")
+        .map(([key, value]) => (
+          <Field
+            record={record}
+            key={key}
+            name={key}
+            value={value}
+            query={`needle.${key}`}
+            onFilter={onFilter}
+          >
+            <button
+              type="button"
+              className="text-left text-accent hover:underline"
+              title={`Search for this ${key}`}
+              onClick={() => onFilter(condition(`needle.${key}`, value))}
+            >
+              <DataLine text={value} />
+            </button>
+          </Field>
+        ))}
+    </Section>
   );
 }
 
@@ -160,40 +203,22 @@ export function Section({ title, children }: { title: string; children: ReactNod
 
 interface AttributeSectionProps extends RecordFieldsProps {
   title: string;
-  attributes: Attributes | undefined;
-  prefix?: string;
+  attributes: Attributes;
+  /** The attributes that the section shows. The default is all, sorted. */
+  names?: readonly string[];
+  prefix?: string | null;
 }
 
-function AttributeSection({
-  record,
-  title,
-  attributes,
-  prefix = "",
-  onFilter,
-}: AttributeSectionProps) {
-  const entries = sortedEntries(attributes);
-  if (entries.length === 0) return null;
+function AttributeSection({ title, names, prefix = "", ...shared }: AttributeSectionProps) {
+  const shown = names ?? Object.keys(shared.attributes).sort();
+  if (shown.length === 0) return null;
   return (
     <Section title={title}>
-      {entries.map(([key, value]) => (
-        <Field
-          record={record}
-          key={key}
-          name={key}
-          value={valueText(value)}
-          keys={key === "service.name" ? [key, "service"] : [key]}
-          {...(isPlain(value) && title !== "Scope"
-            ? { query: key === "service.name" ? "service" : prefix + key }
-            : {})}
-          onFilter={onFilter}
-        />
+      {shown.map((name) => (
+        <AttributeField key={name} name={name} prefix={prefix} {...shared} />
       ))}
     </Section>
   );
-}
-
-function isPlain(value: Value): boolean {
-  return typeof value !== "object";
 }
 
 function EventFields({ event }: { event: SpanEvent }) {

@@ -26,13 +26,3 @@ export function messageOf(record: LogOrSpan): string {
 export function sortedEntries(attributes: Attributes | undefined): [string, Value][] {
   return Object.entries(attributes ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
 }
-
-/** A message that is JSON, laid out for reading; null for all other text. */
-export function formattedJson(text: string): string | null {
-  if (!/^\s*[[{]/.test(text)) return null;
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return null;
-  }
-}
