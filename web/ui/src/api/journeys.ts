@@ -1,6 +1,6 @@
 // Journeys: all records of one request in one tree, and lists of them.
 
-import { address, get, type Scoped, type Times } from "./http";
+import { address, errorOf, get, type Scoped, type Times } from "./http";
 import type { AnswerOf, Schemas } from "./schema";
 
 export type JourneyService = Schemas["JourneyService"];
@@ -68,6 +68,21 @@ export function skeleton(
     { id: p.id, inferred: p.inferred, corrected: p.corrected },
     signal,
   );
+}
+
+export type JourneyFormat = "html" | "otlp";
+
+/** Fetches a journey as a file, with the name that the server gives it. */
+export async function journeyFile(
+  p: Omit<JourneyParameters, "cursor" | "limit">,
+  format: JourneyFormat,
+): Promise<File> {
+  const response = await fetch(address("/api/v1/journey/{id}/export", { ...p, format }));
+  if (!response.ok) throw errorOf(response.status, await response.text());
+  const disposition = response.headers.get("content-disposition") ?? "";
+  const name = /filename="([^"]+)"/.exec(disposition)?.[1] ?? "journey";
+  const content = await response.blob();
+  return new File([content], name, { type: content.type });
 }
 
 /** The address of a journey, for a curl line. */

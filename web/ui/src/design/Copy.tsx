@@ -82,9 +82,11 @@ interface CopyMenuProps {
   icon: ReactNode;
   /** Made when the menu opens. */
   choices: () => readonly CopyChoice[];
+  /** Further items, below the choices. */
+  children?: ReactNode;
 }
 
-export function CopyMenu({ label, icon, choices }: CopyMenuProps) {
+export function CopyMenu({ label, icon, choices, children }: CopyMenuProps) {
   const [done, copy] = useCopied();
   return (
     <Menu
@@ -113,6 +115,7 @@ export function CopyMenu({ label, icon, choices }: CopyMenuProps) {
               <span className="w-full truncate font-mono text-xs text-faint">{choice.text}</span>
             </button>
           ))}
+          {children}
         </div>
       )}
     </Menu>

@@ -5,6 +5,7 @@ import { Icon } from "../design/Icon";
 import { CopyMenu } from "../design/Copy";
 import { useScope } from "../scope/ScopeProvider";
 import { shareChoices } from "./choices";
+import { JourneyDownloads } from "./JourneyDownloads";
 
 export function ShareMenu() {
   const location = useRouterState({ select: (state) => state.location });
@@ -16,6 +17,8 @@ export function ShareMenu() {
       choices={() =>
         shareChoices(location.pathname, new URLSearchParams(location.searchStr), scope)
       }
-    />
+    >
+      <JourneyDownloads />
+    </CopyMenu>
   );
 }
