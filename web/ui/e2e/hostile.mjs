@@ -140,6 +140,29 @@ async function openAllRows() {
   return page.locator(".table-detail").count();
 }
 
+/** Sends a span with markup in each kind of value that unfolds, and returns its trace id. */
+async function sendUnfolding() {
+  const text = "<img src=x onerror=hostile=1> ![a](/b) [c](javascript:hostile=1) \u202e";
+  const parts = [
+    { type: "text", content: text },
+    { type: "uri", modality: "image", uri: "/b" },
+  ];
+  const attributes = Object.entries({
+    "db.query.text": `SELECT a FROM ${text}`,
+    "gen_ai.input.messages": JSON.stringify([{ role: text, parts }]),
+    "gen_ai.prompt.0.content": text,
+    payload: JSON.stringify({ [text]: [text] }),
+  }).map(([key, stringValue]) => ({ key, value: { stringValue } }));
+  const traceId = "5e".repeat(16);
+  const time = `${Date.now()}000000`;
+  const times = { startTimeUnixNano: time, endTimeUnixNano: time };
+  const spans = [{ traceId, spanId: "5e".repeat(8), name: "chat", attributes, ...times }];
+  const data = { resourceSpans: [{ scopeSpans: [{ spans }] }] };
+  const sent = await context.request.post(`${base}/v1/traces`, { data });
+  assert.ok(sent.ok(), await sent.text());
+  return traceId;
+}
+
 try {
   const { records } = await api("search", { q: "probe:*", order: "asc", limit: "10000" });
   const times = records.map((record) => Date.parse(record.timestamp));
@@ -241,6 +264,12 @@ try {
     await assertInert(`journey ${id}, the end`);
   }
   passed(`${1 + journeys.length} journeys`);
+
+  await page.goto(`${base}/journey/${await sendUnfolding()}`);
+  await treeRows.first().click();
+  await page.getByRole("heading", { name: "Model call" }).waitFor();
+  await assertInert("unfolded values");
+  passed("unfolded values");
 
   for (const path of [
     "/journey/%3Cscript%3Ehostile=1%3C%2Fscript%3E",
