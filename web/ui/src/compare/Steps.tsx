@@ -75,7 +75,7 @@ function Row({ step, most, isChosen, onChoose }: RowProps) {
         >
           <ServiceName name={step.service} inferred={step.inferred} />
           <bdi className="truncate font-medium">{visibleText(step.label)}</bdi>
-          <TargetNote target={step.target} />
+          <TargetNote target={step.target} className="flex-1" />
         </button>
       </td>
       <td>

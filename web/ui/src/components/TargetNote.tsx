@@ -7,11 +7,11 @@ interface TargetNoteProps {
   className?: string;
 }
 
-/** Shows the target of a call, and nothing without one. In a flex row it gives way to the label. */
+/** Shows the target of a call, and nothing without one. */
 export function TargetNote({ target, className = "" }: TargetNoteProps) {
   if (!target) return null;
   return (
-    <span className={`min-w-0 shrink-[1000] truncate text-xs font-normal text-faint ${className}`}>
+    <span className={`min-w-0 truncate text-xs font-normal text-faint ${className}`}>
       <span aria-hidden="true">→ </span>
       <DataLine text={target} />
     </span>

@@ -101,7 +101,7 @@ function NodeWords({ node }: { node: JourneyNode }) {
       <span className={`truncate ${failed ? "text-error" : ""}`}>
         <DataLine text={node.label} />
       </span>
-      <TargetNote target={node.target} />
+      <TargetNote target={node.target} className="flex-1" />
     </>
   );
 }

@@ -154,7 +154,7 @@ function NodeWords({
       <bdi className="wf-operation">
         {logsOnly ? "logs only" : visibleText(labelOf(model, node))}
       </bdi>
-      <TargetNote target={targetOf(model, node)} />
+      <TargetNote target={targetOf(model, node)} className="flex-1" />
       {hidden > 0 && <span className="wf-count">+{hidden.toLocaleString("en")}</span>}
       {model.nodes === null && (model.logsTotal[node] ?? 0) > 0 && (
         <span className="wf-count">{counted(model.logsTotal[node] ?? 0, "log")}</span>
@@ -188,7 +188,7 @@ function GroupWords({ model, group }: { model: JourneyModel; group: AlikeGroup |
     <>
       <Dot service={serviceOf(model, group.first)} inferred={false} />
       <bdi className="wf-operation wf-group">{groupText(model, group)}</bdi>
-      <TargetNote target={targetOf(model, group.first)} />
+      <TargetNote target={targetOf(model, group.first)} className="flex-1" />
       {group.failed > 0 && <span className="wf-errors">{group.failed.toLocaleString("en")} ✗</span>}
     </>
   );
