@@ -117,8 +117,12 @@ function AllParts({ head, corrected, focus, onFocus }: TimeByServiceProps) {
           <tr>
             <th scope="col">Service or target</th>
             <th scope="col">Own time</th>
-            <th scope="col">Spans</th>
-            <th scope="col">Logs</th>
+            <th scope="col" className="max-sm:hidden">
+              Spans
+            </th>
+            <th scope="col" className="max-sm:hidden">
+              Logs
+            </th>
             <th scope="col">Errors</th>
             <th scope="col">Clock</th>
           </tr>
@@ -135,8 +139,10 @@ function AllParts({ head, corrected, focus, onFocus }: TimeByServiceProps) {
                 />
               </td>
               <td>{timeText(part)}</td>
-              <td className="text-muted">{part.spans.toLocaleString("en")}</td>
-              <td className="text-muted">{part.service?.logs.toLocaleString("en")}</td>
+              <td className="text-muted max-sm:hidden">{part.spans.toLocaleString("en")}</td>
+              <td className="text-muted max-sm:hidden">
+                {part.service?.logs.toLocaleString("en")}
+              </td>
               <td className={part.errors > 0 ? "text-error" : "text-muted"}>
                 {part.errors.toLocaleString("en")}
               </td>
