@@ -105,7 +105,13 @@ try {
     await first.waitFor();
     assert.match(await first.innerText(), /legacy-auth\s*~[12]\.\d+ s/);
     await user.click(first.getByRole("button"));
-    await user.click(tree(page).getByRole("row").filter({ hasText: "legacy-auth" }).first());
+    // The caller's row has the name too, as its target.
+    await user.click(
+      tree(page)
+        .getByRole("row")
+        .filter({ hasText: /^legacy-auth/ })
+        .first(),
+    );
     await page
       .getByRole("complementary", { name: "Details" })
       .getByText("waiting for the lock")
