@@ -2,14 +2,18 @@
 // The time of a service that only logs is estimated from its lines.
 
 import type { ClockOffset, JourneyHead } from "../api";
+import { TargetLink } from "../calls/TargetLink";
+import { DataLine } from "../components/Data";
 import { ServiceName } from "../components/Tags";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
 import { useServiceColor } from "../services/ServiceColors";
 import { visibleText } from "../text/visible";
 import { formatSigned } from "../time/duration";
-import { TARGET_COLOR, TargetLink } from "./TargetLink";
 import { timeParts, timeText, type TimePart } from "./timeParts";
+
+/** The colour of all targets. Hues tell services apart. */
+const TARGET_COLOR = "var(--muted)";
 
 interface Focus {
   focus: string | null;
@@ -73,7 +77,21 @@ function usePartColor(): (part: TimePart) => string {
 
 /** Shows a service as a button that dims the others, and a target as a link to its page. */
 function PartName({ part: { name, service }, focus, onFocus }: Focus & { part: TimePart }) {
-  if (!service) return <TargetLink name={name} />;
+  if (!service)
+    return (
+      <TargetLink
+        name={name}
+        withQuery={false}
+        className="flex min-h-6 min-w-0 items-center gap-1.5 hover:underline"
+      >
+        <span
+          aria-hidden="true"
+          className="size-2 shrink-0 rounded-full"
+          style={{ background: TARGET_COLOR }}
+        />
+        <DataLine text={name} className="truncate" />
+      </TargetLink>
+    );
   return (
     <button
       type="button"
