@@ -232,11 +232,12 @@ impl QueryEngine {
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
-                answer.notes.extend(match is_empty {
-                    _ if request.query.has_steps() => None,
-                    true => selection.suggestion(request.suggest),
-                    false => selection.note_on_path(request.suggest),
-                });
+                if is_empty && !request.query.has_steps() {
+                    answer.notes.extend(selection.suggestion(request.suggest));
+                }
+            }
+            if request.cursor.is_none() && !answer.records.is_empty() {
+                answer.notes.extend(selection.note_on_path(request.suggest));
             }
             Ok(answer)
         })

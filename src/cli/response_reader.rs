@@ -249,9 +249,9 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) label: String,
     #[serde(default)]
-    target: Option<String>,
+    pub(crate) target: Option<String>,
     #[serde(default)]
-    children: usize,
+    pub(crate) children: usize,
     #[serde(default)]
     pub(crate) start: Timestamp,
     #[serde(default)]

@@ -223,6 +223,7 @@ fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
         ("search", "service:nginx has:error", "service:nginx is:failed"),
         ("errors", "service:nginx", "service:nginx is:failed"),
         ("search", &path, &format!("*:{path}")),
+        ("journeys", &path, &format!("*:{path}")),
     ] {
         let answer = server.get(&format!("/api/v1/{route}"), &[("q", query)]).expect(200);
         let note = list(&answer, "notes")[0].as_str().unwrap();

@@ -52,7 +52,8 @@ static TYPE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The number of the line in a frame.
-static LINE: LazyLock<Regex> = LazyLock::new(|| constant(r"(?:, line |:line |\.\w+[:(])(\d+)"));
+static LINE: LazyLock<Regex> =
+    LazyLock::new(|| constant(r"(?:, line |:line |\.\w+:|\.php\()(\d+)"));
 
 const JAVA_CAUSE: &str = "\nCaused by: ";
 

@@ -123,9 +123,12 @@ impl QueryEngine {
             let cursor = position.map(str::to_owned);
             let context = context.before(until);
             let selection = context.select(&request.query, request.start, request.end)?;
+            let note = cursor.is_none().then(|| selection.note_on_path(false)).flatten();
             let predicate = selection.noting_skipped().stored()?;
             let mut answer =
                 find(&context, SearchRequest { cursor, ..request.clone() }, predicate)?;
+            let has_journeys = !answer.journeys.is_empty();
+            answer.notes.extend(note.filter(|_| has_journeys));
             note_filter(context.snapshot.filter(), &mut answer.completeness.reasons);
             answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
             Ok(answer)

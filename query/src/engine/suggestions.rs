@@ -46,14 +46,20 @@ impl Selection {
         (is_requested || is_few).then(probe).flatten().or_else(|| self.note_on_values(is_few))
     }
 
-    /// Suggests `*:/cart` for the word `/cart`, if that misses records with this path.
+    /// Suggests `*:/cart` for a first word `/cart` that finds some records. Without a probe, the
+    /// note has no proof.
     pub(super) fn note_on_path(&self, is_requested: bool) -> Option<String> {
-        let path = self.query.translated_text().trim();
-        let is_path = path.starts_with('/') && !path.contains(char::is_whitespace);
-        let may_probe = is_requested || self.context.snapshot.has_at_most(PROBED_RECORDS_MAX);
-        (is_path && may_probe && self.is_found(&format!("path:{} -{path}", listed(path)))).then(|| {
-            format!("words search messages and lines, but more records have this path: try `*:{path}`")
-        })
+        let text = self.query.translated_text().trim_start();
+        let path = text.split_whitespace().next().filter(|_| !self.query.has_steps())?;
+        // A regular expression also ends with a slash, but has no other one.
+        let is_expression = path.ends_with('/') && path.matches('/').count() <= 2;
+        (path.starts_with('/') && !is_expression).then_some(())?;
+        let others = format!("path:{} -{path}", listed(path));
+        let reason = match is_requested || self.context.snapshot.has_at_most(PROBED_RECORDS_MAX) {
+            true => self.is_found(&others).then_some("but more records have this path")?,
+            false => "and more records may have this path",
+        };
+        Some(format!("words search messages and lines, {reason}: try `*:{text}`"))
     }
 
     /// Suggests `is:failed` for `has:error`. An access line with a status of 5xx has no level.

@@ -326,14 +326,20 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
     equal_or_not(operand, "is", predicate)
 }
 
-/// The calls to a database, a cache or a queue that belong to no request, such as the polls of a
-/// worker: they are client spans without a parent.
+/// The calls that belong to no request, so their spans have no parent: the polls of a database, a
+/// cache or a queue, and the connections that a process opens by itself.
 pub(crate) fn background_calls() -> Predicate {
+    /// The spans of OpenTelemetry's instrumentations for the modules `dns` and `net` of Node.js.
+    const CONNECTING: [&str; 4] = ["dns.lookup", "tcp.connect", "tls.connect", "ipc.connect"];
     let systems = DATABASE_SYSTEM.keys().chain(MESSAGING_SYSTEM.keys()).map(str::to_owned);
-    Predicate::And(vec![
-        Predicate::IsRoot,
+    let is_poll = Predicate::And(vec![
         Predicate::compare(Field::SpanKind, Comparison::Equal, "client"),
         Predicate::Field { field: Field::Attribute(systems.collect()), test: FieldTest::Exists },
+    ]);
+    let connects = CONNECTING.map(|name| Predicate::compare(Field::Name, Comparison::Equal, name));
+    Predicate::And(vec![
+        Predicate::IsRoot,
+        Predicate::Or([is_poll].into_iter().chain(connects).collect()),
     ])
 }
 

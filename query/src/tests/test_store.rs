@@ -164,6 +164,9 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
         let resource = Some(resource.as_str()).filter(|_| !common.resource.is_empty());
         match record {
             Record::Span(span) => {
+                let mut scope = String::new();
+                Value::Map(common.scope.to_vec()).write_json(&mut scope);
+                spans.set_scope(Some(scope.as_str()).filter(|_| !common.scope.is_empty()));
                 spans.set_resource(resource, Some(&common.service));
                 common.attributes.iter().for_each(|(key, it)| spans.attributes().push(key, it));
                 spans.append(&SpanRow {

@@ -85,7 +85,7 @@ async function timeOfTargets(page) {
   await open(page, review, "?from=6h");
   const first = timesOf(page).getByRole("listitem").first();
   const link = new URL(await first.getByRole("link").getAttribute("href"), base);
-  assert.equal(link.href, `${base}/targets?name=openai+localhost%3A11434&from=6h`);
+  assert.equal(link.href, `${base}/targets?from=6h&name=openai+localhost%3A11434`);
   assert.doesNotMatch(await timesOf(page).innerText(), /clocks? off/);
   await timesOf(page)
     .getByRole("button", { name: /\d+ more/ })

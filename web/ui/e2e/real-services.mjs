@@ -176,7 +176,7 @@ async function affectedRequests(page, open) {
   const keyError = groups.filter({ hasText: "KeyError" }).locator("[data-numeric]");
   assert.deepEqual((await keyError.allInnerTexts()).slice(0, 2), [`${crashed}`, `${2 * crashed}`]);
 
-  const rateLimit = groups.filter({ hasText: "429" });
+  const rateLimit = groups.filter({ hasText: /429|Rate limit/ });
   assert.equal(await rateLimit.count(), 1, "one failure has one row");
   assert.equal(await rateLimit.locator("[data-numeric]").first().innerText(), `${refused.length}`);
   await rateLimit.getByText("+ 3 groups of the same requests").click();

@@ -46,7 +46,10 @@ export function FieldDifferences({ sides, fields = 6 }: FieldDifferencesProps) {
       </p>
     );
   const { fields: all, selected_total: selected, baseline_total: baseline, skipped } = query.data;
-  const telling = all.filter((field) => tellingValues(field).length > 0);
+  // A field that only restates how the selected records ended comes last.
+  const telling = all
+    .filter((field) => tellingValues(field).length > 0)
+    .toSorted((a, b) => Number(a.is_outcome) - Number(b.is_outcome));
   if (selected === 0 || baseline === 0) {
     return (
       <p className="text-sm text-muted">

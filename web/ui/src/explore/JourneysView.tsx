@@ -16,6 +16,7 @@ import { useScope } from "../scope/ScopeProvider";
 import { useServiceColor } from "../services/ServiceColors";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
+import { errorText } from "../journey/summary";
 import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { EarlierResults } from "../query/EarlierResults";
@@ -183,10 +184,11 @@ function FirstError({ row }: { row: JourneySummary }) {
         {row.errors} {row.errors === 1 ? "error" : "errors"}
       </span>
     );
+  const text = errorText(row.first_error);
   return (
     <span className="flex min-w-0 items-center gap-2">
-      <span className="truncate text-error" title={visibleText(row.first_error.text)}>
-        <DataLine text={row.first_error.text} />
+      <span className="truncate text-error" title={visibleText(text)}>
+        <DataLine text={text} />
       </span>
       <ServiceName
         name={row.first_error.service}

@@ -8,6 +8,7 @@ import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
+import { errorText } from "../journey/summary";
 import { BACKGROUND, namesBackground } from "../query/background";
 import { allOf, condition, narrowable } from "../query/edit";
 import { WholeRequests } from "../query/WholeRequests";
@@ -70,7 +71,7 @@ function FailedRequest({ request }: { request: JourneySummary }) {
   return (
     <li>
       <JourneyLink id={id} className={LINK_CLASS}>
-        <DataLine text={error?.text || root} />
+        <DataLine text={(error && errorText(error)) || root} />
       </JourneyLink>
       <Origin service={error?.service ?? services[0] ?? ""} time={start}>
         <span className="w-14 text-right">{formatDuration(request.duration_ns)}</span>

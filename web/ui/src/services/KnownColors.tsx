@@ -3,7 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, type ReactNode } from "react";
 import { fieldValues } from "../api";
-import { SLOT_COUNT, slotsAmong } from "./color";
+import { settledSlots, SLOT_COUNT } from "./color";
 import { ServiceColors } from "./ServiceColors";
 
 const HOUR_MS = 3_600_000;
@@ -25,6 +25,6 @@ export function KnownColors({ children }: { children: ReactNode }) {
     staleTime: Infinity,
     retry: false,
   });
-  const slotOf = useMemo(() => slotsAmong(names ?? []), [names]);
+  const slotOf = useMemo(() => settledSlots(names ?? []), [names]);
   return <ServiceColors value={slotOf}>{children}</ServiceColors>;
 }

@@ -1,5 +1,13 @@
 import { expect, it } from "vitest";
-import { hashName, SLOT_COUNT, serviceSlot, slotColor, slotsAmong } from "./color";
+import {
+  COLOR_COUNT,
+  hashName,
+  SLOT_COUNT,
+  serviceSlot,
+  settledSlots,
+  slotColor,
+  slotsAmong,
+} from "./color";
 
 it("hashes as the terminal does", () => {
   // The test vectors of FNV-1a.
@@ -34,4 +42,10 @@ it("keeps the settled colours on a page with some of the services", () => {
   const settled = slotsAmong(["gateway", "inventory", "shipping"]);
   for (const names of [["shipping"], ["inventory", "shipping"]])
     expect(names.map(slotsAmong(names, settled))).toEqual(names.map(settled));
+});
+
+it("gives a few services different hues", () => {
+  const names = ["rentals", "stations", "mailer", "nginx", "shop", "worker"];
+  const hues = names.map(settledSlots(names)).map((slot) => slot % COLOR_COUNT);
+  expect(new Set(hues).size).toBe(names.length);
 });

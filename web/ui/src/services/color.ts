@@ -46,6 +46,21 @@ export function slotsAmong(names: readonly string[], usual: SlotOf = serviceSlot
   return (name) => moved.get(name) ?? usual(name);
 }
 
+/** Returns slots for all known services. Two of them share a hue only if no other hue is free. */
+export function settledSlots(names: readonly string[]): SlotOf {
+  const hueOf = (name: string) => serviceSlot(name) % COLOR_COUNT;
+  const taken = new Set(names.map(hueOf));
+  const free = Array.from({ length: COLOR_COUNT }, (_, hue) => hue).filter(
+    (one) => !taken.has(one),
+  );
+  const moved = new Map<string, number | undefined>();
+  for (const name of names.toSorted()) {
+    // The first name of a hue keeps it.
+    if (!taken.delete(hueOf(name))) moved.set(name, free.shift());
+  }
+  return slotsAmong(names, (name) => moved.get(name) ?? serviceSlot(name));
+}
+
 /** The CSS colour of a slot: the hue itself, nearer to the text, nearer to the page. */
 export function slotColor(slot: number): string {
   const hue = `var(--svc-${slot % COLOR_COUNT})`;
