@@ -102,7 +102,7 @@ pub struct Node {
     /// Whether the node represents a parent that was not received.
     pub missing: bool,
     /// Irregularities: `self_parent`, `cycle`, `conflict`, `negative_duration`, `long_duration`
-    /// (more than 30 days).
+    /// (more than 30 days), `duplicate_statement` (another instrumentation has recorded it too).
     pub flags: Vec<&'static str>,
     /// The span, or null for an inferred or missing one.
     #[serde(with = "record")]
@@ -121,6 +121,16 @@ pub struct Node {
     /// Number of its logs with severity error and above.
     #[serde(skip)]
     pub log_errors: usize,
+}
+
+impl Node {
+    /// The flag of a span whose statement a sibling has recorded too.
+    pub const DUPLICATE_STATEMENT: &str = "duplicate_statement";
+
+    /// Whether it has that flag. It then counts as no call of its own.
+    pub fn is_duplicate(&self) -> bool {
+        self.flags.contains(&Node::DUPLICATE_STATEMENT)
+    }
 }
 
 /// A log record of a node.

@@ -61,6 +61,7 @@
 //!   `report`.
 
 mod collect;
+pub(crate) mod duplicate_statements;
 mod infer;
 mod matching;
 pub(crate) mod peer_names;

@@ -81,6 +81,7 @@ impl RequiredColumns {
             column::MORE_IDS,
             column::SERVICE_NAME,
             column::RESOURCE,
+            column::SCOPE,
             column::SEVERITY_NUMBER,
             column::DURATION,
             column::NAME,

@@ -156,8 +156,8 @@ fn steps(journeys: [&Journey; 2]) -> Vec<StepDiff> {
         for node in journey.nodes.iter().filter(|node| !node.missing) {
             let key = (&node.service, &node.label, &node.target);
             let step = &mut steps.entry(key).or_insert((node, [StepTotals::default(); 2])).1[side];
-            step.count += 1;
-            step.errors += u64::from(node.status == StatusCode::ERROR);
+            step.count += u64::from(!node.is_duplicate());
+            step.errors += u64::from(!node.is_duplicate() && node.status == StatusCode::ERROR);
             step.self_time_ns = step.self_time_ns.saturating_add(node.self_time_ns);
         }
     }

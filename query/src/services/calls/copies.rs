@@ -1,8 +1,8 @@
 //! Finds the statements that two instrumentations of a service both record.
 //!
-//! `opentelemetry-bootstrap` installs one for SQLAlchemy and one for its driver, and each makes a
-//! span for every statement. So two entries that differ only in their scope, and have about as many
-//! calls, are the same calls.
+//! A journey finds [each pair of spans](crate::stitch::duplicate_statements). The list of calls
+//! counts spans one by one, without their siblings. So it takes two entries for the same calls if
+//! they differ only in their scope, and have about as many calls.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};

@@ -2,7 +2,7 @@ use needle_storage::model::{Record, SpanKind, Tenant, Value};
 
 use crate::language::Query;
 use crate::limits::CALL_ENTRIES_MAX;
-use crate::response::{CallsAnswer, CallsRequest, SearchRequest};
+use crate::response::{CallsAnswer, CallsRequest, PeerNaming, SearchRequest, ServicesRequest};
 use crate::stitch::tests::builder::Shop;
 use crate::tests::test_store::TestStore;
 
@@ -101,17 +101,24 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
 }
 
 #[test]
-fn a_statement_that_two_instrumentations_record_counts_once() {
+fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_and_the_graph() {
     let mut shop = Shop::default();
-    let scopes = ["orm", "driver", "orm", "driver", "other driver"];
-    for (id, name) in (2..).zip(scopes) {
-        statement(&mut shop, id, 1, "SELECT a FROM items");
+    shop.span("web", SpanKind::SERVER, 1, 0, 0, 100);
+    let pairs = (0..5).flat_map(|at| [("orm", 10 * at, 5), ("driver", 10 * at + 1, 3)]);
+    for (id, (name, start, length)) in (2..).zip(pairs.chain([("other driver", 60, 1)])) {
+        shop.span("web", SpanKind::CLIENT, id, 1, start, start + length);
+        shop.attribute("db.system", "mysql").attribute("db.statement", "SELECT a FROM items");
         let scope = vec![("name".to_owned(), Value::String(name.to_owned()))];
-        shop.edit_span(|span| span.common.scope = scope.into());
+        shop.edit_span(|span| (span.name, span.common.scope) = ("SELECT".into(), scope.into()));
     }
     let store = TestStore::of_records(&shop.records);
     let answer = calls(&store, None);
     let counts = answer.calls.iter().map(|call| (call.calls, count(&store, &call.query)));
-    assert_eq!(Vec::from_iter(counts), [(2, 2), (1, 1)]);
-    assert_eq!((answer.targets[0].calls, answer.notes.len()), (3, 1));
+    assert_eq!(Vec::from_iter(counts), [(5, 5), (1, 1)]);
+    assert_eq!((answer.targets[0].calls, answer.notes.len()), (6, 1));
+    let journey = shop.stitched();
+    assert_eq!((journey.targets[0].calls, journey.groups[0].count), (6, 6));
+    let (engine, tenant) = (store.engine(), Tenant::default());
+    let graph = engine.graph(&tenant, ServicesRequest::default(), PeerNaming::Targets);
+    assert_eq!(store.runtime.block_on(graph).unwrap().edges[0].calls, 6);
 }

@@ -12,6 +12,7 @@ use needle_storage::model::labels::{
 };
 use needle_storage::model::{AttributeColumn, ColumnValue, RecordsView};
 use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
 
 use crate::response::PeerNaming;
 use crate::stitch::peer_names::{authority_of, host_of, name_similarity};
@@ -46,10 +47,15 @@ pub(super) struct PeerNumber {
     pub(super) number: u32,
     /// Whether it is a database, a queue or a model, and no endpoint.
     pub(super) is_system: bool,
+    /// For a database: a hash of the instrumentation that has recorded the call.
+    pub(super) scope: Option<u32>,
 }
 
 /// The name and the type of a peer, as a span has them.
 type PeerTexts<'a> = [Option<Cow<'a, str>>; 2];
+
+/// What decides the [`PeerNumber`] of a span. The last part is the code of its scope.
+type PeerKey<'a> = (PeerTexts<'a>, LabelSource<'a>, Option<usize>);
 
 /// Reads the peers of the spans in one view.
 pub(super) struct PeerReader<'v, 'a> {
@@ -59,7 +65,7 @@ pub(super) struct PeerReader<'v, 'a> {
     /// So many of [`KEYS`] name a peer.
     names: usize,
     sources: LabelSourceReader<'v, 'a>,
-    numbers: HashMap<(PeerTexts<'a>, LabelSource<'a>), Option<PeerNumber>, ahash::RandomState>,
+    numbers: HashMap<PeerKey<'a>, Option<PeerNumber>, ahash::RandomState>,
 }
 
 impl<'v, 'a> PeerReader<'v, 'a> {
@@ -93,11 +99,18 @@ impl<'v, 'a> PeerReader<'v, 'a> {
         for (key, value) in self.view.other_attributes(row) {
             KEYS.iter().position(|known| *known == key).into_iter().for_each(|at| offer(at, value));
         }
-        let key = (texts, self.sources.get(row).for_target());
-        *self.numbers.entry(key).or_insert_with_key(|(texts, source)| {
+        let scopes = self.view.scope();
+        let key = (texts, self.sources.get(row).for_target(), scopes.and_then(|it| it.code(row)));
+        *self.numbers.entry(key).or_insert_with_key(|(texts, source, _)| {
             let peer = Peer::of(texts, source.target())?;
-            let is_system = peer.target.as_ref().is_some_and(|it| it.kind != TargetKind::Endpoint);
-            Some(PeerNumber { number: number_of(&peer), is_system })
+            let kind = peer.target.as_ref().map_or(TargetKind::Endpoint, |target| target.kind);
+            let scope = scopes.and_then(|scopes| scopes.get(row)).unwrap_or_default();
+            Some(PeerNumber {
+                number: number_of(&peer),
+                is_system: kind != TargetKind::Endpoint,
+                scope: (kind == TargetKind::Database)
+                    .then(|| XxHash3_64::oneshot(scope.as_bytes()) as u32),
+            })
         })
     }
 }

@@ -10,13 +10,16 @@ use super::peers::{PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
+use crate::stitch::duplicate_statements::{Statement, duplicates};
 
 /// The scope of a span that matches the query.
 pub(super) const MATCHING: u32 = 1;
 
 /// The columns that are read.
-pub(super) const COLUMNS: [&str; 8] = [
+pub(super) const COLUMNS: [&str; 10] = [
     column::RECORD_ID,
+    column::TIMESTAMP,
+    column::SCOPE,
     column::TRACE_ID,
     column::SPAN_ID,
     column::PARENT_SPAN_ID,
@@ -39,7 +42,7 @@ pub(super) struct Span {
     peer: Option<PeerNumber>,
     duration_ns: i64,
     failed: bool,
-    /// Its start, if the scan reads it.
+    /// Its start.
     pub(super) time: UnixNanos,
     /// A number that the caller has given it.
     scope: u32,
@@ -202,6 +205,7 @@ impl Trace<'_> {
             let is_answered = std::mem::replace(&mut answered[transport], true);
             answered[call] |= is_answered;
         }
+        duplicates(self.statements()).into_iter().for_each(|index| answered[index] = true);
         let spans = self.0.iter().zip(answered);
         for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
             let to_peer = |peer: PeerNumber| {
@@ -213,6 +217,16 @@ impl Trace<'_> {
             };
             take(span.peer.map_or(Found::Unanswered, to_peer), [span.scope; 2]);
         }
+    }
+
+    fn statements(&self) -> Vec<Statement<(SpanId, u32, u32), u32>> {
+        let statement = |(number, span): (usize, &&Span)| {
+            let peer = span.peer?;
+            let time = span.time..span.time.saturating_add_signed(span.duration_ns.max(0));
+            let group = (span.parent?, span.service, peer.number);
+            Some(Statement { group, scope: peer.scope?, time, number })
+        };
+        self.0.iter().enumerate().filter_map(statement).collect()
     }
 
     /// The spans with an id, and the index of the first one.

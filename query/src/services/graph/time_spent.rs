@@ -76,16 +76,17 @@ impl Steps {
     /// Adds the steps of a journey, and returns the sum of their times: the journey's duration.
     fn add(&mut self, journey: &Journey) -> i64 {
         let mut met = HashSet::new();
-        let mut add = |key: StepKey, name: &str, self_time_ns: i64, exclusive_time_ns: i64| {
-            let step = self.0.entry(key.clone()).or_default();
-            if step.calls == 0 || *name < *step.name {
-                name.clone_into(&mut step.name);
-            }
-            step.calls += 1;
-            step.journeys += u64::from(met.insert(key));
-            step.self_time_ns = step.self_time_ns.saturating_add(self_time_ns);
-            step.exclusive_time_ns = step.exclusive_time_ns.saturating_add(exclusive_time_ns);
-        };
+        let mut add =
+            |key: StepKey, name: &str, calls: u64, [self_time_ns, exclusive_time_ns]: [i64; 2]| {
+                let step = self.0.entry(key.clone()).or_default();
+                if step.journeys == 0 || *name < *step.name {
+                    name.clone_into(&mut step.name);
+                }
+                step.calls += calls;
+                step.journeys += u64::from(met.insert(key));
+                step.self_time_ns = step.self_time_ns.saturating_add(self_time_ns);
+                step.exclusive_time_ns = step.exclusive_time_ns.saturating_add(exclusive_time_ns);
+            };
         let mut busy_ns: i64 = 0;
         for node in journey.nodes.iter().filter(|node| !node.missing) {
             let key = StepKey {
@@ -94,13 +95,14 @@ impl Steps {
                 target: node.target.clone(),
                 inferred: !node.is_span,
             };
-            add(key, &node.name, node.self_time_ns, node.exclusive_time_ns);
+            let calls = u64::from(!node.is_duplicate());
+            add(key, &node.name, calls, [node.self_time_ns, node.exclusive_time_ns]);
             busy_ns = busy_ns.saturating_add(node.self_time_ns);
         }
         let idle_ns = journey.end.since(journey.start).saturating_sub(busy_ns).max(0);
         if idle_ns > 0 {
             let key = StepKey { label: BETWEEN_STEPS.into(), inferred: true, ..StepKey::default() };
-            add(key, BETWEEN_STEPS, idle_ns, 0);
+            add(key, BETWEEN_STEPS, 1, [idle_ns, 0]);
         }
         busy_ns + idle_ns
     }

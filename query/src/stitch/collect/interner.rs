@@ -12,6 +12,7 @@ use needle_storage::model::{Attributes, CanonicalId, CommonFields, Log, Span};
 use super::access_line::AccessLine;
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
+use crate::response::TargetKind;
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]
@@ -79,9 +80,14 @@ impl SourceInterner {
         let labelled = LabelSource::of_span(&span);
         let label = self.name(&labelled.label().unwrap_or_default());
         let target = labelled.target().map(|it| (self.name(&it.to_string()), it.kind.into()));
+        let scope_name = matches!(target, Some((_, TargetKind::Database))).then(|| {
+            let name = common.scope.iter().find(|(key, _)| key == "name");
+            self.name(name.and_then(|(_, name)| name.as_str()).unwrap_or_default())
+        });
         SpanHeader {
             label,
             target,
+            scope_name,
             record_id: common.record_id,
             trace_id: common.trace_id,
             span_id: common.span_id,

@@ -31,6 +31,8 @@ pub(crate) struct SpanHeader {
     pub(crate) label: Arc<str>,
     /// The name of its target, and what that is.
     pub(crate) target: Option<(Arc<str>, TargetKind)>,
+    /// The name of its instrumentation, if it calls a database.
+    pub(crate) scope_name: Option<Arc<str>>,
     pub(crate) source: Arc<RecordSource>,
     /// Those of [`SPAN_KEYS`](super::SPAN_KEYS) that are not only read for the label and target.
     pub(crate) attributes: Attributes,

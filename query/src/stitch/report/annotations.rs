@@ -162,7 +162,8 @@ fn pauses(nodes: &[Node], records: &[NodeRecords]) -> Vec<Pause> {
 fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
     type Key<'a> = (Option<usize>, [&'a str; 3], Option<&'a str>, SpanKind);
     let mut members_by_key: HashMap<Key<'_>, Vec<usize>, ahash::RandomState> = HashMap::default();
-    for (index, node) in nodes.iter().enumerate().filter(|(_, node)| node.is_span) {
+    for (index, node) in nodes.iter().enumerate().filter(|(_, it)| it.is_span && !it.is_duplicate())
+    {
         let names = [&*node.service, &*node.name, &*node.label];
         let key = (parents[index], names, node.target.as_deref(), node.kind);
         members_by_key.entry(key).or_default().push(index);

@@ -12,6 +12,7 @@ use super::failure::shows_failure;
 use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
+use crate::stitch::duplicate_statements::{Statement, duplicates};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
 
 /// The records of a node that may not have been read as a whole yet.
@@ -43,6 +44,7 @@ impl NodeRecords {
 
 /// All nodes in pre-order, and the records of each.
 pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRecords>) {
+    flag_duplicate_statements(&mut tree);
     let order = TreeOrder::of(&tree, corrected);
     let is_no_span = |root: &usize| tree.nodes[*root].node_kind != NodeKind::Span;
     let main_root = order.roots.iter().copied().min_by_key(is_no_span);
@@ -113,6 +115,22 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns, is_request });
     }
     (nodes, records)
+}
+
+fn flag_duplicate_statements(tree: &mut Tree) {
+    let statements = tree.nodes.iter().enumerate().filter_map(|(number, node)| {
+        let span = node.span.as_ref()?;
+        let group = (node.parent?, &*node.service, &*span.target.as_ref()?.0, &*span.label);
+        Some(Statement {
+            group,
+            scope: span.scope_name.as_deref()?,
+            time: node.start..node.end,
+            number,
+        })
+    });
+    for number in duplicates(statements.collect()) {
+        tree.nodes[number].flags.push(Node::DUPLICATE_STATEMENT);
+    }
 }
 
 /// The label of each node. A proxy knows no routes, so its request takes the label of the span that

@@ -46,8 +46,9 @@ pub(super) fn targets(nodes: &[Node], waited_for: &[Option<usize>]) -> Vec<Targe
         };
         let new = || TargetSummary { name: name.to_owned(), kind, ..TargetSummary::default() };
         let target = by_name.entry(name).or_insert_with(new);
-        target.calls += u64::from(call == index);
-        target.errors += u64::from(call == index && node.status == StatusCode::ERROR);
+        let is_call = call == index && !node.is_duplicate();
+        target.calls += u64::from(is_call);
+        target.errors += u64::from(is_call && node.status == StatusCode::ERROR);
         target.total_ns = target.total_ns.saturating_add(node.self_time_ns);
     }
     let mut targets = Vec::from_iter(by_name.into_values());

@@ -31,7 +31,7 @@ impl<'a> RecordsView<'a> {
     }
 
     /// Converts several rows to headers, which have only what determines the position in a journey:
-    /// ids, times, names, statuses, links, and attributes with these keys.
+    /// ids, times, names, statuses, links, scopes of spans, and attributes with these keys.
     pub(crate) fn outline_reader<'v>(&'v self, attributes: &'v [&'v str]) -> RecordReader<'v, 'a> {
         RecordReader { outline: Some(attributes), ..self.reader() }
     }
@@ -140,7 +140,7 @@ impl RecordReader<'_, '_> {
         let view = self.view;
         let resource =
             shared(&mut self.resources, view.resource, row).unwrap_or_else(|| self.nothing.clone());
-        let scope = view.scope.filter(|_| self.outline.is_none());
+        let scope = view.scope.filter(|_| self.outline.is_none() || view.signal == Signal::Spans);
         let scope = shared(&mut self.scopes, scope, row).unwrap_or_else(|| self.nothing.clone());
         let attributes = match self.outline {
             None => view.sorted_attributes(row, |_| true),

@@ -175,11 +175,13 @@ function NodeWords({
 /** "48 × parse chunk · total 12.8 s · max 355 ms" */
 export function groupText(
   model: JourneyModel,
-  { members, totalNanos, slowest, isMiddleware }: AlikeGroup,
+  { members, totalNanos, slowest, kind }: AlikeGroup,
 ): string {
-  if (isMiddleware) return `${members.length.toLocaleString("en")} × middleware`;
+  const count = members.length.toLocaleString("en");
+  if (kind === "middleware") return `${count} × middleware`;
+  if (kind === "duplicates") return `${count} × duplicate by a second instrumentation`;
   const name = visibleText(labelOf(model, members[0] ?? 0)) || "(no name)";
-  return `${members.length.toLocaleString("en")} × ${name} · total ${formatDuration(totalNanos)} · max ${formatDuration(model.duration[slowest] ?? 0)}`;
+  return `${count} × ${name} · total ${formatDuration(totalNanos)} · max ${formatDuration(model.duration[slowest] ?? 0)}`;
 }
 
 function GroupWords({ model, group }: { model: JourneyModel; group: AlikeGroup | undefined }) {
@@ -188,7 +190,9 @@ function GroupWords({ model, group }: { model: JourneyModel; group: AlikeGroup |
     <>
       <Dot service={serviceOf(model, group.first)} inferred={false} />
       <bdi className="wf-operation wf-group">{groupText(model, group)}</bdi>
-      <TargetNote target={targetOf(model, group.first)} className="flex-1" />
+      {group.kind === "alike" && (
+        <TargetNote target={targetOf(model, group.first)} className="flex-1" />
+      )}
       {group.failed > 0 && <span className="wf-errors">{group.failed.toLocaleString("en")} ✗</span>}
     </>
   );

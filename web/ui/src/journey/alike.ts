@@ -1,8 +1,8 @@
 // Finds the nodes that share one row until it is unfolded: siblings that do the same, such as a
-// batch of fifty steps, and runs of middleware.
+// batch of fifty steps, runs of middleware, and statements that were recorded twice.
 
 import { middlewareRuns } from "./middleware";
-import { errorsIn, type JourneyModel } from "./model";
+import { errorsIn, FLAG_DUPLICATE, type JourneyModel } from "./model";
 
 /** Fewer are read faster than a summary of them. */
 const ALIKE_MIN = 5;
@@ -17,8 +17,8 @@ export interface AlikeGroup {
   totalNanos: number;
   slowest: number;
   failed: number;
-  /** Whether it is a run of middleware, whose row does not hide what is below its members. */
-  isMiddleware: boolean;
+  /** The row of middleware does not hide what is below its members. */
+  kind: "alike" | "middleware" | "duplicates";
 }
 
 export interface Alike {
@@ -33,12 +33,14 @@ export interface Alike {
 export function findAlike(model: JourneyModel): Alike {
   const groupOf = new Int32Array(model.count).fill(-1);
   const groups = new Map<number, AlikeGroup>();
-  for (const members of middlewareRuns(model)) {
+  const foldWhole = (members: number[], kind: AlikeGroup["kind"]) => {
     const [first = 0] = members;
     for (const node of members) groupOf[node] = first;
-    // Failures have their own rows.
-    groups.set(first, { ...summary(model, members), first, failed: 0, isMiddleware: true });
-  }
+    // Other rows show the failures.
+    groups.set(first, { ...summary(model, members), first, failed: 0, kind });
+  };
+  for (const members of middlewareRuns(model)) foldWhole(members, "middleware");
+  for (const members of duplicatesOf(model)) foldWhole(members, "duplicates");
   for (const members of membersOf(model, groupOf)) {
     if (members.length < ALIKE_MIN) continue;
     const group = summary(model, members);
@@ -50,9 +52,21 @@ export function findAlike(model: JourneyModel): Alike {
     const [first] = hidden;
     if (first === undefined || hidden.length < 2) continue;
     for (const node of hidden) groupOf[node] = first;
-    groups.set(first, { ...group, first, isMiddleware: false });
+    groups.set(first, { ...group, first, kind: "alike" });
   }
   return { groups, groupOf };
+}
+
+/** Returns the duplicate statements of each parent. */
+function duplicatesOf({ flags, parent }: JourneyModel): Iterable<number[]> {
+  const lists = new Map<number | undefined, number[]>();
+  flags.forEach((own, node) => {
+    if ((own & FLAG_DUPLICATE) === 0) return;
+    const list = lists.get(parent[node]) ?? [];
+    list.push(node);
+    lists.set(parent[node], list);
+  });
+  return lists.values();
 }
 
 /** Groups the children of each parent that are in no group yet by service, name, label and target. */
@@ -69,10 +83,7 @@ function membersOf(model: JourneyModel, groupOf: Int32Array): Iterable<number[]>
   return lists.values();
 }
 
-function summary(
-  model: JourneyModel,
-  members: number[],
-): Omit<AlikeGroup, "first" | "isMiddleware"> {
+function summary(model: JourneyModel, members: number[]): Omit<AlikeGroup, "first" | "kind"> {
   let totalNanos = 0;
   let failed = 0;
   let slowest = members[0] ?? 0;

@@ -12,6 +12,9 @@ export const FLAG_CRITICAL = 2;
 export const FLAG_INFERRED = 4;
 export const FLAG_MISSING = 8;
 export const FLAG_MIDDLEWARE = 16;
+export const FLAG_DUPLICATE = 32;
+/** The flag of the server for a statement that another instrumentation has recorded too. */
+export const DUPLICATE_STATEMENT = "duplicate_statement";
 
 export const LEVELS: readonly Level[] = [
   "none",
@@ -156,6 +159,7 @@ function flagsOf(node: JourneyNode): number {
     // A span whose place is inferred was measured all the same.
     (node.inferred && !node.span && !isRequest(node.node_id) ? FLAG_INFERRED : 0) |
     (node.middleware ? FLAG_MIDDLEWARE : 0) |
+    (node.flags?.includes(DUPLICATE_STATEMENT) ? FLAG_DUPLICATE : 0) |
     (node.missing ? FLAG_MISSING : 0)
   );
 }

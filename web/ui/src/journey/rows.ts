@@ -81,7 +81,7 @@ export function visibleRows(model: JourneyModel, folding: Folding, logMode: LogM
 
 /** Tells whether a node is a member of a run of middleware. */
 function isInRun(alike: Alike, node: number): boolean {
-  return alike.groups.get(alike.groupOf[node] ?? -1)?.isMiddleware ?? false;
+  return alike.groups.get(alike.groupOf[node] ?? -1)?.kind === "middleware";
 }
 
 /** Returns for each node the number of its ancestors that have a row. */

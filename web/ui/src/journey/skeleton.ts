@@ -4,7 +4,9 @@ import type { Skeleton } from "../api";
 import { isErrorStatus } from "../level";
 import { parseInstant } from "../time/instant";
 import {
+  DUPLICATE_STATEMENT,
   FLAG_CRITICAL,
+  FLAG_DUPLICATE,
   FLAG_ERROR,
   FLAG_INFERRED,
   FLAG_MIDDLEWARE,
@@ -39,7 +41,8 @@ export function buildSkeleton(skeleton: Skeleton): JourneyModel {
   });
 }
 
-function flagsOf({ columns, critical, missing, middleware, inferred }: Skeleton): Uint8Array {
+function flagsOf(skeleton: Skeleton): Uint8Array {
+  const { columns, critical, missing, middleware, inferred } = skeleton;
   const failed = columns.status.values.map(isErrorStatus);
   const flags = Uint8Array.from(columns.status.codes, (code) => (failed[code] ? FLAG_ERROR : 0));
   const set = (node: number, flag: number) => {
@@ -48,6 +51,8 @@ function flagsOf({ columns, critical, missing, middleware, inferred }: Skeleton)
   for (const node of critical) set(node, FLAG_CRITICAL);
   for (const node of missing) set(node, FLAG_MISSING);
   for (const node of middleware) set(node, FLAG_MIDDLEWARE);
+  for (const { node, flags: names } of skeleton.flags)
+    if (names.includes(DUPLICATE_STATEMENT)) set(node, FLAG_DUPLICATE);
   for (const { node } of inferred)
     if (UNMEASURED.test(columns.node_id[node] ?? "")) set(node, FLAG_INFERRED);
   return flags;

@@ -53,7 +53,7 @@ pub(crate) fn write(
         predicate: &Predicate::All,
         start: None,
         end: None,
-        columns: &[&spans::COLUMNS[..], &DIMENSIONS.columns(), &[column::TIMESTAMP]].concat(),
+        columns: &[&spans::COLUMNS[..], &DIMENSIONS.columns()].concat(),
         attributes: &[&peers::scanned_keys()[..], &ENVIRONMENT_KEYS].concat(),
         also: None,
     };
