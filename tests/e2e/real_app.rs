@@ -221,7 +221,6 @@ fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
     let path = failed_requests()[0]["path"].as_str().unwrap().to_owned();
     for (route, query, offer) in [
         ("search", "service:nginx has:error", "service:nginx is:failed"),
-        ("errors", "service:nginx", "service:nginx is:failed"),
         ("search", &path, &format!("*:{path}")),
         ("journeys", &path, &format!("*:{path}")),
     ] {
@@ -229,4 +228,6 @@ fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
         let note = list(&answer, "notes")[0].as_str().unwrap();
         assert!(note.ends_with(&format!("try `{offer}`")), "{query}: {note}");
     }
+    let errors = server.get("/api/v1/errors", &[("q", "service:nginx")]).expect(200);
+    assert!(errors["notes"][0].as_str().unwrap().ends_with("is:failed finds them"), "{errors}");
 }

@@ -34,6 +34,7 @@ const SOURCE_FIELDS: [&str; 8] = [
 ];
 /// The first words of a query that are tried as their values.
 const NAME_WORDS_MAX: usize = 2;
+const ONLY_FAILED: &str = "no record is an error, but requests have failed";
 
 impl Selection {
     /// The note with the suggestion.
@@ -63,14 +64,22 @@ impl Selection {
     }
 
     /// Suggests `is:failed` for `has:error`. An access line with a status of 5xx has no level.
-    pub(super) fn note_on_failed_requests(&self) -> Option<String> {
+    fn note_on_failed_requests(&self) -> Option<String> {
         let text = self.query.translated_text();
         let terms = describe(text, None).clauses.into_iter().next()?.terms;
         let is_on_errors = |term: &&Term| !term.negated && text[term.range()].contains("has:error");
         let range = terms.iter().find(is_on_errors)?.range();
         let query = format!("{}is:failed{}", &text[..range.start], &text[range.end..]);
-        self.is_found(&query)
-            .then(|| format!("no record is an error, but requests have failed: try `{query}`"))
+        self.is_found(&query).then(|| format!("{ONLY_FAILED}: try `{query}`"))
+    }
+
+    /// The same for an empty list of errors. It offers no query, because a client would apply that
+    /// to the list.
+    pub(super) fn note_beside_errors(&self) -> Option<String> {
+        let text = self.query.translated_text().trim();
+        let failed = format!("({}) is:failed", if text.is_empty() { "*" } else { text });
+        self.is_found(&failed)
+            .then(|| format!("{ONLY_FAILED}: a search of the records for is:failed finds them"))
     }
 
     /// Suggests `*:a` for the word `a`. Few records are probed, and for more the note has no proof.
@@ -129,8 +138,8 @@ impl Selection {
 
     /// Suggests a search of statements for pasted SQL, whose quotes and placeholders are no words.
     fn note_on_statement(&self) -> Option<String> {
-        let text = self.query.translated_text().trim().trim_matches('…').trim();
-        text.contains(['?', '%', '$', '=', '(']).then_some(())?;
+        let text = self.query.text().trim().trim_matches('…').trim();
+        text.contains(['?', '%', '$', '=', '(', '<', '>']).then_some(())?;
         let value = regex_text(&regex::escape(text));
         [STATEMENT_PATTERN, "needle.statement"].into_iter().find_map(|field| {
             let query = format!("{field}:{value}");

@@ -44,5 +44,5 @@ export async function linkToGrafana(page) {
   const href = await page.getByRole("link", { name: "Metrics in Grafana" }).getAttribute("href");
   const time = Date.parse(record.timestamp);
   const range = `from=${time - 900_000}&to=${time + 900_000}`;
-  assert.equal(href, `https://grafana.example/d/UID?var-service=shop&${range}`);
+  assert.equal(href, `https://host/d/UID?var-service=shop&${range}`);
 }

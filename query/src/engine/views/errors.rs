@@ -67,8 +67,7 @@ impl QueryEngine {
             groups.truncate(limit);
             let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
             if total == 0 && !scope.query.has_steps() {
-                let none = context.select(&all.narrowed("has:error")?.query, start, end)?;
-                notes.extend(none.note_on_failed_requests());
+                notes.extend(context.select(&scope.query, start, end)?.note_beside_errors());
             }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,

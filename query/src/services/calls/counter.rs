@@ -16,9 +16,17 @@ use super::repeats::{MostRepeated, Repeats};
 use crate::language::background_calls;
 use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX};
 use crate::rollups::sketch::SketchBuilder;
+use crate::stitch::duplicate_statements::{Statement, duplicates};
 
-pub(super) const COLUMNS: [&str; 5] =
-    [column::SERVICE_NAME, column::TRACE_ID, column::STATUS_CODE, column::DURATION, column::SCOPE];
+pub(super) const COLUMNS: [&str; 7] = [
+    column::SERVICE_NAME,
+    column::TRACE_ID,
+    column::STATUS_CODE,
+    column::DURATION,
+    column::SCOPE,
+    column::TIMESTAMP,
+    column::PARENT_SPAN_ID,
+];
 
 pub(super) const SCOPE_NAME: &str = "scope.name";
 
@@ -112,6 +120,8 @@ fn name_of_scope(json: &str) -> Option<String> {
 pub(super) struct Totals {
     pub(super) calls: u64,
     pub(super) errors: u64,
+    /// The calls that enclose the span by which another instrumentation records them.
+    pub(super) enclosing: u64,
     pub(super) total_ns: i64,
     /// The input tokens and the output tokens, if a call states them.
     pub(super) tokens: [Option<u64>; 2],
@@ -122,6 +132,7 @@ impl Totals {
     pub(super) fn add(&mut self, other: &Totals) {
         self.calls += other.calls;
         self.errors += other.errors;
+        self.enclosing += other.enclosing;
         self.total_ns = self.total_ns.saturating_add(other.total_ns);
         for (sum, tokens) in self.tokens.iter_mut().zip(other.tokens) {
             *sum = sum.iter().copied().chain(tokens).reduce(u64::saturating_add);
@@ -141,6 +152,9 @@ pub(super) struct StoredCalls {
 #[derive(Default)]
 pub(super) struct CallCounter {
     keys: IndexSet<CallKey, ahash::RandomState>,
+    /// For each key, a number that is equal for the keys that differ only in their scope.
+    statements: Vec<usize>,
+    without_scopes: IndexSet<CallKey, ahash::RandomState>,
     /// By the numbers of the group and of the key.
     entries: IndexMap<(u32, usize), (Totals, SketchBuilder), ahash::RandomState>,
     repeats: Repeats,
@@ -158,6 +172,7 @@ impl CallCounter {
         let mut tokens = FIELDS.tokens.each_ref().map(|field| FieldReader::new(field, view));
         let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
         let mut known: HashMap<_, usize, ahash::RandomState> = HashMap::default();
+        let mut statements = Vec::new();
         for (row, group) in rows.iter().zip(groups) {
             let is_background = background.next_if_eq(row).is_some();
             let row = *row as usize;
@@ -175,9 +190,21 @@ impl CallCounter {
                 errors: u64::from(view.status(row) == Some(StatusCode::ERROR)),
                 total_ns: duration_ns,
                 tokens: if is_model { tokens.each_mut().map(stated) } else { [None; 2] },
-                repeated: None,
+                ..Totals::default()
             };
             let entry = self.entries.entry((*group, number));
+            if key.scope_name.is_some()
+                && let Some(parent) = view.trace_id(row).zip(view.parent_span_id(row))
+            {
+                let time = view.time(row)..view.time(row).saturating_add_signed(duration_ns);
+                let group = (parent, self.statements[number]);
+                statements.push(Statement {
+                    group,
+                    scope: scope_code,
+                    time,
+                    number: entry.index(),
+                });
+            }
             if let Some(trace_id) = view.trace_id(row).filter(|_| key.label.is_some()) {
                 self.repeats.add(trace_id, entry.index());
             }
@@ -185,6 +212,7 @@ impl CallCounter {
             totals.add(&call);
             sketch.add(duration_ns);
         }
+        duplicates(statements).iter().for_each(|pair| self.entries[pair.outer].0.enclosing += 1);
     }
 
     fn number(&mut self, mut key: CallKey) -> usize {
@@ -192,7 +220,12 @@ impl CallCounter {
             let Some(wider) = key.wider(self.keys.len()) else { break };
             key = wider;
         }
-        self.keys.insert_full(key).0
+        let (number, is_new) = self.keys.insert_full(key);
+        if is_new {
+            let statement = CallKey { scope_name: None, ..self.keys[number].clone() };
+            self.statements.push(self.without_scopes.insert_full(statement).0);
+        }
+        number
     }
 
     /// The calls of each of so many groups, by their keys.

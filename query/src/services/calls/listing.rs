@@ -1,13 +1,13 @@
 //! Turns counted calls into the entries of an answer, each with the query for its spans.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use needle_storage::model::TraceId;
 use needle_storage::model::labels::{Target, TargetKind};
 
+use super::Entries;
 use super::counter::{CallKey, SCOPE_NAME, Totals};
-use super::{Entries, copies};
 use crate::language::{LABEL, STATEMENT_PATTERN, TARGET, listed};
 use crate::limits::{CALL_ENTRIES_MAX, CALLS_LISTED};
 use crate::response::{CallSummary, CallsAnswer, CallsRequest, RepeatedCall, TargetSummary};
@@ -22,7 +22,7 @@ pub(super) fn answer(
     let is_full = entries.all.len() >= CALL_ENTRIES_MAX;
     let keys = Vec::from_iter(entries.all.keys().cloned());
     let neighbours = Neighbours::of(&keys);
-    let mut notes = copies::remove(&mut entries);
+    let mut notes = remove_duplicates(&mut entries);
     let mut calls = Vec::new();
     for ((service, key), (totals, durations)) in entries.all {
         let carried = neighbours.carried_by(&service, &key);
@@ -61,6 +61,22 @@ pub(super) fn answer(
         notes.push(format!("no call has the target {target}: the list of all calls has the names"));
     }
     CallsAnswer { calls, total, targets, notes, ..CallsAnswer::default() }
+}
+
+/// Removes the entries whose calls another instrumentation records too. Returns a note for each
+/// service that has some.
+///
+/// The counter sees a pair of spans only within one batch of rows, so most calls are enough.
+fn remove_duplicates(entries: &mut Entries) -> Vec<String> {
+    let mut services = BTreeSet::new();
+    entries.all.retain(|(service, _), (totals, _)| {
+        let is_duplicate = totals.enclosing * 4 >= totals.calls * 3;
+        services.extend(is_duplicate.then(|| service.clone()));
+        !is_duplicate
+    });
+    let note =
+        |service| format!("two instrumentations record statements of {service}: each counts once");
+    services.into_iter().map(note).collect()
 }
 
 fn numbers(totals: &Totals, durations: Durations) -> CallSummary {

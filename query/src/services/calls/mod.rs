@@ -3,7 +3,6 @@
 //! Each call is one span, and counts by its own attributes. So a table of a rollup has the same
 //! numbers as a scan, whichever rollups the rest of its trace is in.
 
-mod copies;
 mod counter;
 mod listing;
 mod repeats;

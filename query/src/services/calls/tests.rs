@@ -111,7 +111,8 @@ fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_an
         let scope = vec![("name".to_owned(), Value::String(name.to_owned()))];
         shop.edit_span(|span| (span.name, span.common.scope) = ("SELECT".into(), scope.into()));
     }
-    let store = TestStore::of_records(&shop.records);
+    let store = TestStore::of_shards(&[]);
+    store.append_records(&shop.records, 0);
     let answer = calls(&store, None);
     let counts = answer.calls.iter().map(|call| (call.calls, count(&store, &call.query)));
     assert_eq!(Vec::from_iter(counts), [(5, 5), (1, 1)]);

@@ -10,7 +10,7 @@ use super::peers::{PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
-use crate::stitch::duplicate_statements::{Statement, duplicates};
+use crate::stitch::duplicate_statements::{Recordings, Statement, duplicates};
 
 /// The scope of a span that matches the query.
 pub(super) const MATCHING: u32 = 1;
@@ -205,7 +205,11 @@ impl Trace<'_> {
             let is_answered = std::mem::replace(&mut answered[transport], true);
             answered[call] |= is_answered;
         }
-        duplicates(self.statements()).into_iter().for_each(|index| answered[index] = true);
+        for Recordings { outer, inner } in duplicates(self.statements()) {
+            // The span that counts shows the failure.
+            answered[if self.0[inner].failed && !self.0[outer].failed { outer } else { inner }] =
+                true;
+        }
         let spans = self.0.iter().zip(answered);
         for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
             let to_peer = |peer: PeerNumber| {

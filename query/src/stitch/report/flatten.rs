@@ -12,7 +12,7 @@ use super::failure::shows_failure;
 use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
-use crate::stitch::duplicate_statements::{Statement, duplicates};
+use crate::stitch::duplicate_statements::{Recordings, Statement, duplicates};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
 
 /// The records of a node that may not have been read as a whole yet.
@@ -128,8 +128,11 @@ fn flag_duplicate_statements(tree: &mut Tree) {
             number,
         })
     });
-    for number in duplicates(statements.collect()) {
-        tree.nodes[number].flags.push(Node::DUPLICATE_STATEMENT);
+    for Recordings { outer, inner } in duplicates(statements.collect()) {
+        let has_failed = |at: usize| status_of(&tree.nodes[at], &[]) == StatusCode::ERROR;
+        // The span that counts shows the failure.
+        let duplicate = if has_failed(inner) && !has_failed(outer) { outer } else { inner };
+        tree.nodes[duplicate].flags.push(Node::DUPLICATE_STATEMENT);
     }
 }
 

@@ -70,7 +70,6 @@ fn a_proxy_stands_above_a_span_that_goes_on_after_its_response() {
         named(&mut shop, "GET", &[("http.method", "GET"), ("http.route", "/bikes/{id}")]);
         shop.log("nginx", 0, "served").request("req-00000001").attribute("rt", "0.048");
         shop.attribute("method", "GET").attribute("path", "/bikes/7").attribute("status", "200");
-        shop.attribute("client.address", "10.0.0.7");
         let journey = shop.journey("req-00000001");
         let tree = journey.nodes.iter().map(|it| (it.depth, &*it.service));
         assert_eq!(Vec::from_iter(tree), [(0, "nginx"), (1, "web")], "{span_ms}");

@@ -329,7 +329,7 @@ impl Pair<'_> {
 fn serves(span: &Party, front: &Party) -> bool {
     span.side == Side::Span
         && span.needs_parent
-        && front.line.as_ref().is_some_and(|line| line.client.is_some())
+        && front.line.is_some()
         && is_same_request(&span.label, &front.label) == Some(true)
 }
 
