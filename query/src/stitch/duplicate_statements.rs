@@ -53,7 +53,7 @@ pub(crate) fn duplicates<G: Ord + Copy, S: Ord + Copy>(
             let candidates = (0..single.len()).rev().take(CANDIDATES_MAX).filter(encloses);
             match candidates.min_by_key(|at| single[*at].time.end) {
                 Some(at) => {
-                    pairs.push(Recordings { outer: single.remove(at).number, inner: inner.number })
+                    pairs.push(Recordings { outer: single.remove(at).number, inner: inner.number });
                 }
                 None => single.push(inner),
             }
