@@ -139,7 +139,8 @@ impl Selection {
     /// Suggests a search of statements for pasted SQL, whose quotes and placeholders are no words.
     fn note_on_statement(&self) -> Option<String> {
         let text = self.query.text().trim().trim_matches('…').trim();
-        text.contains(['?', '%', '$', '=', '(', '<', '>']).then_some(())?;
+        // A single condition such as `ms<5` is no SQL, and the probes would read every shard.
+        (text.contains(['?', '%', '$', '=', '(', '<', '>']) && text.contains(' ')).then_some(())?;
         let value = regex_text(&regex::escape(text));
         [STATEMENT_PATTERN, "needle.statement"].into_iter().find_map(|field| {
             let query = format!("{field}:{value}");
