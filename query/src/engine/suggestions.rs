@@ -129,7 +129,12 @@ impl Selection {
         let mut words = terms.iter().filter(is_word).map(Term::range);
         let first = words.next().filter(|_| terms.len() <= ACROSS_TERMS_MAX)?;
         let end = words.next_back().map_or(first.end, |last| last.end);
-        let value = listed(text[first.start..end].trim_matches('"'));
+        let words = text[first.start..end].trim_matches('"');
+        // These probes scan. Among many records, they need a verb, a path or a port as a reason.
+        let has_verb = words.bytes().take_while(u8::is_ascii_uppercase).count() >= 3;
+        let is_likely = has_verb || words.contains(['/', ':']);
+        (is_likely || self.context.snapshot.has_at_most(PROBED_RECORDS_MAX)).then_some(())?;
+        let value = listed(words);
         [(LABEL, "labels"), (TARGET, "targets")].into_iter().find_map(|(field, what)| {
             let query = format!("{}{field}:{value}{}", &text[..first.start], &text[end..]);
             self.is_found(&query).then(|| format!("words do not search {what}: try `{query}`"))
