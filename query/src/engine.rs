@@ -16,6 +16,7 @@ mod journeys;
 mod memory;
 mod metrics;
 mod pages;
+mod probes;
 mod report;
 mod requests;
 mod run;
@@ -63,6 +64,7 @@ use deadline::AskedRange;
 pub use memory::AnswerMemory;
 use memory::QueryMemory;
 use metrics::Metrics;
+use probes::ProbeBudget;
 use run::{internal_error, outcome};
 pub use sql::serve_statement;
 use tails::TailDispatchers;
@@ -222,22 +224,24 @@ impl QueryEngine {
         request: SearchRequest,
     ) -> Result<SearchAnswer, QueryError> {
         self.answer("search", tenant, move |context| {
+            let began = Instant::now();
             let selection = context.select(&request.query, request.start, request.end)?;
             let mut answer = selection.page(&request)?;
             if request.cursor.is_none() && answer.completeness.covered.is_none() {
                 selection.count_skipped(search::time_of_page(&request, &answer));
             }
+            let budget = || ProbeBudget::of(context, request.suggest, began.elapsed());
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.suggestion(request.suggest));
+                    answer.notes.extend(selection.suggestion(budget()));
                 }
             }
             if request.cursor.is_none() && !answer.records.is_empty() {
-                answer.notes.extend(selection.note_on_path(request.suggest));
+                answer.notes.extend(selection.note_on_path(budget()));
             }
             Ok(answer)
         })

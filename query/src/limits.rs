@@ -32,12 +32,15 @@ pub(crate) const TIMEOUT_RESERVE_SHARE: u32 = 10;
 /// Records on one page of a search. A larger limit is reduced to this, and the cursor leads to the
 /// rest.
 pub(crate) const SEARCH_LIMIT_MAX: usize = 100_000;
-/// Conditions of an empty search that are tried on different records of a request, the records
-/// whose journeys are tried, and the work of one probe. A scan checks for cancellation for each
-/// batch and shard, and for every 256 rows that it tests.
+/// Conditions of an empty search that are tried on different records of a request, and the records
+/// whose journeys are tried.
 pub(crate) const ACROSS_TERMS_MAX: usize = 8;
 pub(crate) const ACROSS_RECORDS_MAX: usize = 200;
-pub(crate) const ACROSS_PROBE_CHECKS_MAX: usize = 4_096;
+/// The time for all probes of a suggestion.
+pub(crate) const PROBE_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(1);
+/// The same for a quick one, as a multiple of the time of the answer. The last probe stops only
+/// after its batch, and the whole must stay below ten answers.
+pub(crate) const PROBE_ANSWERS_MAX: u32 = 5;
 /// Up to so many records, an empty search tries other queries by itself, also in all values.
 pub(crate) const PROBED_RECORDS_MAX: u64 = 10_000;
 /// Records that a search for journeys reads at a time.

@@ -28,7 +28,7 @@ const RANGE_GROWTH: u64 = 6;
 /// These ranges get this fraction of the time that the whole had. The timeout leaves a ninth.
 const EXTRA_TIME_SHARE: u32 = 13;
 /// How often the timer looks at the query.
-const POLL: Duration = Duration::from_millis(10);
+pub(super) const POLL: Duration = Duration::from_millis(10);
 
 /// Computes the answer for the time from a start on.
 pub(super) type Compute<'a, T> =
@@ -125,7 +125,7 @@ impl QueryContext {
         let (stopped, progress) = (Arc::<AtomicBool>::default(), Arc::<ScanProgress>::default());
         let (context, cancelled) = (self.watched(stopped.clone(), &progress), self.cancelled());
         let mut forecast = deadline.map(|deadline| Forecast::new(Instant::now(), deadline));
-        let mut reason_to_stop = move || {
+        let reason_to_stop = move || {
             if cancelled() {
                 return Some(Stop::Cancelled);
             } else if is_late() {
@@ -134,23 +134,36 @@ impl QueryContext {
             let (read, unread) = (progress.read(), progress.unread());
             forecast.as_mut()?.observe(Instant::now(), read, unread).map(Stop::TooSlow)
         };
-        let (running, ended) = channel::<()>();
-        std::thread::scope(|scope| {
-            let timer = scope.spawn(move || {
-                while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-                    if let Some(reason) = reason_to_stop() {
-                        stopped.store(true, Ordering::Relaxed);
-                        return Err(reason);
-                    }
-                }
-                Ok(())
-            });
-            let answer = context.complete(compute(&context, start));
-            drop(running);
-            // A read that is stopped may return what it has so far.
-            timer.join().expect("the timer does not panic").map(|()| answer)
-        })
+        let work = || context.complete(compute(&context, start));
+        let (answer, stop) = with_timer(&stopped, POLL, reason_to_stop, work);
+        // A read that is stopped may return what it has so far.
+        stop.map_or(Ok(answer), Err)
     }
+}
+
+/// Runs `work` while a timer thread looks for a reason to set `stopped`. Returns the result, and
+/// the reason if there was one.
+pub(super) fn with_timer<T, R: Send>(
+    stopped: &AtomicBool,
+    interval: Duration,
+    mut reason_to_stop: impl FnMut() -> Option<R> + Send,
+    work: impl FnOnce() -> T,
+) -> (T, Option<R>) {
+    let (running, ended) = channel::<()>();
+    std::thread::scope(|scope| {
+        let timer = scope.spawn(move || {
+            while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                if let Some(reason) = reason_to_stop() {
+                    stopped.store(true, Ordering::Relaxed);
+                    return Some(reason);
+                }
+            }
+            None
+        });
+        let result = work();
+        drop(running);
+        (result, timer.join().expect("the timer does not panic"))
+    })
 }
 
 /// An answer that is partial if it has a later start than the client asked for.

@@ -5,12 +5,14 @@
 //! cursor, and the node refuses the page.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
 use needle_storage::predicate::{IdKind, Predicate};
 
 use super::QueryEngine;
 use super::context::QueryContext;
+use super::probes::ProbeBudget;
 use super::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::cache::{CacheKey, CachedJourney};
@@ -19,7 +21,7 @@ use crate::journey::{first_error, list, neighbor_clocks, slowest};
 use crate::language::ids;
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
-use crate::response::{Journey, JourneyRequest, JourneysAnswer, Order, SearchRequest};
+use crate::response::{Journey, JourneyRequest, JourneysAnswer, Order, SearchRequest, Suggest};
 use crate::search;
 use crate::stitch::StitchOptions;
 
@@ -123,7 +125,8 @@ impl QueryEngine {
             let cursor = position.map(str::to_owned);
             let context = context.before(until);
             let selection = context.select(&request.query, request.start, request.end)?;
-            let note = cursor.is_none().then(|| selection.note_on_path(false)).flatten();
+            let budget = ProbeBudget::of(&context, Suggest::Untried, Duration::ZERO);
+            let note = cursor.is_none().then(|| selection.note_on_path(budget)).flatten();
             let predicate = selection.noting_skipped().stored()?;
             let mut answer =
                 find(&context, SearchRequest { cursor, ..request.clone() }, predicate)?;

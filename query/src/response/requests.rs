@@ -29,9 +29,20 @@ pub struct SearchRequest {
     pub cursor: Option<String>,
     /// The order by time, then by record id.
     pub order: Order,
-    /// Whether an empty search tries other queries for its suggestion, however many records there
-    /// are.
-    pub suggest: bool,
+    /// How long an empty search tries other queries for its suggestion.
+    pub suggest: Suggest,
+}
+
+/// The effort for a suggestion. Among few records, all other queries are tried in any case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Suggest {
+    /// No other query is tried.
+    #[default]
+    Untried,
+    /// Others are tried for a few times as long as the search took.
+    Quick,
+    /// Others are tried for up to a second.
+    Thorough,
 }
 
 /// Parameters for an aggregation.

@@ -122,7 +122,8 @@ impl Pages<'_> {
         let mut parameters = self.parameters.clone();
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-        parameters.extend((self.suggests && !self.started).then(|| ("suggest", true.to_string())));
+        parameters
+            .extend((self.suggests && !self.started).then(|| ("suggest", "quick".to_owned())));
         let mut page: SearchPage =
             self.client.ask_any_version("/api/v1/search", &mut parameters)?;
         // A server may allow only small pages, so a large one is requested only if it is needed.

@@ -7,6 +7,7 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
+use std::time::Instant;
 
 use needle_sql::{ErrorText, FRAME_START, MemoryCharge, SqlError};
 use needle_storage::model::{Record, RecordId, Tenant, UnixNanos};
@@ -20,6 +21,7 @@ use super::shared_requests::fold_by_requests;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
+use crate::engine::probes::ProbeBudget;
 use crate::engine::sql::query_error;
 use crate::error::QueryError;
 use crate::language::{listed, regex_text};
@@ -27,7 +29,7 @@ use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_H
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
-use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
+use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope, Suggest};
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, IS_ERROR, Occurrence, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
@@ -51,6 +53,7 @@ impl QueryEngine {
         let layout = HistogramRequest { start, end, buckets: Some(buckets), ..Default::default() };
         let range = AskedRange::of(&scope.query, start, end);
         self.answer_in_time("errors", tenant, range, move |context, start| {
+            let began = Instant::now();
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
             let all = Scope { start, ..scope.clone() };
             let continued = ContinuedErrors::of(context, &all)?;
@@ -67,7 +70,8 @@ impl QueryEngine {
             groups.truncate(limit);
             let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
             if total == 0 && !scope.query.has_steps() {
-                notes.extend(context.select(&scope.query, start, end)?.note_beside_errors());
+                let budget = ProbeBudget::of(context, Suggest::Quick, began.elapsed());
+                notes.extend(context.select(&scope.query, start, end)?.note_beside_errors(budget));
             }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,

@@ -130,7 +130,7 @@ struct Anytime {
 impl Anytime {
     fn search(client: &Client, query: &str) -> anyhow::Result<Anytime> {
         let search = Search { query: query.to_owned(), newest_first: true, ..Search::default() };
-        let mut pages = client.search(&search, Some(1)).with_suggestion();
+        let mut pages = client.search(&search, Some(1));
         let newest = pages.next().transpose()?;
         Ok(Anytime {
             newest: newest.map(|raw| serde_json::from_str(raw.get())).transpose()?,
@@ -139,9 +139,9 @@ impl Anytime {
     }
 }
 
-/// Whether a note of the server says that a field has the words of a query, or may have them.
+/// Whether a note of the server offers another query for the words of this one.
 fn is_offer(note: &str) -> bool {
-    note.starts_with("words search messages")
+    note.starts_with("words ")
 }
 
 /// Names the services of a query that no record has, each with a similar one.

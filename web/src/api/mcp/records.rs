@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use needle_query::model::Record;
 use needle_query::model::conventions::{HOST, POD, VERSION};
 use needle_query::{
-    AggregateRequest, PatternsRequest, SearchRequest, cell_text, journey_id, record_message,
-    time_text,
+    AggregateRequest, PatternsRequest, SearchRequest, Suggest, cell_text, journey_id,
+    record_message, time_text,
 };
 
 use super::arguments::Call;
@@ -26,8 +26,8 @@ pub(super) async fn search(call: Call) -> Result<String, ApiError> {
     }
     let (query, start, end) = (call.query.clone(), call.start, call.end);
     let limit = call.limit.unwrap_or(RECORDS_DEFAULT);
-    let request =
-        SearchRequest { query, start, end, limit, suggest: true, ..SearchRequest::default() };
+    let suggest = Suggest::Thorough;
+    let request = SearchRequest { query, start, end, limit, suggest, ..SearchRequest::default() };
     let answer = call.within(call.engine().search(&call.tenant, request)).await?;
     let mut text = call.answer("/explore?view=records");
     text.line(&format!("{} records", answer.records.len()));

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
 use needle_query::model::UnixNanos;
-use needle_query::{Order, Scope, SearchRequest};
+use needle_query::{Order, Scope, SearchRequest, Suggest};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
@@ -120,9 +120,9 @@ pub(crate) struct SearchParameters {
     pub(super) order: Option<String>,
     /// Names of fields, separated by commas. Each entry gets their values in `fields`.
     pub(super) fields: Option<String>,
-    /// Whether an empty search tries other queries, to suggest one in `notes`. That may take much
-    /// longer than the search. False by default, but up to 10,000 records are always tried.
-    #[param(value_type = Option<bool>)]
+    /// How long an empty search tries other queries, to suggest one in `notes`: with `quick` five
+    /// times as long as the search took, with `true` up to a second. Without it, they are tried
+    /// only among up to 10,000 records.
     pub(super) suggest: Option<String>,
 }
 
@@ -166,8 +166,20 @@ impl SearchParameters {
             limit,
             cursor: non_empty(self.cursor),
             order: order(self.order)?,
-            suggest: boolean("suggest", self.suggest, false)?,
+            suggest: suggest(self.suggest)?,
         })
+    }
+}
+
+fn suggest(text: Option<String>) -> Result<Suggest, ApiError> {
+    match non_empty(text).as_deref() {
+        None | Some("false") => Ok(Suggest::Untried),
+        Some("quick") => Ok(Suggest::Quick),
+        Some("true") => Ok(Suggest::Thorough),
+        Some(other) => {
+            let hint = "use true, quick or false".to_owned();
+            Err(ApiError::Parameter { name: "suggest", value: other.to_owned(), hint })
+        }
     }
 }
 

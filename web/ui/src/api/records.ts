@@ -31,7 +31,7 @@ export interface SearchParameters extends Scoped {
   /** Names whose values each record gets in `fields`. */
   fields?: readonly string[];
   /** Whether the server takes the time to suggest another query if nothing matches. */
-  suggest?: true;
+  suggest?: "true";
 }
 
 export function search(p: SearchParameters, signal?: AbortSignal): Promise<SearchAnswer> {

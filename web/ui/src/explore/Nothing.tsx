@@ -33,7 +33,7 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
   });
   const suggested = useQuery({
     queryKey: ["suggestion", q, times, asOf],
-    queryFn: ({ signal }) => search({ q, ...times, limit: 1, suggest: true }, signal),
+    queryFn: ({ signal }) => search({ q, ...times, limit: 1, suggest: "true" }, signal),
     enabled:
       !hasNotes &&
       q !== "" &&
