@@ -45,6 +45,8 @@ pub(crate) const PROBE_ANSWERS_MAX: u32 = 5;
 pub(crate) const PROBED_RECORDS_MAX: u64 = 10_000;
 /// Records that a search for journeys reads at a time.
 pub(crate) const JOURNEYS_SCAN_RECORDS: usize = if cfg!(test) { 16 } else { 512 };
+/// Journeys of another kind after which a page ends. Its cursor leads to the rest.
+pub(crate) const JOURNEYS_SKIPPED_MAX: u64 = if cfg!(test) { 40 } else { 10_000 };
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.
 pub(crate) const JOURNEYS_LIMIT_MAX: usize = 1_000;
 

@@ -17,6 +17,24 @@ pub struct JourneysAnswer {
     /// `cursor` for the next page, or null on the last one.
     #[schema(required)]
     pub next_cursor: Option<String>,
+    /// Whether the server has met a journey that `only` leaves out. Absent if it has not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub has_others: bool,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Which data was searched.
+    pub completeness: Completeness,
+}
+
+/// The numbers of the journeys with a matching record.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct JourneyCounts {
+    /// Number of those that `only=requests` lists.
+    pub requests: u64,
+    /// Number of those that `only=background` lists.
+    pub background: u64,
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,

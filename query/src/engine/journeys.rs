@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use needle_sql::steps::Seeds;
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
 use needle_storage::predicate::{IdKind, Predicate};
 
@@ -15,13 +16,17 @@ use super::context::QueryContext;
 use super::probes::ProbeBudget;
 use super::visible::note_filter;
 use crate::error::QueryError;
+use crate::journey::background::{self, KindFilter};
 use crate::journey::cache::{CacheKey, CachedJourney};
 use crate::journey::{JourneyOutline, JourneyPage};
 use crate::journey::{first_error, list, neighbor_clocks, slowest};
 use crate::language::ids;
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
-use crate::response::{Journey, JourneyRequest, JourneysAnswer, Order, SearchRequest, Suggest};
+use crate::response::{
+    Journey, JourneyCounts, JourneyRequest, JourneysAnswer, Order, Scope, SearchRequest, Suggest,
+};
+use crate::rollups::reader::Reader;
 use crate::search;
 use crate::stitch::StitchOptions;
 
@@ -90,10 +95,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
-        self.list(tenant, request, |context, request, predicate| {
+        self.list(tenant, request, |context, request, predicate, kinds| {
             let request = SearchRequest { order: Order::Descending, ..request };
             let wanted = search::plan(&request, predicate)?;
-            Ok(list::find(context, &wanted, UnixNanos::now())?)
+            Ok(list::find(context, &wanted, kinds, UnixNanos::now())?)
         })
         .await
     }
@@ -104,10 +109,23 @@ impl QueryEngine {
         tenant: &Tenant,
         request: SearchRequest,
     ) -> Result<JourneysAnswer, QueryError> {
-        self.list(tenant, request, |context, mut request, predicate| {
+        self.list(tenant, request, |context, mut request, predicate, kinds| {
             let after = request.cursor.take();
             let wanted = search::plan(&request, predicate)?;
-            slowest::find(context, &wanted, after.as_deref(), UnixNanos::now())
+            slowest::find(context, &wanted, kinds, after.as_deref(), UnixNanos::now())
+        })
+        .await
+    }
+
+    /// Counts the journeys with a matching record.
+    pub async fn journey_counts(
+        &self,
+        tenant: &Tenant,
+        Scope { query, start, end }: Scope,
+    ) -> Result<JourneyCounts, QueryError> {
+        self.answer("journeys", tenant, move |context| {
+            let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
+            Ok(background::count(context, &Seeds { predicate, start, end })?)
         })
         .await
     }
@@ -117,7 +135,7 @@ impl QueryEngine {
         &self,
         tenant: &Tenant,
         request: SearchRequest,
-        find: fn(&QueryContext, SearchRequest, Predicate) -> Result<JourneysAnswer, QueryError>,
+        find: FindPage,
     ) -> Result<JourneysAnswer, QueryError> {
         self.answer("journeys", tenant, move |context| {
             let (until, position) = request.cursor.as_deref().map(cursor::to_list).unzip();
@@ -128,8 +146,11 @@ impl QueryEngine {
             let budget = ProbeBudget::of(&context, Suggest::Untried, Duration::ZERO);
             let note = cursor.is_none().then(|| selection.note_on_path(budget)).flatten();
             let predicate = selection.noting_skipped().stored()?;
+            let cancelled = context.cancelled();
+            let reader = Reader::new(&context.snapshot, &cancelled, (request.start, request.end));
+            let kinds = KindFilter::new(request.only, reader);
             let mut answer =
-                find(&context, SearchRequest { cursor, ..request.clone() }, predicate)?;
+                find(&context, SearchRequest { cursor, ..request.clone() }, predicate, kinds)?;
             let has_journeys = !answer.journeys.is_empty();
             answer.notes.extend(note.filter(|_| has_journeys));
             note_filter(context.snapshot.filter(), &mut answer.completeness.reasons);
@@ -139,6 +160,14 @@ impl QueryEngine {
         .await
     }
 }
+
+/// Finds a page of journeys in some order.
+type FindPage = fn(
+    &QueryContext,
+    SearchRequest,
+    Predicate,
+    KindFilter<'_>,
+) -> Result<JourneysAnswer, QueryError>;
 
 /// A stitched journey with its name; `None` if no record carries the id.
 type Stitched = Option<(JourneyOutline, JourneySnapshot)>;

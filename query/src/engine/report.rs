@@ -12,8 +12,9 @@ use crate::error::QueryError;
 use crate::output::table::Table;
 use crate::response::{
     CallsAnswer, CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer,
-    FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneysAnswer, LatencyAnswer,
-    PatternsAnswer, SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
+    FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneyCounts, JourneysAnswer,
+    LatencyAnswer, PatternsAnswer, SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
+    add_new,
 };
 use crate::search::skipped::SkippedRecords;
 
@@ -149,4 +150,4 @@ macro_rules! answers {
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
 answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
-answers!(JourneysAnswer, ServicesAnswer, WhyAnswer, ErrorsAnswer, CallsAnswer);
+answers!(JourneysAnswer, JourneyCounts, ServicesAnswer, WhyAnswer, ErrorsAnswer, CallsAnswer);

@@ -13,10 +13,11 @@ use needle_storage::model::{Record, RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError, Search};
 
+use super::background::KindFilter;
 use super::bulk::{self, BulkReader, Detail, opening_id};
 use super::{first_error, title};
 use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
-use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS};
+use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS, JOURNEYS_SKIPPED_MAX};
 use crate::output::completeness::completeness;
 use crate::response::cursor;
 use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
@@ -30,22 +31,26 @@ type Place = (UnixNanos, RecordId);
 pub(crate) fn find(
     read: &(impl SearchReader + BulkReader),
     wanted: &Search,
+    mut kinds: KindFilter<'_>,
     now: UnixNanos,
 ) -> Result<JourneysAnswer, ReadError> {
     let limit = wanted.limit.min(JOURNEYS_LIMIT_MAX);
     let (mut matches, mut listed) = (Matches::new(wanted), Vec::new());
     let mut window_size = limit;
-    while listed.len() < limit && !matches.is_at_end() {
+    let mut last_read = None;
+    while listed.len() < limit && !matches.is_at_end() && kinds.removed < JOURNEYS_SKIPPED_MAX {
         window_size = (2 * window_size).min(JOURNEYS_SCAN_RECORDS);
         let window = matches.next_window(read, window_size)?;
-        let newest = newest_of_journeys(read, wanted, &window)?;
+        let newest = newest_of_journeys(read, wanted, &mut kinds, &window)?;
+        last_read = window.last().cloned().or(last_read);
         listed.extend(window.into_iter().filter(|found| newest.contains(&found.place)));
     }
     let has_more = listed.len() > limit || !matches.is_at_end();
     listed.truncate(limit);
-    let last = listed.last().filter(|_| has_more);
+    let last = if listed.len() == limit { listed.last() } else { last_read.as_ref() };
+    let last = last.filter(|_| has_more);
     let ids = listed.iter().map(|found| found.opening_id.as_str());
-    let mut page = page_of(read, ids, now, matches.coverage)?;
+    let mut page = page_of(read, ids, now, kinds, matches.coverage)?;
     let without_id = last.map_or(matches.without_id, |last| last.newer_without_id);
     if without_id > 0 {
         page.completeness.reasons.push(format!(
@@ -57,6 +62,7 @@ pub(crate) fn find(
 }
 
 /// The newest match with an opening id, from the cursor on.
+#[derive(Clone)]
 struct Match {
     place: Place,
     opening_id: String,
@@ -127,25 +133,26 @@ fn place_of(record: &Record) -> Place {
     (record.common().time, record.common().record_id)
 }
 
-/// The place of the newest match in each journey of a window.
+/// The place of the newest match in each wanted journey of a window.
 ///
 /// A shard that cannot be read may hide a newer match, and then the journey is listed. Stitching
 /// it reports the shard.
 fn newest_of_journeys(
     read: &impl BulkReader,
     wanted: &Search,
+    kinds: &mut KindFilter<'_>,
     window: &[Match],
 ) -> Result<HashSet<Place>, ReadError> {
     let Some(first) = window.first() else { return Ok(HashSet::new()) };
     let places = || window.iter().map(|found| found.place);
-    let (newest, newer) = seed_journeys(read, &among(places()), first.place)?;
+    let (newest, newer) = seed_journeys(read, &among(places()), kinds, first.place)?;
     if newer.is_empty() {
         return Ok(newest);
     }
     let mut seeds = among(places().chain(newer));
     seeds.predicate = Predicate::And(vec![wanted.predicate.clone(), seeds.predicate]);
     (seeds.start, seeds.end) = (wanted.start, wanted.end);
-    Ok(seed_journeys(read, &seeds, first.place)?.0)
+    Ok(seed_journeys(read, &seeds, kinds, first.place)?.0)
 }
 
 fn among(places: impl Iterator<Item = Place>) -> Seeds {
@@ -153,15 +160,16 @@ fn among(places: impl Iterator<Item = Place>) -> Seeds {
     Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None }
 }
 
-/// The newest seed of each journey of some seeds, and all their records after a place.
+/// The newest seed of each wanted journey of some seeds, and all their records after a place.
 fn seed_journeys(
     read: &impl BulkReader,
     seeds: &Seeds,
+    kinds: &mut KindFilter<'_>,
     after: Place,
 ) -> Result<(HashSet<Place>, Vec<Place>), ReadError> {
     let (mut newest, mut newer) = (HashSet::new(), Vec::new());
     bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
-        for journey in journeys {
+        for journey in kinds.keep(journeys)? {
             let members = journey.members.iter().map(|it| (it.is_seed, (it.time, it.record_id)));
             newest.extend(members.clone().filter(|it| it.0).map(|it| it.1).max());
             newer.extend(members.map(|it| it.1).filter(|place| *place > after));
@@ -171,13 +179,17 @@ fn seed_journeys(
     Ok((newest, newer))
 }
 
-/// A page with the journeys of some ids, without a cursor. `coverage` is that of finding the ids.
+/// A page with the journeys of some ids, without a cursor. `kinds` and `coverage` are those of
+/// finding the ids.
 pub(crate) fn page_of<'a>(
     read: &impl SearchReader,
     ids: impl Iterator<Item = &'a str>,
     now: UnixNanos,
-    mut coverage: Coverage,
+    kinds: KindFilter<'_>,
+    coverage: Coverage,
 ) -> Result<JourneysAnswer, ReadError> {
+    let has_others = kinds.removed > 0;
+    let mut coverage = kinds.finish(coverage);
     let options = StitchOptions { inferred: true, corrected: false, now };
     let (mut journeys, mut limits) = (Vec::new(), Vec::new());
     for id in ids {
@@ -202,7 +214,7 @@ pub(crate) fn page_of<'a>(
         format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
     });
     let (notes, completeness) = (note.into_iter().collect(), completeness(&coverage));
-    Ok(JourneysAnswer { journeys, next_cursor: None, notes, completeness })
+    Ok(JourneysAnswer { journeys, next_cursor: None, has_others, notes, completeness })
 }
 
 /// One line of a list without the first error, which needs another search.

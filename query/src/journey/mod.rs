@@ -3,6 +3,7 @@
 //! A large journey is stitched from the outlines of its records: what tells where they belong,
 //! without what they say. Only the records of the requested page are read completely.
 
+pub(crate) mod background;
 pub(crate) mod bulk;
 pub(crate) mod cache;
 pub(crate) mod first_error;

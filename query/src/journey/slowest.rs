@@ -10,6 +10,7 @@ use needle_sql::steps::Seeds;
 use needle_storage::model::{CanonicalId, UnixNanos};
 use needle_storage::{ReadError, Search};
 
+use super::background::KindFilter;
 use super::bulk::{self, BulkJourney, BulkReader, Detail, spelling_of};
 use super::list;
 use crate::error::QueryError;
@@ -24,6 +25,7 @@ type Rank = (Reverse<i64>, CanonicalId);
 pub(crate) fn find(
     read: &(impl SearchReader + BulkReader),
     wanted: &Search,
+    mut kinds: KindFilter<'_>,
     after: Option<&str>,
     now: UnixNanos,
 ) -> Result<JourneysAnswer, QueryError> {
@@ -32,7 +34,7 @@ pub(crate) fn find(
     let seeds = Seeds { predicate: wanted.predicate.clone(), start: wanted.start, end: wanted.end };
     let (mut page, mut has_more) = (BTreeMap::<Rank, String>::new(), false);
     let coverage = bulk::journeys::<ReadError>(read, &seeds, Detail::Extent, &mut |journeys| {
-        for BulkJourney { id, extent: (start, end), .. } in journeys {
+        for BulkJourney { id, extent: (start, end), .. } in kinds.keep(journeys)? {
             let rank = CanonicalId::of(&id).map(|id| (Reverse(end.since(start)), id));
             let is_later = |rank: &Rank| after.as_ref().is_none_or(|after| rank > after);
             page.extend(rank.filter(is_later).map(|rank| (rank, id)));
@@ -45,7 +47,7 @@ pub(crate) fn find(
     })?;
     let next_cursor = page.keys().next_back().filter(|_| has_more).map(cursor_of_rank);
     let ids = page.values().map(String::as_str);
-    let mut answer = list::page_of(read, ids, now, coverage)?;
+    let mut answer = list::page_of(read, ids, now, kinds, coverage)?;
     answer.journeys.sort_by_key(|journey| Reverse(journey.duration_ns));
     Ok(JourneysAnswer { next_cursor, ..answer })
 }

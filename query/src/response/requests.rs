@@ -31,6 +31,17 @@ pub struct SearchRequest {
     pub order: Order,
     /// How long an empty search tries other queries for its suggestion.
     pub suggest: Suggest,
+    /// For a list of journeys: the only kind that it has.
+    pub only: Option<JourneyKind>,
+}
+
+/// Whether a journey is that of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JourneyKind {
+    /// Any journey that is not background.
+    Request,
+    /// It stays within one service, and has no request of that service: a poll or a job.
+    Background,
 }
 
 /// The effort for a suggestion. Among few records, all other queries are tried in any case.

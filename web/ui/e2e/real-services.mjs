@@ -151,19 +151,18 @@ async function backgroundCalls(page, open) {
   await page.getByRole("link", { name: "Requests", exact: true }).click();
   await waitForRequests(page, completions.length);
   await open("/explore", { q: "service:worker" }, ".table-item");
-  const { rows } = await api("aggregate", {
-    q: "service:worker -is:background | journeys | count()",
-  });
-  await waitForRequests(page, rows[0][0]);
-  await page.getByText(`Not counted as requests: ${count} background calls`).waitFor();
+  await waitForRequests(page, completions.length);
+  // Celery logs the receipt of each task outside of its trace.
+  await page.getByText(`Left out: ${count + completions.length} background journeys`).waitFor();
   await assertUsable(page, "requests");
   await page.getByRole("button", { name: "List them" }).click();
   await page.getByRole("table", { name: "Journeys" }).getByText("PUBLISH").first().waitFor();
-  assert.equal(queryOf(page), "service:worker is:background");
-  assert.equal(await page.getByText("Not counted as requests").count(), 0);
+  await assertUsable(page, "background");
+  await page.getByRole("button", { name: "List the requests" }).click();
+  await page.getByText("Left out:").waitFor();
 
   await open("/explore", { q: "needle.label:PUBLISH" }, ".table-item");
-  await page.getByText("Not counted as requests").waitFor();
+  await page.getByText("These are background journeys").waitFor();
   assert.equal(await page.getByText("These records have no trace ID").count(), 0);
 }
 

@@ -10,12 +10,14 @@
 use std::collections::HashSet;
 use std::num::NonZeroU16;
 use std::ops::Range;
+use std::sync::Arc;
 
 use indexmap::{IndexMap, IndexSet};
 use needle_storage::RecordPlace;
 use needle_storage::model::{CanonicalId, IdTerm, RecordId, SpanId, TraceId, UnixNanos};
 use needle_storage::predicate::IdKind;
 
+use super::unserved::Role;
 use crate::language::ids;
 use crate::limits::HUB_IDS_MAX;
 use crate::stitch::low_half;
@@ -94,6 +96,7 @@ pub(super) struct GraphRecord {
     /// From [`IdGraph::service`].
     pub(super) service: Option<NonZeroU16>,
     pub(super) is_span: bool,
+    pub(super) role: Role,
 }
 
 impl GraphRecord {
@@ -163,7 +166,7 @@ pub(super) struct IdGraph {
     pub(super) sets: IndexMap<Box<[u8]>, IdSet, ahash::RandomState>,
     keys_of_sets: Vec<u32>,
     pub(super) records: Vec<GraphRecord>,
-    services: IndexSet<Box<str>, ahash::RandomState>,
+    services: IndexSet<Arc<str>, ahash::RandomState>,
     /// Each id with each of its variants.
     pub(super) variants: Vec<(u32, u32)>,
     /// Opening ids that are read as another id, as the value of a header is.
@@ -205,6 +208,10 @@ impl IdGraph {
         let known = self.services.get_index_of(name);
         let at = known.or_else(|| next.map(|_| self.services.insert_full(name.into()).0))?;
         NonZeroU16::new(at as u16 + 1)
+    }
+
+    pub(super) fn service_name(&self, number: NonZeroU16) -> Arc<str> {
+        self.services[usize::from(number.get()) - 1].clone()
     }
 
     /// The ids of a set, its opening id first.

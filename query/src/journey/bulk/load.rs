@@ -12,10 +12,12 @@ use needle_storage::{ColumnScan, IdScan, ReadError, RecordPlace};
 
 use super::id_graph::{GraphRecord, IdGraph, RawIds};
 use super::reader::{BulkReader, Reading};
+use super::unserved::Role;
 use crate::limits::CLOSE_ROUNDS_MAX;
 use crate::stitch::{LOG_KEYS, RecordBits, SESSION_KEYS, request_range_of};
 
-const COLUMNS: [&str; 9] = [
+const COLUMNS: [&str; 10] = [
+    column::KIND,
     column::SERVICE_NAME,
     column::RECORD_ID,
     column::TRACE_ID,
@@ -165,15 +167,23 @@ impl<'a, R: BulkReader> Loader<'a, R> {
                 }
                 None => self.graph.service(""),
             };
+            let parent = view.parent_span_id(row);
+            let role = match view.signal {
+                Signal::Spans => {
+                    Role::of_span(view.kind(row).unwrap_or_default(), parent.is_none())
+                }
+                Signal::Logs => Role::of_log(RawIds(&last).trace_id().is_some()),
+            };
             self.graph.records.push(GraphRecord {
                 record_id,
                 time: view.time(row),
                 place,
                 span_id: span_id.unwrap_or(GraphRecord::NO_SPAN),
-                parent: view.parent_span_id(row).unwrap_or(GraphRecord::NO_SPAN),
+                parent: parent.unwrap_or(GraphRecord::NO_SPAN),
                 set,
                 service,
                 is_span: view.signal == Signal::Spans,
+                role,
             });
             let (start, end) = attributes.read(row, &mut self.graph);
             let extent = &mut self.graph.sets[set as usize].extent;

@@ -9,6 +9,7 @@ use needle_storage::{Coverage, ReadError, RecordPlace};
 use super::groups::{Group, Verdicts};
 use super::id_graph::{GraphRecord, Key};
 use super::reader::{BulkReader, Reading};
+use super::unserved::{Role, Unserved};
 use crate::journey::read_copies;
 use crate::limits::BULK_CHUNK_RECORDS;
 use crate::response::Hub;
@@ -28,6 +29,7 @@ pub(crate) struct BulkJourney {
     /// From its first record to the end of its last one.
     pub(crate) extent: (UnixNanos, UnixNanos),
     pub(crate) lacks_parents: bool,
+    pub(crate) unserved: Option<Unserved>,
     /// Its nodes in pre-order, if they are wanted.
     pub(crate) nodes: Vec<TreeNode>,
     /// Whether its nodes are not wanted, although those of other journeys are.
@@ -65,11 +67,13 @@ impl BulkJourney {
             spans.clone().map(|span| span.span_id).collect(),
             spans.map(|span| span.parent).filter(|parent| *parent != GraphRecord::NO_SPAN),
         );
+        let roles = group.records().map(|record| (record.service, record.role));
         let journey = BulkJourney {
             id: opening(first).unwrap_or_default(),
             opening: opening(seeds.map(|(seed, _)| seed).max_by_key(order)).unwrap_or_default(),
             extent: extents.reduce(widen).unwrap_or_default(),
             lacks_parents,
+            unserved: Unserved::of(roles, |service| Some(graph.service_name(service?))),
             members,
             ..BulkJourney::default()
         };
@@ -303,8 +307,14 @@ fn journey_of(collected: &CollectedRecords, mut seeds: Vec<(UnixNanos, RecordId)
         collected.spans.iter().filter_map(|span| span.span_id).collect(),
         collected.spans.iter().filter_map(|span| span.parent_span_id),
     );
+    let role = |record: RecordRef<'_>| match record {
+        RecordRef::Span(span) => Role::of_span(span.kind, span.parent_span_id.is_none()),
+        RecordRef::Log(log) => Role::of_log(log.trace_id.is_some()),
+    };
+    let roles = collected.records().map(|record| (&record.source().service, role(record)));
     BulkJourney {
         id: id.unwrap_or_default(),
+        unserved: Unserved::of(roles, |service| Some(service.clone())),
         members: collected.records().map(member).collect(),
         extent: collected.records().map(extent).reduce(widen).unwrap_or_default(),
         lacks_parents,

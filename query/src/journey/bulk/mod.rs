@@ -21,6 +21,7 @@ mod periods;
 mod reaching;
 mod reader;
 mod trees;
+mod unserved;
 
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ mod stats;
 mod tests;
 mod windows;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use needle_storage::model::{
     RecordId, RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
@@ -28,7 +28,7 @@ use needle_storage::{ColumnScan, ReadError};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
 use crate::rollups::{Cell, Question, decode};
-use by_service::ByService;
+use by_service::{ByService, of_services};
 pub(crate) use resolve::{Resolved, is_resolved, resolve};
 pub(crate) use series::series;
 pub(crate) use stats::{RequestStats, RequestSummary};
@@ -130,6 +130,21 @@ fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadErro
         sent.for_each(view, rows, |sent, row| sent.add(view, row));
     })?;
     Ok(sent.into_iter().collect())
+}
+
+/// Those of some services whose requests are their server and consumer spans.
+pub(crate) fn served_by_spans(
+    reader: &Reader<'_>,
+    services: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, ReadError> {
+    let served = Predicate::And(vec![of_services(services), served_spans(false)]);
+    let traced = BTreeSet::from_iter(census(reader, &served)?.into_keys());
+    if traced.is_empty() {
+        return Ok(traced);
+    }
+    let census = census(reader, &of_services(&traced))?;
+    let sources = sources::find::<ReadError>(reader, &census, &mut |_| Ok(()))?;
+    Ok(&traced - &sources.sampled)
 }
 
 /// A request that no test of a single record can recognize.

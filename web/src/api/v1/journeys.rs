@@ -1,14 +1,16 @@
-//! Implements `GET /api/v1/journeys`.
+//! Implements `GET /api/v1/journeys` and `GET /api/v1/journeys/count`.
 
 use axum::response::Response;
-use needle_api::JourneysAnswer;
 use needle_api::record::Attributes;
+use needle_api::{JourneyCounts, JourneysAnswer};
+use needle_query::JourneyKind;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::call::InRange;
 use super::parameters::{
-    OrderName, RangeParameters, SearchParameters, TimeoutParameter, names, non_empty,
+    OrderName, QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, names,
+    non_empty,
 };
 use super::response;
 use crate::error::ApiError;
@@ -32,6 +34,9 @@ pub(crate) struct JourneysParameters {
     /// longest first.
     #[param(inline, value_type = Option<JourneysSort>)]
     sort: Option<String>,
+    /// `background` lists only the journeys that stay within one service and have no request of it,
+    /// such as polls. `requests` lists all others. A page may then be short and have a cursor.
+    only: Option<String>,
     /// Names of fields, separated by commas. Each entry gets their values in `fields`.
     fields: Option<String>,
 }
@@ -58,7 +63,7 @@ pub(crate) async fn journeys(
     InRange(call, parameters): InRange<JourneysParameters>,
 ) -> Result<Response, ApiError> {
     let scope = call.scope("journeys", parameters.q.as_deref()).await?;
-    let JourneysParameters { q, limit, cursor, order, sort, fields } = parameters;
+    let JourneysParameters { q, limit, cursor, order, sort, only, fields } = parameters;
     let names = names(fields.as_deref());
     let sort = match non_empty(sort).as_deref() {
         None | Some("newest") => JourneysSort::Newest,
@@ -68,8 +73,17 @@ pub(crate) async fn journeys(
             return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
         }
     };
-    let request = SearchParameters { q, limit, cursor, order, fields, suggest: None }
+    let mut request = SearchParameters { q, limit, cursor, order, fields, suggest: None }
         .request(scope, call.web.settings())?;
+    request.only = match non_empty(only).as_deref() {
+        None => None,
+        Some("requests") => Some(JourneyKind::Request),
+        Some("background") => Some(JourneyKind::Background),
+        Some(other) => {
+            let hint = "use requests or background".to_owned();
+            return Err(ApiError::Parameter { name: "only", value: other.to_owned(), hint });
+        }
+    };
     let found = async {
         let answer = match sort {
             JourneysSort::Newest => call.web.engine().journeys(&call.tenant, request).await?,
@@ -90,4 +104,19 @@ pub(crate) async fn journeys(
         answer
     })
     .await)
+}
+
+/// Counts the journeys with a matching record: those of requests, and those of background work.
+#[utoipa::path(
+    get,
+    path = "/api/v1/journeys/count",
+    tag = "journeys",
+    params(QueryParameter, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "The numbers", body = JourneyCounts))
+)]
+pub(crate) async fn journey_counts(
+    InRange(call, parameters): InRange<QueryParameter>,
+) -> Result<Response, ApiError> {
+    let scope = call.scope("journeys", parameters.q.as_deref()).await?;
+    call.json(call.engine.journey_counts(&call.tenant, scope)).await
 }

@@ -61,6 +61,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(patterns::patterns))
         .route(Read, routes!(compare::compare))
         .route(Read, routes!(journeys::journeys))
+        .route(Read, routes!(journeys::journey_counts))
         .route(Read, routes!(time_spent::time_spent))
         .route(Read, routes!(ids::ids))
         .route(Read, routes!(journey::journey))

@@ -167,6 +167,7 @@ impl SearchParameters {
             cursor: non_empty(self.cursor),
             order: order(self.order)?,
             suggest: suggest(self.suggest)?,
+            only: None,
         })
     }
 }

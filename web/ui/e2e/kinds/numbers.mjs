@@ -73,8 +73,7 @@ export async function overview(page, scope) {
       "an example has a time and a duration",
     );
   const failed = { ...scope, records: `${scope.records} has:error` };
-  const ofRequests = { ...scope, records: `${failed.records} -is:background` };
-  const { journeys } = await ask("journeys", ofRequests, { limit: "6" });
+  const { journeys } = await ask("journeys", failed, { limit: "6", only: "requests" });
   const failures = page.getByRole("region", { name: /^Recent/ }).getByRole("listitem");
   const { count } = await ask("count", failed);
   assert.equal(await failures.count(), journeys.length || Math.min(6, count), "recent failures");
@@ -145,12 +144,12 @@ export async function target(page, scope) {
 }
 
 export async function explore(page, scope) {
-  const [{ count }, { rows }, { total }] = await Promise.all([
+  const [{ count }, { requests }, { total }] = await Promise.all([
     ask("count", scope),
-    ask("aggregate", { ...scope, records: `${scope.records} -is:background | journeys | count()` }),
+    ask("journeys/count", scope),
     ask("patterns", scope, { limit: "1" }),
   ]);
-  const tabs = { Requests: rows[0]?.[0] ?? 0, Records: count, Patterns: total };
+  const tabs = { Requests: requests, Records: count, Patterns: total };
   for (const [name, wanted] of Object.entries(tabs)) {
     const tab = page.getByRole("tab", { name }).locator(".tab-count");
     assertShows(await tab.textContent(), wanted, `the tab ${name}`);

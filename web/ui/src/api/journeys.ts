@@ -17,9 +17,11 @@ export type JourneyDiff = AnswerOf<"get", "/api/v1/journey/{id}/diff">;
 export type IdsInText = Schemas["IdsInText"];
 
 export type JourneysSort = "newest" | "slowest";
+export type JourneyKind = "requests" | "background";
 
 export interface JourneysParameters extends Scoped {
   sort?: JourneysSort;
+  only?: JourneyKind;
   /** Names whose values each journey gets in `fields`. */
   fields?: readonly string[];
   limit: number;
@@ -27,9 +29,13 @@ export interface JourneysParameters extends Scoped {
 }
 
 export function journeys(p: JourneysParameters, signal?: AbortSignal): Promise<JourneysAnswer> {
-  const { q, start, end, sort, cursor } = p;
+  const { q, start, end, sort, only, cursor, limit } = p;
   const fields = p.fields?.join(",");
-  return get("/api/v1/journeys", { q, start, end, fields, sort, cursor, limit: p.limit }, signal);
+  return get("/api/v1/journeys", { q, start, end, fields, sort, only, cursor, limit }, signal);
+}
+
+export function journeyCounts({ q, start, end }: Scoped, signal?: AbortSignal): Promise<Schemas["JourneyCounts"]> {
+  return get("/api/v1/journeys/count", { q, start, end }, signal);
 }
 
 /** The stored ids that a typed or pasted text means; none if it is a query. */

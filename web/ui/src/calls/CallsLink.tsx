@@ -1,18 +1,15 @@
 import { Link } from "@tanstack/react-router";
 import type { CallSummary } from "../api";
 import { DataLine } from "../components/Data";
-import { BACKGROUND } from "../query/background";
-import { allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
 /** Links the label of a call to the journeys that make it. */
 export function CallsLink({ call, className }: { call: CallSummary; className: string }) {
   const { search } = useScope();
-  // Explore lists background calls only for a query that names them.
-  const lacksCondition = call.is_background && !call.query.endsWith(` ${BACKGROUND}`);
-  const q = allOf(call.query, lacksCondition ? BACKGROUND : "");
+  // A call that reaches a service is a request there.
+  const kind = call.is_background && call.callee === null && { only: "background" };
   return (
-    <Link to="/explore" search={{ ...search, q, view: "journeys" }} className={className}>
+    <Link to="/explore" search={{ ...search, ...kind, q: call.query, view: "journeys" }} className={className}>
       <DataLine text={call.label || "(other calls)"} />
     </Link>
   );

@@ -1,10 +1,9 @@
 // The matches as a file, and what the file holds.
 
 import { useMutation } from "@tanstack/react-query";
-import type { JourneysSort } from "../api";
+import type { JourneyKind, JourneysSort } from "../api";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
-import { requestRecords } from "../query/background";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { saveRecords, saveRequests, saveTable, type Saved } from "./downloads";
@@ -12,6 +11,7 @@ import { tableRequest } from "./table";
 
 interface DownloadMenuProps {
   view: string;
+  only: JourneyKind;
   sort: JourneysSort;
   order: "asc" | "desc";
   recordColumns: readonly string[];
@@ -20,6 +20,7 @@ interface DownloadMenuProps {
 
 export function DownloadMenu({
   view,
+  only,
   sort,
   order,
   recordColumns,
@@ -29,7 +30,7 @@ export function DownloadMenu({
   const scoped = { q: recordsPart(scope.query), ...scope.times };
   const download = useMutation({ mutationFn: (save: () => Promise<Saved>) => save() });
   const records = { ...scoped, order };
-  const requests = { ...scoped, q: requestRecords(scope.query), sort, fields: requestColumns };
+  const requests = { ...scoped, only, sort, fields: requestColumns };
   const files: Record<string, () => Promise<Saved>> = {
     ...(view === "chart" && { "Table as CSV": () => saveTable(tableRequest(scope)) }),
     ...(view === "journeys" && {

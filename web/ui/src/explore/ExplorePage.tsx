@@ -20,10 +20,9 @@ import "./explore.css";
 import { ExploreBar, VIEWS, type View } from "./ExploreBar";
 import { Facets } from "./Facets";
 import { JourneysView } from "./JourneysView";
-import { LeftOutBackground } from "./LeftOutBackground";
 import { PatternsView } from "./PatternsView";
 import { useColumnChoice } from "./useColumnChoice";
-import { hasNoJourneys, useJourneys } from "./useJourneys";
+import { hasNoJourneys, hasOthers, useJourneys } from "./useJourneys";
 
 // The list comes first; charts are a chunk of their own.
 const Charts = lazy(() => import("./Charts"));
@@ -55,14 +54,18 @@ function useShown() {
   const sort = address.sort === "slowest" ? "slowest" : "newest";
   const recordColumns = useColumnChoice("records");
   const requestColumns = useColumnChoice("requests");
-  const journeys = useJourneys(sort, requestColumns.names, wanted === "journeys");
+  const only = address.only === "background" ? "background" : "requests";
+  const listing = { sort, fields: requestColumns.names } as const;
+  const { kind, journeys } = useJourneys(only, listing, wanted === "journeys");
   // Records without ids belong to no request. They are shown in place of an empty list.
-  const view: View = wanted === "journeys" && hasNoJourneys(journeys) ? "records" : wanted;
+  const lacksIds = hasNoJourneys(journeys) && !hasOthers(journeys);
+  const view: View = wanted === "journeys" && lacksIds ? "records" : wanted;
   return {
     view,
     tab: chosen ?? view,
     lacksRequests: view !== wanted,
     journeys,
+    kind,
     recordColumns,
     requestColumns,
     sort,
@@ -70,7 +73,7 @@ function useShown() {
     wrap: address.wrap === "1",
     of: address.of ?? "",
     pick: address.pick ?? "",
-    placeKey: `${JSON.stringify(search)} ${view} ${sort} ${address.order ?? ""}`,
+    placeKey: `${JSON.stringify(search)} ${view} ${kind} ${sort} ${address.order ?? ""}`,
   } as const;
 }
 
@@ -118,7 +121,7 @@ function Results() {
   );
 }
 
-function Tools({ view, sort, order, wrap, recordColumns, requestColumns }: Shown) {
+function Tools({ view, kind, sort, order, wrap, recordColumns, requestColumns }: Shown) {
   const { go } = useScope();
   return (
     <>
@@ -148,6 +151,7 @@ function Tools({ view, sort, order, wrap, recordColumns, requestColumns }: Shown
       )}
       <DownloadMenu
         view={view}
+        only={kind}
         sort={sort}
         order={order}
         recordColumns={recordColumns.names}
@@ -164,7 +168,7 @@ function Content(shown: Shown) {
     case "journeys":
       return (
         <JourneysView
-          found={shown.journeys}
+          found={shown.journeys} kind={shown.kind}
           fields={shown.requestColumns.names}
           sort={shown.sort}
           onSort={(sort) => go({ sort })}
@@ -182,16 +186,10 @@ function Content(shown: Shown) {
           onOrder={(order) => go({ order })}
           onFilter={(added) => go({ q: addCondition(query, added) })}
         >
-          {shown.lacksRequests && (
-            <LeftOutBackground
-              otherwise={
-                shown.tab === "journeys" && (
-                  <Notice tone="info" className="m-2">
-                    These records have no trace ID or request ID, so they are listed one by one.
-                  </Notice>
-                )
-              }
-            />
+          {shown.lacksRequests && shown.tab === "journeys" && (
+            <Notice tone="info" className="m-2">
+              These records have no trace ID or request ID, so they are listed one by one.
+            </Notice>
           )}
         </RecordsView>
       );

@@ -1,7 +1,7 @@
 // One row for each request: what it was, how long it took, who took part, why it failed.
 
 import { useMemo } from "react";
-import type { JourneysSort, JourneySummary } from "../api";
+import type { JourneyKind, JourneysSort, JourneySummary } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { CompletenessNote, ServiceName } from "../components/Tags";
@@ -21,12 +21,13 @@ import { formatDuration } from "../time/duration";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { EarlierResults } from "../query/EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
-import { LeftOutBackground } from "./LeftOutBackground";
+import { OtherJourneys } from "./OtherJourneys";
 import type { FoundJourneys } from "./useJourneys";
 import { WithoutIds } from "./WithoutIds";
 
 interface JourneysViewProps {
   found: FoundJourneys;
+  kind: JourneyKind;
   /** The fields that are columns. */
   fields: readonly string[];
   sort: JourneysSort;
@@ -34,7 +35,7 @@ interface JourneysViewProps {
   placeKey: string;
 }
 
-export function JourneysView({ found: query, fields, sort, onSort, placeKey }: JourneysViewProps) {
+export function JourneysView({ found: query, kind, fields, sort, onSort, placeKey }: JourneysViewProps) {
   const pages = query.data?.pages;
   const rows = useMemo(() => pages?.flatMap((page) => page.journeys) ?? [], [pages]);
   const columns = useColumns(rows, fields);
@@ -50,7 +51,7 @@ export function JourneysView({ found: query, fields, sort, onSort, placeKey }: J
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={query.isPlaceholderData}>
       <EarlierResults isShown={query.isPlaceholderData} />
       <Notes notes={pages?.[0]?.notes} />
-      <LeftOutBackground />
+      <OtherJourneys kind={kind} found={query} />
       <WithoutIds />
       <DataTable
         label="Journeys"
@@ -69,7 +70,7 @@ export function JourneysView({ found: query, fields, sort, onSort, placeKey }: J
             {query.hasNextPage ? (
               <NextPage paging={query} />
             ) : (
-              `${counted(rows.length, "request")} · End of results`
+              `${counted(rows.length, kind === "requests" ? "request" : "journey")} · End of results`
             )}
             {completeness && (completeness.reasons?.length ?? 0) > 0 && (
               <CompletenessNote completeness={completeness} />

@@ -1,9 +1,7 @@
 // The numbers on the tabs of Explore.
 
 import { useQuery } from "@tanstack/react-query";
-import { aggregate, patterns } from "../api";
-import { numberOf } from "../charts/numbers";
-import { requestRecords } from "../query/background";
+import { journeyCounts, patterns } from "../api";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useVolume } from "./useVolume";
@@ -11,7 +9,7 @@ import { useVolume } from "./useVolume";
 /** Counting requests stitches all of them. Beyond this, a number on a tab is not worth the work. */
 const COUNTED_RECORDS_MAX = 50_000;
 
-export type Counts = Record<"journeys" | "records" | "patterns", number | undefined>;
+export type Counts = Record<"journeys" | "background" | "records" | "patterns", number | undefined>;
 
 /** A number is missing while it is counted, and where counting takes too long. */
 export function useCounts(): Counts {
@@ -25,11 +23,7 @@ export function useCounts(): Counts {
   };
   const journeys = useQuery({
     queryKey: ["journey-count", q, times, asOf],
-    queryFn: async ({ signal }) => {
-      const counting = `${requestRecords(query)} | journeys | count()`;
-      const { rows } = await aggregate({ q: counting, ...times }, signal);
-      return numberOf(rows[0]?.[0]) ?? 0;
-    },
+    queryFn: ({ signal }) => journeyCounts({ q, ...times }, signal),
     ...options,
   });
   const kinds = useQuery({
@@ -38,5 +32,5 @@ export function useCounts(): Counts {
       (await patterns({ q, ...times, limit: 1, buckets: 1 }, signal)).total,
     ...options,
   });
-  return { journeys: journeys.data, records, patterns: kinds.data };
+  return { journeys: journeys.data?.requests, background: journeys.data?.background, records, patterns: kinds.data };
 }

@@ -1,27 +1,46 @@
 // The requests of the scope, page by page.
 
-import { journeys, type JourneysAnswer, type JourneysSort } from "../api";
+import { journeys, type JourneyKind, type JourneysAnswer, type JourneysSort } from "../api";
 import { usePages } from "../api/usePages";
-import { requestRecords } from "../query/background";
+import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
 const PAGE_JOURNEYS = 30;
 
-export type FoundJourneys = ReturnType<typeof useJourneys>;
+export type FoundJourneys = ReturnType<typeof usePagesOf>;
 
-export function useJourneys(sort: JourneysSort, fields: readonly string[], enabled: boolean) {
+interface Listing {
+  sort: JourneysSort;
+  fields: readonly string[];
+}
+
+/** Returns the journeys of a kind. If no match belongs to a request, it returns the others. */
+export function useJourneys(wanted: JourneyKind, listing: Listing, enabled: boolean) {
+  const requests = usePagesOf("requests", listing, enabled && wanted === "requests");
+  const isBackground = wanted === "background" || (hasNoJourneys(requests) && hasOthers(requests));
+  const background = usePagesOf("background", listing, enabled && isBackground);
+  const kind: JourneyKind = isBackground ? "background" : "requests";
+  return { kind, journeys: isBackground ? background : requests };
+}
+
+function usePagesOf(only: JourneyKind, { sort, fields }: Listing, enabled: boolean) {
   const { query, times, asOf } = useScope();
-  const q = requestRecords(query);
+  const q = recordsPart(query);
   return usePages<JourneysAnswer>({
-    queryKey: ["journeys", q, times, asOf, sort, fields],
+    queryKey: ["journeys", q, times, asOf, sort, fields, only],
     queryFn: ({ pageParam, signal }) =>
-      journeys({ q, ...times, sort, fields, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
+      journeys({ q, ...times, sort, only, fields, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
     placeholderData: (before) => before,
     enabled,
   });
 }
 
-/** Whether the answer is that no match belongs to a request. */
+/** Whether the answer is that no match belongs to a journey of this kind. */
 export function hasNoJourneys({ data, hasNextPage }: FoundJourneys): boolean {
   return !!data && !hasNextPage && data.pages.every((page) => page.journeys.length === 0);
+}
+
+/** Whether the server has left out journeys of the other kind. */
+export function hasOthers({ data }: FoundJourneys): boolean {
+  return !!data?.pages.some((page) => page.has_others);
 }

@@ -9,7 +9,6 @@ import { ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
 import { errorText } from "../journey/summary";
-import { BACKGROUND, namesBackground } from "../query/background";
 import { allOf, condition, narrowable } from "../query/edit";
 import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
@@ -21,9 +20,9 @@ import { TimeCell } from "../time/TimeCell";
 const FAILURES_SHOWN = 6;
 const LINK_CLASS = "row-link block truncate leading-6";
 
-async function load(scoped: Scoped, ofRequests: string, signal: AbortSignal) {
+async function load(scoped: Scoped, signal: AbortSignal) {
   const question = { ...scoped, limit: FAILURES_SHOWN };
-  const { journeys: requests } = await journeys({ ...question, q: ofRequests }, signal);
+  const { journeys: requests } = await journeys({ ...question, only: "requests" }, signal);
   const records = requests.length > 0 ? [] : (await search(question, signal)).records;
   return { requests, records };
 }
@@ -31,10 +30,7 @@ async function load(scoped: Scoped, ofRequests: string, signal: AbortSignal) {
 export function RecentFailures() {
   const scope = useScope();
   const q = allOf(narrowable(scope.query), "has:error");
-  const ofRequests = allOf(q, namesBackground(scope.query) ? "" : `-${BACKGROUND}`);
-  const { data, error, isPending, refetch } = useAnswer("recent-failures", q, (scoped, signal) =>
-    load(scoped, ofRequests, signal),
-  );
+  const { data, error, isPending, refetch } = useAnswer("recent-failures", q, load);
   const rows = useOneTabStop<HTMLUListElement>();
   const { requests = [], records = [] } = data ?? {};
   const [what, view] = records.length > 0 ? ["errors", "records"] : ["failed requests", "journeys"];
