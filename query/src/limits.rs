@@ -136,6 +136,10 @@ pub(crate) const GRAPH_SAMPLED_RECORDS: u64 = 1 << 17;
 /// Different calls that are counted separately, and the bytes of a label or a target among them.
 pub(crate) const CALL_ENTRIES_MAX: usize = if cfg!(test) { 50 } else { 10_000 };
 pub(crate) const CALL_LABEL_BYTES_MAX: usize = 1_024;
+/// Statements among which the two spans of one are sought, at about 90 bytes each.
+pub(crate) const CALL_STATEMENTS_AT_ONCE: usize = if cfg!(test) { 16 } else { 1 << 16 };
+/// Different calls to endpoints whose callee is looked up.
+pub(crate) const CALLEES_LOOKED_UP_MAX: usize = 256;
 /// Calls that are listed by default.
 pub(crate) const CALLS_LISTED: usize = 100;
 /// Calls of a rollup or a scan among which repeated ones are sought, at 20 bytes each.

@@ -71,6 +71,9 @@ pub struct CallSummary {
     /// What the target is.
     #[schema(required)]
     pub target_kind: Option<TargetKind>,
+    /// The service that receives them, if the target is an endpoint that sends spans.
+    #[schema(required)]
+    pub callee: Option<String>,
     /// Number of calls.
     pub calls: u64,
     /// Number of calls with status error.
@@ -100,7 +103,8 @@ pub struct CallSummary {
     /// Whether these are the HTTP requests by which the client of a model or a database makes its
     /// calls. Their time is also in the entries of those calls.
     pub is_transport: bool,
-    /// The query for these spans. For the calls beyond the limit, it finds all of their target.
+    /// The query for these spans and their duplicates. For the calls beyond the limit, it finds all
+    /// of their target.
     pub query: String,
 }
 

@@ -124,7 +124,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// The flag of a span whose statement a sibling has recorded too.
+    /// The flag of a span whose statement another span has recorded too.
     pub const DUPLICATE_STATEMENT: &str = "duplicate_statement";
 
     /// Whether it has that flag. It then counts as no call of its own.

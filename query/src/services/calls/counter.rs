@@ -8,27 +8,29 @@ use needle_storage::model::conventions::{
     Convention, DATABASE_SYSTEM, INPUT_TOKENS, OUTPUT_TOKENS,
 };
 use needle_storage::model::labels::{Derived, LabelSource, LabelSourceReader, Target, TargetKind};
-use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, Within, column};
+use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, TraceId, column};
 use needle_storage::predicate::{Comparison, Field, FieldReader, FieldTest, Predicate};
 use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
 
+use super::callees::Examples;
 use super::repeats::{MostRepeated, Repeats};
 use crate::language::background_calls;
-use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX};
+use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX, CALL_STATEMENTS_AT_ONCE};
+use crate::rollups::encode;
 use crate::rollups::sketch::SketchBuilder;
 use crate::stitch::duplicate_statements::{Statement, duplicates};
 
-pub(super) const COLUMNS: [&str; 7] = [
+pub(super) const COLUMNS: [&str; 8] = [
     column::SERVICE_NAME,
     column::TRACE_ID,
     column::STATUS_CODE,
     column::DURATION,
     column::SCOPE,
     column::TIMESTAMP,
+    column::SPAN_ID,
     column::PARENT_SPAN_ID,
 ];
-
-pub(super) const SCOPE_NAME: &str = "scope.name";
 
 /// The conditions and the fields that a scan of calls reads.
 pub(super) struct CallFields {
@@ -65,19 +67,14 @@ pub(super) struct CallKey {
     pub(super) label: Option<String>,
     pub(super) statement: Option<String>,
     pub(super) is_background: bool,
-    /// The instrumentation that has recorded a statement.
-    pub(super) scope_name: Option<String>,
 }
 
 impl CallKey {
-    /// `scope` is typed JSON.
-    fn of(source: &LabelSource<'_>, is_background: bool, scope: Option<&str>) -> CallKey {
+    fn of(source: &LabelSource<'_>, is_background: bool) -> CallKey {
         let label = source.label().filter(|label| label.len() <= CALL_LABEL_BYTES_MAX);
         let is_short = |target: &Target| target.to_string().len() <= CALL_LABEL_BYTES_MAX;
         let target = source.target().filter(is_short);
-        let is_statement = target.as_ref().is_some_and(|it| it.kind == TargetKind::Database);
         CallKey {
-            scope_name: scope.filter(|_| is_statement && label.is_some()).and_then(name_of_scope),
             target,
             statement: source.statement_pattern().filter(|_| label.is_some()),
             label: label.map(String::from),
@@ -95,6 +92,10 @@ impl CallKey {
         is_wider.then_some(CallKey { target, is_background, ..CallKey::default() })
     }
 
+    pub(super) fn target_kind(&self) -> Option<TargetKind> {
+        self.target.as_ref().map(|target| target.kind)
+    }
+
     /// Whether a target has this name, or an address that the name ends with.
     pub(super) fn may_go_to(&self, name: &str) -> bool {
         let has_address = |target: &Target| {
@@ -105,39 +106,37 @@ impl CallKey {
     }
 }
 
-fn name_of_scope(json: &str) -> Option<String> {
-    let mut name = None;
-    Within::Scope.for_each_entry(json, &mut |key, value| {
-        if key == SCOPE_NAME && name.is_none() {
-            name = Some(value.text());
-        }
-    });
-    name.filter(|name| name.len() <= CALL_LABEL_BYTES_MAX)
-}
-
 /// The sums of some calls.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Totals {
     pub(super) calls: u64,
     pub(super) errors: u64,
-    /// The calls that enclose the span by which another instrumentation records them.
-    pub(super) enclosing: u64,
+    /// The further spans by which another instrumentation records them.
+    pub(super) duplicates: u64,
     pub(super) total_ns: i64,
     /// The input tokens and the output tokens, if a call states them.
     pub(super) tokens: [Option<u64>; 2],
     pub(super) repeated: Option<MostRepeated>,
+    /// Only calls to an endpoint have them.
+    pub(super) examples: Option<Examples>,
 }
 
 impl Totals {
+    fn of_call(duration_ns: i64, has_failed: bool) -> Totals {
+        let total_ns = duration_ns.max(0);
+        Totals { calls: 1, errors: u64::from(has_failed), total_ns, ..Totals::default() }
+    }
+
     pub(super) fn add(&mut self, other: &Totals) {
         self.calls += other.calls;
         self.errors += other.errors;
-        self.enclosing += other.enclosing;
+        self.duplicates += other.duplicates;
         self.total_ns = self.total_ns.saturating_add(other.total_ns);
         for (sum, tokens) in self.tokens.iter_mut().zip(other.tokens) {
             *sum = sum.iter().copied().chain(tokens).reduce(u64::saturating_add);
         }
         self.repeated = self.repeated.max(other.repeated);
+        self.examples = self.examples.into_iter().chain(other.examples).reduce(Examples::unite);
     }
 }
 
@@ -152,9 +151,13 @@ pub(super) struct StoredCalls {
 #[derive(Default)]
 pub(super) struct CallCounter {
     keys: IndexSet<CallKey, ahash::RandomState>,
-    /// For each key, a number that is equal for the keys that differ only in their scope.
-    statements: Vec<usize>,
-    without_scopes: IndexSet<CallKey, ahash::RandomState>,
+    /// For each key, the hash of its target and its label.
+    operations: Vec<u64>,
+    /// The statements that are not counted yet, because their duplicates may follow. The group is
+    /// the trace, the service and the operation, and the number is the place in this list.
+    waiting: Vec<Statement<(TraceId, u64, u64), u64>>,
+    /// The entry of each of them.
+    waiting_entries: Vec<usize>,
     /// By the numbers of the group and of the key.
     entries: IndexMap<(u32, usize), (Totals, SketchBuilder), ahash::RandomState>,
     repeats: Repeats,
@@ -172,47 +175,76 @@ impl CallCounter {
         let mut tokens = FIELDS.tokens.each_ref().map(|field| FieldReader::new(field, view));
         let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
         let mut known: HashMap<_, usize, ahash::RandomState> = HashMap::default();
-        let mut statements = Vec::new();
         for (row, group) in rows.iter().zip(groups) {
             let is_background = background.next_if_eq(row).is_some();
             let row = *row as usize;
             let source = sources.get(row);
-            let scope = || view.scope()?.get(row);
-            let scope_code = view.scope().and_then(|scopes| scopes.code(row));
-            let new = || self.number(CallKey::of(&source, is_background, scope()));
-            let number = *known.entry((source, is_background, scope_code)).or_insert_with(new);
-            let key = &self.keys[number];
-            let is_model = key.target.as_ref().is_some_and(|it| it.kind == TargetKind::Model);
-            let stated = |reader: &mut FieldReader<'_, '_>| reader.text(row)?.parse().ok();
-            let duration_ns = view.duration_ns(row).unwrap_or(0).max(0);
-            let call = Totals {
-                calls: 1,
-                errors: u64::from(view.status(row) == Some(StatusCode::ERROR)),
-                total_ns: duration_ns,
-                tokens: if is_model { tokens.each_mut().map(stated) } else { [None; 2] },
-                ..Totals::default()
-            };
-            let entry = self.entries.entry((*group, number));
-            if key.scope_name.is_some()
-                && let Some(parent) = view.trace_id(row).zip(view.parent_span_id(row))
-            {
-                let time = view.time(row)..view.time(row).saturating_add_signed(duration_ns);
-                let group = (parent, self.statements[number]);
-                statements.push(Statement {
-                    group,
-                    scope: scope_code,
-                    time,
-                    number: entry.index(),
-                });
+            let new = || self.number(CallKey::of(&source, is_background));
+            let number = *known.entry((source, is_background)).or_insert_with(new);
+            let slot = self.entries.entry((*group, number));
+            let entry = slot.index();
+            slot.or_default();
+            let has_failed = view.status(row) == Some(StatusCode::ERROR);
+            let mut call = Totals::of_call(view.duration_ns(row).unwrap_or(0), has_failed);
+            match (self.keys[number].target_kind(), view.trace_id(row).zip(view.span_id(row))) {
+                (Some(TargetKind::Database), Some((trace_id, id))) => {
+                    let scope = view.scope().and_then(|scopes| scopes.get(row));
+                    let hash = |text: &str| XxHash3_64::oneshot(text.as_bytes());
+                    self.waiting.push(Statement {
+                        group: (trace_id, hash(view.service(row)), self.operations[number]),
+                        scope: hash(scope.unwrap_or_default()),
+                        id,
+                        parent: view.parent_span_id(row),
+                        has_failed,
+                        time: view.time(row)..view.time(row).saturating_add_signed(call.total_ns),
+                        number: self.waiting.len(),
+                    });
+                    self.waiting_entries.push(entry);
+                    continue;
+                }
+                (Some(TargetKind::Model), _) => {
+                    call.tokens = tokens.each_mut().map(|reader| reader.text(row)?.parse().ok());
+                }
+                (Some(TargetKind::Endpoint), _) => call.examples = Examples::of_row(view, row),
+                _ => {}
             }
-            if let Some(trace_id) = view.trace_id(row).filter(|_| key.label.is_some()) {
-                self.repeats.add(trace_id, entry.index());
-            }
-            let (totals, sketch) = entry.or_default();
-            totals.add(&call);
-            sketch.add(duration_ns);
+            self.count(entry, &call, view.trace_id(row));
         }
-        duplicates(statements).iter().for_each(|pair| self.entries[pair.outer].0.enclosing += 1);
+        if self.waiting.len() >= CALL_STATEMENTS_AT_ONCE {
+            self.count_statements(CALL_STATEMENTS_AT_ONCE / 4);
+        }
+    }
+
+    fn count(&mut self, entry: usize, call: &Totals, trace_id: Option<TraceId>) {
+        let ((_, key), (totals, sketch)) = self.entries.get_index_mut(entry).expect("an entry");
+        totals.add(call);
+        sketch.add(call.total_ns);
+        if let Some(trace_id) = trace_id.filter(|_| self.keys[*key].label.is_some()) {
+            self.repeats.add(trace_id, entry);
+        }
+    }
+
+    /// Counts the waiting statements. Those of the last `kept` that have no duplicate wait on.
+    fn count_statements(&mut self, kept: usize) {
+        let statements = std::mem::take(&mut self.waiting);
+        let entries = std::mem::take(&mut self.waiting_entries);
+        let mut duplicate_of = vec![None; statements.len()];
+        for pair in duplicates(&statements) {
+            duplicate_of[pair.outer] = Some(pair.duplicate);
+            duplicate_of[pair.inner] = Some(pair.duplicate);
+        }
+        for (at, statement) in statements.into_iter().enumerate() {
+            if duplicate_of[at].is_none() && at + kept >= entries.len() {
+                self.waiting.push(Statement { number: self.waiting.len(), ..statement });
+                self.waiting_entries.push(entries[at]);
+            } else if duplicate_of[at] == Some(at) {
+                self.entries[entries[at]].0.duplicates += 1;
+            } else {
+                let Statement { time, has_failed, group: (trace_id, ..), .. } = statement;
+                let call = Totals::of_call(time.end.since(time.start), has_failed);
+                self.count(entries[at], &call, Some(trace_id));
+            }
+        }
     }
 
     fn number(&mut self, mut key: CallKey) -> usize {
@@ -222,14 +254,15 @@ impl CallCounter {
         }
         let (number, is_new) = self.keys.insert_full(key);
         if is_new {
-            let statement = CallKey { scope_name: None, ..self.keys[number].clone() };
-            self.statements.push(self.without_scopes.insert_full(statement).0);
+            let CallKey { target, label, .. } = &self.keys[number];
+            self.operations.push(XxHash3_64::oneshot(&encode(&(target, label))));
         }
         number
     }
 
     /// The calls of each of so many groups, by their keys.
     pub(super) fn finish(mut self, groups: usize) -> Vec<Vec<StoredCalls>> {
+        self.count_statements(0);
         self.repeats.for_each(|entry, repeated| {
             let (totals, _) = &mut self.entries[entry];
             totals.repeated = totals.repeated.max(Some(repeated));

@@ -7,7 +7,7 @@ use needle_storage::model::TraceId;
 use needle_storage::model::labels::{Target, TargetKind};
 
 use super::Entries;
-use super::counter::{CallKey, SCOPE_NAME, Totals};
+use super::counter::{CallKey, Totals};
 use crate::language::{LABEL, STATEMENT_PATTERN, TARGET, listed};
 use crate::limits::{CALL_ENTRIES_MAX, CALLS_LISTED};
 use crate::response::{CallSummary, CallsAnswer, CallsRequest, RepeatedCall, TargetSummary};
@@ -15,16 +15,15 @@ use crate::rollups::durations::Durations;
 
 /// The answer without its completeness. Each `query` has only the conditions of its entry.
 pub(super) fn answer(
-    mut entries: Entries,
+    entries: Entries,
+    callees: Vec<Option<String>>,
     requests: &HashMap<&str, u64>,
     request: &CallsRequest,
 ) -> CallsAnswer {
-    let is_full = entries.all.len() >= CALL_ENTRIES_MAX;
     let keys = Vec::from_iter(entries.all.keys().cloned());
     let neighbours = Neighbours::of(&keys);
-    let mut notes = remove_duplicates(&mut entries);
     let mut calls = Vec::new();
-    for ((service, key), (totals, durations)) in entries.all {
+    for (((service, key), (totals, durations)), callee) in entries.all.into_iter().zip(callees) {
         let carried = neighbours.carried_by(&service, &key);
         let target = carried.or(key.target.as_ref());
         let requests = requests.get(service.as_str()).filter(|it| **it > 0 && !key.is_background);
@@ -38,10 +37,13 @@ pub(super) fn answer(
             label: key.label.unwrap_or_default(),
             statement: key.statement,
             service,
+            callee,
             ..numbers(&totals, durations)
         });
     }
-    calls.retain(|call| request.target.is_none() || call.target == request.target);
+    calls.retain(|call| {
+        request.target.is_none() || [&call.target, &call.callee].contains(&&request.target)
+    });
     calls.sort_by_cached_key(|it| (it.is_background, Reverse(it.total_ns), it.query.clone()));
     let targets = targets_of(&calls);
     let total = calls.len();
@@ -52,31 +54,27 @@ pub(super) fn answer(
         *count += 1;
         *count <= request.limit.unwrap_or(CALLS_LISTED)
     });
-    let note = format!(
-        "there are more than {CALL_ENTRIES_MAX} different calls, so further ones are counted \
-         together without a label: name a service, or use a shorter time range"
-    );
-    notes.extend(is_full.then_some(note));
+    let mut notes = Vec::new();
     if let Some(target) = request.target.as_ref().filter(|_| total == 0) {
         notes.push(format!("no call has the target {target}: the list of all calls has the names"));
     }
     CallsAnswer { calls, total, targets, notes, ..CallsAnswer::default() }
 }
 
-/// Removes the entries whose calls another instrumentation records too. Returns a note for each
-/// service that has some.
-///
-/// The counter sees a pair of spans only within one batch of rows, so most calls are enough.
-fn remove_duplicates(entries: &mut Entries) -> Vec<String> {
-    let mut services = BTreeSet::new();
-    entries.all.retain(|(service, _), (totals, _)| {
-        let is_duplicate = totals.enclosing * 4 >= totals.calls * 3;
-        services.extend(is_duplicate.then(|| service.clone()));
-        !is_duplicate
-    });
-    let note =
-        |service| format!("two instrumentations record statements of {service}: each counts once");
-    services.into_iter().map(note).collect()
+/// The notes on duplicate statements, and on the limit of entries.
+pub(super) fn notes(entries: &Entries) -> Vec<String> {
+    let doubled = entries.all.iter().filter(|(_, (totals, _))| totals.duplicates > 0);
+    let services = BTreeSet::from_iter(doubled.map(|((service, _), _)| service));
+    let mut notes = Vec::from_iter(services.into_iter().map(|service| {
+        format!("two instrumentations record statements of {service}: each counts once")
+    }));
+    if entries.all.len() >= CALL_ENTRIES_MAX {
+        notes.push(format!(
+            "there are more than {CALL_ENTRIES_MAX} different calls, so further ones are counted \
+             together without a label: name a service, or use a shorter time range"
+        ));
+    }
+    notes
 }
 
 fn numbers(totals: &Totals, durations: Durations) -> CallSummary {
@@ -162,9 +160,6 @@ impl<'k> Neighbours<'k> {
         let variants = &self.variants[&operation(service, key)];
         if variants.iter().any(|other| other.statement != key.statement) {
             all.push(equals(STATEMENT_PATTERN, key.statement.as_deref()));
-        }
-        if variants.iter().any(|other| other.scope_name != key.scope_name) {
-            all.push(equals(SCOPE_NAME, key.scope_name.as_deref()));
         }
         if variants.iter().any(|other| other.is_background != key.is_background) {
             all.push(format!("{}is:background", if key.is_background { "" } else { "-" }));

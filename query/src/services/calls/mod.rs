@@ -1,8 +1,10 @@
 //! Lists what services call: statements, routes, queues and models, by their total time.
 //!
 //! Each call is one span, and counts by its own attributes. So a table of a rollup has the same
-//! numbers as a scan, whichever rollups the rest of its trace is in.
+//! numbers as a scan, whichever rollups the rest of its trace is in. Only the two spans of one
+//! statement have to be in the same rollup.
 
+mod callees;
 mod counter;
 mod listing;
 mod repeats;
@@ -12,8 +14,9 @@ mod tests;
 use std::collections::HashMap;
 
 use indexmap::{IndexMap, IndexSet};
-use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, ReadError, RollupContent};
+use needle_storage::model::Signal;
+use needle_storage::predicate::{Comparison, Field, Predicate};
+use needle_storage::{ColumnScan, ReadError, RollupContent, Search};
 
 use self::counter::{COLUMNS, CallCounter, CallKey, FIELDS, StoredCalls, Totals};
 use crate::limits::CALL_ENTRIES_MAX;
@@ -24,7 +27,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of labels, targets or statement patterns needs a new number.
-const FILE: &str = "calls.1";
+const FILE: &str = "calls.2";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: false, kind: false, name: false };
 
@@ -55,12 +58,16 @@ pub(crate) fn answer(
     predicate: &Predicate,
     request: &CallsRequest,
 ) -> Result<CallsAnswer, ReadError> {
-    let entries = count(&reader, predicate, request.target.as_deref())?;
+    let mut entries = count(&reader, predicate, request.target.as_deref())?;
+    let notes = listing::notes(&entries);
+    entries.all.retain(|_, (totals, _)| totals.calls > 0);
+    let callees = callees::of(&reader, &entries)?;
     let of_services = Reader::new(reader.snapshot, reader.cancelled, reader.range());
     let services = super::answer(of_services, predicate, exact_max(true))?;
     let requests: HashMap<&str, u64> =
         services.services.iter().map(|it| (it.name.as_str(), it.requests)).collect();
-    let mut answer = listing::answer(entries, &requests, request);
+    let mut answer = listing::answer(entries, callees, &requests, request);
+    answer.notes.extend(notes);
     answer.completeness = completeness(&reader.coverage());
     answer.completeness.include(services.completeness);
     Ok(answer)
@@ -86,16 +93,20 @@ impl Entries {
     }
 }
 
-/// Counts the matching calls, or those of them that may go to a target.
+/// Counts the matching calls, or those of them that may go to a target or a service.
 fn count(
     reader: &Reader<'_>,
     filter: &Predicate,
     target: Option<&str>,
 ) -> Result<Entries, ReadError> {
     let mut entries = Entries::default();
+    let is_service = target.map_or(Ok(false), |name| has_spans(reader, name))?;
+    let is_wanted = |calls: &StoredCalls| {
+        target.is_none_or(|name| calls.key.may_go_to(name))
+            || is_service && calls.totals.examples.is_some()
+    };
     let mut add = |service: &str, all: Vec<StoredCalls>| {
-        let wanted = all.into_iter().filter(|it| target.is_none_or(|name| it.key.may_go_to(name)));
-        wanted.for_each(|calls| entries.add(service, calls));
+        all.into_iter().filter(is_wanted).for_each(|calls| entries.add(service, calls));
     };
     let predicates = [filter];
     let question = Question::new(&[FILE], &predicates, reader.range());
@@ -118,4 +129,13 @@ fn count(
     })?;
     services.iter().zip(counter.finish(services.len())).for_each(|(name, all)| add(name, all));
     Ok(entries)
+}
+
+/// Whether a service has spans in the time range.
+fn has_spans(reader: &Reader<'_>, service: &str) -> Result<bool, ReadError> {
+    let is_own = Predicate::compare(Field::Service, Comparison::Equal, service);
+    let predicate = Predicate::And(vec![Predicate::Signal(Signal::Spans), is_own]);
+    let (start, end) = reader.range();
+    let search = Search { predicate, start, end, ascending: false, after: None, limit: 1 };
+    Ok(!reader.snapshot.search(&search, reader.cancelled)?.records.is_empty())
 }

@@ -102,24 +102,66 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
 
 #[test]
 fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_and_the_graph() {
-    let mut shop = Shop::default();
-    shop.span("web", SpanKind::SERVER, 1, 0, 0, 100);
-    let pairs = (0..5).flat_map(|at| [("orm", 10 * at, 5), ("driver", 10 * at + 1, 3)]);
-    for (id, (name, start, length)) in (2..).zip(pairs.chain([("other driver", 60, 1)])) {
-        shop.span("web", SpanKind::CLIENT, id, 1, start, start + length);
-        shop.attribute("db.system", "mysql").attribute("db.statement", "SELECT a FROM items");
-        let scope = vec![("name".to_owned(), Value::String(name.to_owned()))];
-        shop.edit_span(|span| (span.name, span.common.scope) = ("SELECT".into(), scope.into()));
+    for (is_nested, records_at_once) in [(false, 100), (false, 3), (true, 100), (true, 3)] {
+        let mut shop = Shop::default();
+        shop.span("web", SpanKind::SERVER, 1, 0, 0, 1_000);
+        let mut add = |scope: &str, id: u64, parent: u64, length: i64, has_failed: bool| {
+            let end = (id / 2 * 10) as i64;
+            shop.span("web", SpanKind::CLIENT, id, parent, end - length, end);
+            shop.attribute("db.system", "mysql").attribute("db.statement", "SELECT a FROM items");
+            let scope = vec![("name".to_owned(), Value::String(scope.to_owned()))];
+            shop.edit_span(|span| span.common.scope = scope.into());
+            shop.edit_span(|span| span.name = "SELECT".into());
+            if has_failed {
+                shop.failed();
+            }
+        };
+        for id in (2..42).step_by(2) {
+            add("orm", id, 1, 5, id == 2 || id == 4);
+            add("driver", id + 1, if is_nested { id } else { 1 }, 3, id == 4 || id == 6);
+        }
+        (50..70).step_by(2).for_each(|id| add("orm", id, 1, 5, false));
+        add("driver", 80, 1, 3, false);
+        let store = TestStore::of_shards(&[]);
+        (0..).zip(shop.records.chunks(records_at_once)).for_each(|(part, records)| {
+            store.append_records(records, part);
+        });
+        let answer = calls(&store, None);
+        let [listed] = &answer.calls[..] else { panic!("{answer:?}") };
+        assert_eq!([listed.calls, listed.errors], [31, 3]);
+        assert_eq!([count(&store, &listed.query), answer.notes.len()], [51, 1]);
+        let journey = shop.stitched();
+        assert_eq!([journey.targets[0].calls, journey.targets[0].errors], [31, 3]);
+        assert_eq!(journey.groups[0].count, 31);
+        let engine = store.engine();
+        let tenant = Tenant::default();
+        let graph = engine.graph(&tenant, ServicesRequest::default(), PeerNaming::Targets);
+        let graph = store.runtime.block_on(graph).unwrap();
+        assert_eq!([graph.edges[0].calls, graph.edges[0].errors], [31, 3]);
     }
-    let store = TestStore::of_shards(&[]);
-    store.append_records(&shop.records, 0);
+}
+
+#[test]
+fn a_call_to_a_host_names_the_service_that_receives_it() {
+    let mut shop = Shop::default();
+    let expected = [
+        ("gateway/cart", Some("cart")),
+        ("gateway/other", None),
+        ("gateway/stock", Some("stock")),
+        ("partner/pay", None),
+        ("10.0.0.7/refused", Some("stock")),
+        ("10.0.0.7/stock", Some("stock")),
+    ];
+    for (id, (url, callee)) in (2..).zip(expected) {
+        shop.span("web", SpanKind::CLIENT, id, 1, id as i64, 50);
+        shop.attribute("url.full", &format!("http://{url}"));
+        if let Some(callee) = callee.filter(|callee| url.ends_with(callee)) {
+            shop.span(callee, SpanKind::SERVER, 100 + id, id, 20, 30);
+        }
+    }
+    let store = TestStore::of_records(&shop.records);
     let answer = calls(&store, None);
-    let counts = answer.calls.iter().map(|call| (call.calls, count(&store, &call.query)));
-    assert_eq!(Vec::from_iter(counts), [(5, 5), (1, 1)]);
-    assert_eq!((answer.targets[0].calls, answer.notes.len()), (6, 1));
-    let journey = shop.stitched();
-    assert_eq!((journey.targets[0].calls, journey.groups[0].count), (6, 6));
-    let (engine, tenant) = (store.engine(), Tenant::default());
-    let graph = engine.graph(&tenant, ServicesRequest::default(), PeerNaming::Targets);
-    assert_eq!(store.runtime.block_on(graph).unwrap().edges[0].calls, 6);
+    let callees = Vec::from_iter(answer.calls.iter().map(|call| call.callee.as_deref()));
+    assert_eq!(callees, expected.map(|(_, callee)| callee));
+    assert_eq!(calls(&store, Some("stock")).total, 3);
 }

@@ -205,10 +205,10 @@ impl Trace<'_> {
             let is_answered = std::mem::replace(&mut answered[transport], true);
             answered[call] |= is_answered;
         }
-        for Recordings { outer, inner } in duplicates(self.statements()) {
-            // The span that counts shows the failure.
-            answered[if self.0[inner].failed && !self.0[outer].failed { outer } else { inner }] =
-                true;
+        for Recordings { outer, inner, duplicate } in duplicates(&self.statements()) {
+            // The inner span does not show that the outer one was received.
+            answered[outer] = answered[inner];
+            answered[duplicate] = true;
         }
         let spans = self.0.iter().zip(answered);
         for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
@@ -223,12 +223,20 @@ impl Trace<'_> {
         }
     }
 
-    fn statements(&self) -> Vec<Statement<(SpanId, u32, u32), u32>> {
+    fn statements(&self) -> Vec<Statement<(u32, u32), u32>> {
         let statement = |(number, span): (usize, &&Span)| {
             let peer = span.peer?;
             let time = span.time..span.time.saturating_add_signed(span.duration_ns.max(0));
-            let group = (span.parent?, span.service, peer.number);
-            Some(Statement { group, scope: peer.scope?, time, number })
+            let group = (span.service, peer.number);
+            Some(Statement {
+                group,
+                scope: peer.scope?,
+                id: span.span_id,
+                parent: span.parent,
+                has_failed: span.failed,
+                time,
+                number,
+            })
         };
         self.0.iter().enumerate().filter_map(statement).collect()
     }

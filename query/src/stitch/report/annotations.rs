@@ -165,7 +165,9 @@ fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
     for (index, node) in nodes.iter().enumerate().filter(|(_, it)| it.is_span && !it.is_duplicate())
     {
         let names = [&*node.service, &*node.name, &*node.label];
-        let key = (parents[index], names, node.target.as_deref(), node.kind);
+        let parent = parents[index]
+            .and_then(|at| if nodes[at].is_duplicate() { parents[at] } else { Some(at) });
+        let key = (parent, names, node.target.as_deref(), node.kind);
         members_by_key.entry(key).or_default().push(index);
     }
     let mut groups: Vec<(usize, SiblingGroup)> = Vec::new();

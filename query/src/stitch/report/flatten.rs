@@ -120,18 +120,18 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
 fn flag_duplicate_statements(tree: &mut Tree) {
     let statements = tree.nodes.iter().enumerate().filter_map(|(number, node)| {
         let span = node.span.as_ref()?;
-        let group = (node.parent?, &*node.service, &*span.target.as_ref()?.0, &*span.label);
+        let group = (span.trace_id?, &*node.service, &*span.target.as_ref()?.0, &*span.label);
         Some(Statement {
             group,
             scope: span.scope_name.as_deref()?,
+            id: span.span_id?,
+            parent: span.parent_span_id,
+            has_failed: span.status == StatusCode::ERROR,
             time: node.start..node.end,
             number,
         })
     });
-    for Recordings { outer, inner } in duplicates(statements.collect()) {
-        let has_failed = |at: usize| status_of(&tree.nodes[at], &[]) == StatusCode::ERROR;
-        // The span that counts shows the failure.
-        let duplicate = if has_failed(inner) && !has_failed(outer) { outer } else { inner };
+    for Recordings { duplicate, .. } in duplicates(&Vec::from_iter(statements)) {
         tree.nodes[duplicate].flags.push(Node::DUPLICATE_STATEMENT);
     }
 }

@@ -106,8 +106,9 @@ function Transports({ entry }: { entry: Entry }) {
 }
 
 function PeerLink({ call, peer }: { call: CallSummary; peer: Peer }) {
-  if (peer === "service")
-    return <ServiceLink name={call.service} wraps className="leading-6 hover:underline" />;
+  const service = peer === "service" ? call.service : call.callee;
+  if (service !== null)
+    return <ServiceLink name={service} wraps className="leading-6 hover:underline" />;
   if (call.target === null) return <span className="text-muted">unknown target</span>;
   return (
     <TargetLink name={call.target} className="link block leading-6">

@@ -65,6 +65,8 @@ function Totals({ answer }: { answer: CallsAnswer }) {
   if (!target) return null;
   // The server sums no tokens, so their sum is known only if all entries are listed.
   const tokens = answer.calls.length === answer.total && describeTokens(answer.calls);
+  const background = answer.calls.filter((call) => call.is_background && !call.is_transport);
+  const backgroundCalls = background.reduce((sum, call) => sum + call.calls, 0);
   const parts = [
     counted(target.calls, "call"),
     `${target.errors.toLocaleString("en")} failed`,
@@ -76,7 +78,7 @@ function Totals({ answer }: { answer: CallsAnswer }) {
       <p className="font-medium tabular-nums">{parts.filter(Boolean).join(" · ")}</p>
       <p className="text-sm text-muted first-letter:uppercase">
         {target.kind}, as its callers measure it
-        {answer.calls.some((call) => call.is_background) && ", without background calls"}
+        {backgroundCalls > 0 && `, without ${counted(backgroundCalls, "background call")}`}
       </p>
     </section>
   );
