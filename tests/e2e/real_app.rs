@@ -90,6 +90,7 @@ fn calls_show_the_repeated_statement_the_tokens_and_the_polls() {
     }
     assert_eq!(json!([model["calls"], model["calls_per_request"]]), json!([reviews.len(), 1.0]));
     assert_eq!(find(calls, "label", "PUBLISH")["is_background"], true);
+    assert_eq!(find(calls, "target", "localhost:3000")["callee"], "prices");
 
     let arguments = ["services", "--calls", "--target", DATABASE, "--since", "2026-01-01"];
     let printed = json_lines(&stdout_of(&server.cli(&[&arguments[..], &["--json"]].concat())));
@@ -125,6 +126,8 @@ fn errors_count_requests_and_fold_the_groups_of_one_failure() {
     let (shown, folded): (Vec<_>, Vec<_>) = of_tasks.partition(|it| it["folded_into"].is_null());
     let [shown] = shown[..] else { panic!("{shown:?}") };
     assert_eq!(json!([shown["requests"], folded.len()]), json!([limited, 3]));
+    let has_label = |it: &&Value| it["title"].to_string().contains("POST /v1/chat/completions: ");
+    assert!(folded.iter().any(has_label), "{folded:?}");
 }
 
 #[test]

@@ -45,6 +45,8 @@ pub struct ErrorGroup {
     pub kind: Option<String>,
     /// The pattern, or for a stack the first line of the newest message.
     pub message: String,
+    /// `message`, with the labels of the spans in place of a name of one word: `POST /pay: 503`.
+    pub title: String,
     /// The innermost frame of the stack.
     #[schema(required)]
     pub location: Option<String>,
@@ -54,7 +56,7 @@ pub struct ErrorGroup {
     /// Number of errors.
     pub count: u64,
     /// Number of the affected requests: the different trace ids of the errors, and the request ids
-    /// of those without one. Calls that `is:background` finds affect none.
+    /// of those without one. A call that `is:background` finds counts only beside another error.
     pub requests: u64,
     /// The `id` of a listed group with the same requests. One failure causes both.
     #[schema(required)]

@@ -4,6 +4,7 @@ mod around;
 mod calls;
 mod compare_plan;
 mod continued;
+mod error_tally;
 mod errors;
 mod field_values;
 mod ids_in_text;

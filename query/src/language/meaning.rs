@@ -1,6 +1,5 @@
 //! Turns `name:value` into a predicate that tests every place which the name refers to.
 
-use needle_storage::model::conventions::{DATABASE_SYSTEM, MESSAGING_SYSTEM};
 use needle_storage::model::{CanonicalId, ORIGINAL_KEY, Signal, SpanId};
 use needle_storage::predicate::{
     Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
@@ -326,20 +325,17 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
     equal_or_not(operand, "is", predicate)
 }
 
-/// The calls that belong to no request, so their spans have no parent: the polls of a database, a
-/// cache or a queue, and the connections that a process opens by itself.
+/// The calls that belong to no request of their service, so their spans have no parent: polls, and
+/// the connections that a process opens by itself.
 pub(crate) fn background_calls() -> Predicate {
     /// The spans of OpenTelemetry's instrumentations for the modules `dns` and `net` of Node.js.
     const CONNECTING: [&str; 4] = ["dns.lookup", "tcp.connect", "tls.connect", "ipc.connect"];
-    let systems = DATABASE_SYSTEM.keys().chain(MESSAGING_SYSTEM.keys()).map(str::to_owned);
-    let is_poll = Predicate::And(vec![
-        Predicate::compare(Field::SpanKind, Comparison::Equal, "client"),
-        Predicate::Field { field: Field::Attribute(systems.collect()), test: FieldTest::Exists },
-    ]);
+    let calls = ["client", "producer"]
+        .map(|kind| Predicate::compare(Field::SpanKind, Comparison::Equal, kind));
     let connects = CONNECTING.map(|name| Predicate::compare(Field::Name, Comparison::Equal, name));
     Predicate::And(vec![
         Predicate::IsRoot,
-        Predicate::Or([is_poll].into_iter().chain(connects).collect()),
+        Predicate::Or(calls.into_iter().chain(connects).collect()),
     ])
 }
 

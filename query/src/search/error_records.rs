@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 
 use needle_sql::ErrorText;
 use needle_storage::model::conventions::VERSION;
+use needle_storage::model::labels::{Derived, LabelSourceReader};
 use needle_storage::model::{
     CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
 };
@@ -17,11 +18,12 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use crate::language::{Query, background_calls, places};
+use crate::limits::CALL_LABEL_BYTES_MAX;
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.2";
+const FILE: &str = "errors.3";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.
@@ -56,6 +58,10 @@ pub(crate) struct Shape {
     pub(crate) version: Option<String>,
     /// False if they only continue other records.
     pub(crate) is_error: bool,
+    /// Whether they are calls that belong to no request of their service.
+    pub(crate) is_background: bool,
+    /// The label of spans whose name is one word, such as `POST`.
+    pub(crate) label: Option<String>,
 }
 
 /// One record of a shape. They are ordered by time.
@@ -63,7 +69,7 @@ pub(crate) struct Shape {
 pub(crate) struct Occurrence {
     pub(crate) time: UnixNanos,
     pub(crate) id: RecordId,
-    /// The hash of its trace id, or else of its request id. A background call has no request.
+    /// The hash of its trace id, or else of its request id.
     pub(crate) request: Option<u64>,
 }
 
@@ -100,6 +106,7 @@ static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
     let text = ErrorText::fields().map(of_names);
     let version = of_names(VERSION.keys().collect());
     let all = text.iter().chain([&version]).flatten().flatten().cloned();
+    let all = all.chain([Field::Derived(Derived::Label)]);
     let columns = Predicate::Or(
         all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
             .chain([filter(IS_ERROR), background_calls()])
@@ -129,19 +136,23 @@ fn errors_in<'v>(
     let mut version = readers(&FIELDS.version);
     let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
     let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
+    let sources = LabelSourceReader::new(view);
     rows.iter().map(move |row| {
         let first = |names: &mut Vec<FieldReader<'_, '_>>| {
             names.iter_mut().find_map(|name| name.text(*row as usize))
         };
         let parts = text.each_mut().map(|names| first(names).unwrap_or_default());
+        let [.., name, _] = &parts;
+        let is_generic = !name.is_empty() && !name.contains(' ');
+        let label = is_generic.then(|| sources.get(*row as usize).label()).flatten();
         let shape = Shape {
             text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
             version: first(&mut version),
             is_error: errors.next_if_eq(row).is_some(),
+            is_background: background.next_if_eq(row).is_some(),
+            label: label.filter(|label| label.len() <= CALL_LABEL_BYTES_MAX).map(String::from),
         };
-        let record = occurrence(view, *row);
-        let is_background = background.next_if_eq(row).is_some();
-        (shape, Occurrence { request: record.request.filter(|_| !is_background), ..record })
+        (shape, occurrence(view, *row))
     })
 }
 
@@ -169,7 +180,8 @@ pub(crate) fn write(
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         by_cell.resize_with(cells.len(), BTreeMap::new);
         for (cell, (shape, record)) in numbers.iter().zip(errors_in(view, rows)) {
-            let shape_bytes = shape.text.len() + shape.version.as_ref().map_or(0, String::len);
+            let texts = shape.version.iter().chain(&shape.label).chain([&shape.text]);
+            let shape_bytes: usize = texts.map(String::len).sum();
             let records = by_cell[*cell as usize].entry(shape).or_default();
             bytes += if records.is_empty() { SHAPE_BYTES + shape_bytes } else { 0 };
             records.push(record);

@@ -12,7 +12,7 @@ use crate::cli::client::Client;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
-use crate::cli::response_reader::Received;
+use crate::cli::response_reader::{Received, label_or_name};
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -125,13 +125,14 @@ fn lines(
     let (first, last) = (clock(group.first_seen, now), clock(group.last_seen, now));
     let mut details = vec![
         ("type", group.kind.clone().unwrap_or_default()),
-        ("message", group.message.clone()),
+        ("message", label_or_name(&group.title, &group.message).to_owned()),
         ("at", group.location.clone().unwrap_or_default()),
         ("seen", format!("first {first}{}, last {last}", version.unwrap_or_default())),
         ("journeys", group.journeys.iter().take(2).cloned().collect::<Vec<_>>().join(" ")),
     ];
     for other in folded {
-        let what = [other.kind.as_deref().unwrap_or_default(), &other.message].join(" ");
+        let title = label_or_name(&other.title, &other.message);
+        let what = [other.kind.as_deref().unwrap_or_default(), title].join(" ");
         let count = plural(other.count, "error");
         details.push(("with", format!("{count} of {}: {}", other.service, what.trim())));
     }

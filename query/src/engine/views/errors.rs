@@ -10,12 +10,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
 use needle_sql::{ErrorText, FRAME_START, MemoryCharge, SqlError};
-use needle_storage::model::{Record, RecordId, Tenant, UnixNanos};
+use needle_storage::model::{Record, RecordId, Tenant};
 use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, VariableKind, readable};
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
 use super::continued::ContinuedErrors;
+use super::error_tally::Tally;
 use super::field_values::first_text;
 use super::shared_requests::fold_by_requests;
 use crate::engine::QueryEngine;
@@ -25,7 +26,7 @@ use crate::engine::probes::ProbeBudget;
 use crate::engine::sql::query_error;
 use crate::error::QueryError;
 use crate::language::{listed, regex_text};
-use crate::limits::{ERROR_EXAMPLES, ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
+use crate::limits::{ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
@@ -66,7 +67,7 @@ impl QueryEngine {
             let mut groups = merged(shapes.finish());
             let (total_groups, total) =
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
-            let total_requests = requests_of_all(&groups);
+            let total_requests = count_requests(&mut groups);
             groups.truncate(limit);
             let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
             if total == 0 && !scope.query.has_steps() {
@@ -85,51 +86,6 @@ impl QueryEngine {
             })
         })
         .await
-    }
-}
-
-/// Counts errors.
-#[derive(Clone, Debug, Default)]
-struct Tally {
-    count: u64,
-    trend: BTreeMap<usize, u64>,
-    first: Option<UnixNanos>,
-    first_version: Option<(UnixNanos, String)>,
-    /// The newest first.
-    newest: Vec<Occurrence>,
-    /// The hashes of their requests. In a merged group they are ascending and different.
-    requests: Vec<u64>,
-}
-
-impl Tally {
-    fn add(&mut self, record: Occurrence, bucket: usize) {
-        self.count += 1;
-        *self.trend.entry(bucket).or_default() += 1;
-        self.see(record);
-        self.requests.extend(record.request);
-    }
-
-    fn include(&mut self, other: &Tally) {
-        self.count += other.count;
-        self.requests.extend(&other.requests);
-        other.trend.iter().for_each(|(at, count)| *self.trend.entry(*at).or_default() += count);
-        other.newest.iter().for_each(|record| self.see(*record));
-        self.first = self.first.into_iter().chain(other.first).min();
-        self.first_version =
-            self.first_version.take().into_iter().chain(other.first_version.clone()).min();
-    }
-
-    fn see_first(&mut self, time: UnixNanos, version: Option<&str>) {
-        self.first = self.first.into_iter().chain([time]).min();
-        let known = self.first_version.as_ref().map(|(time, version)| (*time, version.as_str()));
-        if let Some(version) = version.filter(|it| known.is_none_or(|known| (time, *it) < known)) {
-            self.first_version = Some((time, version.to_owned()));
-        }
-    }
-
-    fn see(&mut self, record: Occurrence) {
-        self.newest.insert(self.newest.partition_point(|known| *known > record), record);
-        self.newest.truncate(ERROR_EXAMPLES);
     }
 }
 
@@ -187,12 +143,12 @@ impl ShapeCounter {
     ) -> Result<(), QueryError> {
         self.read(context, scope, &mut |tally, service, shape, records| {
             for record in records.filter(|record| !continued.keep(service, shape, *record)) {
-                tally.add(record, buckets.of(record.time));
+                tally.add(shape, record, buckets.of(record.time));
             }
         })?;
         continued.for_each_counted(|service, shape, record| {
             let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
-            tally.expect("its record was read").add(record, buckets.of(record.time));
+            tally.expect("its record was read").add(shape, record, buckets.of(record.time));
         });
         Ok(())
     }
@@ -226,10 +182,10 @@ impl ShapeCounter {
             let is_wanted = charged.is_ok() && (shape.is_error || self.has_parts);
             let Some(first) = records.next().filter(|_| is_wanted) else { return };
             let added = self.tally(service, &shape.text).map(|tally| {
-                let before = tally.requests.len();
+                let before = tally.hashes();
                 tally.see_first(first.time, shape.version.as_deref());
                 visit(tally, service, shape, &mut std::iter::once(first).chain(records));
-                tally.requests.len() - before
+                tally.hashes() - before
             });
             charged = added.and_then(|requests| self.charge.grow(requests * REQUEST_BYTES));
         })?;
@@ -286,11 +242,20 @@ fn merged(shapes: Shapes) -> Vec<Group> {
     groups
 }
 
-fn requests_of_all(groups: &[Group]) -> u64 {
+/// The number of all affected requests. A background call affects a request only if its trace has
+/// another error, as when a load generator calls a service that fails.
+fn count_requests(groups: &mut [Group]) -> u64 {
     let mut requests = Vec::from_iter(groups.iter().flat_map(|it| &it.tally.requests).copied());
     // Each list is sorted, which this sort uses.
     requests.sort();
-    requests.chunk_by(PartialEq::eq).count() as u64
+    requests.dedup();
+    for Group { tally, .. } in groups.iter_mut().filter(|it| !it.tally.background.is_empty()) {
+        let affected = tally.background.drain(..).filter(|it| requests.binary_search(it).is_ok());
+        tally.requests.extend(affected);
+        tally.requests.sort_unstable();
+        tally.requests.dedup();
+    }
+    requests.len() as u64
 }
 
 /// An empty group for each pattern with variable words among the shapes of a service.
@@ -349,13 +314,16 @@ fn described(
         let (last_seen, location) =
             (example.common().time, text.trace().and_then(|it| it.frames().into_iter().next()));
         let first_seen = group.tally.first.unwrap_or(last_seen);
+        let message = if location.is_some() { text.title() } else { readable(&group.text) };
+        let [.., name, _] = &parts;
         described.push(ErrorGroup {
             id: format!(
                 "{:016x}",
                 XxHash3_64::oneshot(format!("{}\n{}", group.service, group.text).as_bytes())
             ),
             kind: text.exception_type().map(str::to_owned),
-            message: if location.is_some() { text.title() } else { readable(&group.text) },
+            title: group.tally.title(&message, name).unwrap_or_else(|| message.clone()),
+            message,
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,

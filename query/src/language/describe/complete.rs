@@ -25,7 +25,7 @@ const STATES: [(&str, &str, &str); 13] = [
     ("has", "exception", "spans with an exception event, and logs of an exception"),
     ("is", "request", "one record for each request of a service"),
     ("is", "failed", "one record for each failed request"),
-    ("is", "background", "calls to databases and queues outside of any request"),
+    ("is", "background", "calls outside of any request, such as polls"),
     ("is", "root", "spans without a parent"),
     ("kind", "log", "logs only"),
     ("kind", "span", "spans only"),

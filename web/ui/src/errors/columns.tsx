@@ -79,7 +79,7 @@ export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
         {group.is_new && <span className="badge">New</span>}
         <span className="truncate">
           {group.type && <DataLine text={group.type} className="mr-2 font-semibold" />}
-          <DataLine text={group.message || (group.type ? "" : "(no message)")} />
+          <DataLine text={group.title || (group.type ? "" : "(no message)")} />
         </span>
       </p>
       {group.location && (
