@@ -251,7 +251,7 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) target: Option<String>,
     #[serde(default)]
-    pub(crate) children: usize,
+    pub(crate) folded: bool,
     #[serde(default)]
     pub(crate) start: Timestamp,
     #[serde(default)]
@@ -282,11 +282,6 @@ pub(crate) fn label_or_name<'t>(label: &'t str, name: &'t str) -> &'t str {
 }
 
 impl Node {
-    /// The target of a call, unless a node below it shows the other side.
-    pub(crate) fn waited_for(&self) -> Option<&str> {
-        self.target.as_deref().filter(|_| self.children == 0)
-    }
-
     /// Whether its times are estimated from log lines. The node of an access line has no span
     /// either, but its times were measured.
     pub(crate) fn is_estimated(&self) -> bool {

@@ -203,6 +203,22 @@ fn the_html_file_of_a_journey_has_its_records_as_text() {
 }
 
 #[test]
+fn the_terminal_and_the_html_file_fold_what_the_server_marks() {
+    let server = with_recording();
+    let request = &failed_requests()[0];
+    let id = id_of(request);
+    let journey = server.journey(id);
+    let folded = list(&journey, "nodes").iter().filter(|node| node["folded"] == true).count();
+    assert!(folded > 1, "{journey}");
+    let printed = |flag| stdout_of(&server.cli(&["trace", id, "--width=200", flag]));
+    let short = printed("--ascii");
+    assert!(short.contains(&format!("not shown: {folded} spans")), "{short}");
+    assert!(!short.contains("middleware - "), "{short}");
+    assert_eq!(printed("--unfold").matches("middleware - ").count(), folded);
+    assert_eq!(printed("--output=html").matches(" folded\"").count(), folded);
+}
+
+#[test]
 fn a_text_from_the_screen_is_found_or_leads_to_a_query_that_finds_it() {
     let server = with_recording();
     let answer = server.get("/api/v1/services/calls", &[]).expect(200);

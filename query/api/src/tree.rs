@@ -59,10 +59,11 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub target_kind: Option<TargetKind>,
-    /// Whether it is a middleware of a web framework. Absent if it is not.
+    /// Whether a waterfall leaves it out at first, and shows its children in its place. It then is a
+    /// duplicate statement, or a middleware of a web framework. Absent if it keeps its row.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
-    pub middleware: bool,
+    pub folded: bool,
     /// `internal`, `server`, `client`, `producer`, `consumer`, `unspecified`.
     #[serde(serialize_with = "kind_name")]
     #[schema(value_type = String)]
@@ -131,6 +132,18 @@ impl Node {
     pub fn is_duplicate(&self) -> bool {
         self.flags.contains(&Node::DUPLICATE_STATEMENT)
     }
+}
+
+/// The depths of some nodes in a tree without the folded ones, which get none. Each node comes as
+/// its depth and whether it is folded, in pre-order.
+pub fn folded_depths(nodes: impl Iterator<Item = (usize, bool)>) -> Vec<Option<usize>> {
+    let mut folded_above: Vec<usize> = Vec::new();
+    let depths = nodes.map(|(depth, is_folded)| {
+        folded_above.truncate(folded_above.partition_point(|above| *above < depth));
+        folded_above.extend(is_folded.then_some(depth));
+        (!is_folded).then(|| depth - folded_above.len())
+    });
+    depths.collect()
 }
 
 /// A log record of a node.

@@ -60,6 +60,9 @@ pub(crate) struct TraceCommand {
         value_name = "WHICH"
     )]
     logs: Option<Logs>,
+    /// Also show middleware and duplicate statements.
+    #[arg(long)]
+    unfold: bool,
     /// Print the records in time order instead of a tree.
     #[arg(long)]
     flat: bool,
@@ -146,6 +149,7 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
             let look = RenderOptions {
                 columns: command.width.unwrap_or_else(terminal::columns),
                 ascii: command.ascii || !speaks_utf8(),
+                unfold: command.unfold,
                 critical: command.critical,
                 logs: command.logs.unwrap_or_default(),
                 corrected: command.corrected,

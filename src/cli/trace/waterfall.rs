@@ -2,7 +2,7 @@
 
 use anstyle::{AnsiColor, Style};
 use jiff::tz::TimeZone;
-use needle_api::{FailureSource, Inference, JourneyError};
+use needle_api::{FailureSource, Inference, JourneyError, folded_depths};
 
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
@@ -30,6 +30,8 @@ pub(crate) struct RenderOptions {
     pub(crate) ascii: bool,
     /// Whether to mark the critical path.
     pub(crate) critical: bool,
+    /// Whether to show the nodes that the server has marked as folded.
+    pub(crate) unfold: bool,
     pub(crate) logs: Logs,
     /// Whether times are moved by the estimated clock offsets.
     pub(crate) corrected: bool,
@@ -92,6 +94,7 @@ struct Row<'a> {
     tree: String,
     /// The tree before the lines below the node.
     below: String,
+    has_children: bool,
 }
 
 impl<'a> Waterfall<'a> {
@@ -241,19 +244,22 @@ impl<'a> Waterfall<'a> {
     /// The nodes with the lines of the tree. They are in pre-order, so a pass from the end finds
     /// out whether a sibling follows.
     fn rows(&self) -> Vec<Row<'a>> {
-        let nodes = &self.journey.nodes;
+        let all = &self.journey.nodes;
+        let depths = folded_depths(all.iter().map(|it| (it.depth, it.folded && !self.look.unfold)));
+        let nodes =
+            Vec::from_iter(all.iter().zip(depths).filter_map(|(node, depth)| Some((node, depth?))));
         let mut follows = vec![false; nodes.len()];
         let mut open: Vec<bool> = Vec::new();
-        for (index, node) in nodes.iter().enumerate().rev() {
-            open.resize(node.depth + 1, false);
-            follows[index] = open[node.depth];
-            open[node.depth] = true;
+        for (index, &(_, depth)) in nodes.iter().enumerate().rev() {
+            open.resize(depth + 1, false);
+            follows[index] = open[depth];
+            open[depth] = true;
         }
         let mut passes: Vec<bool> = Vec::new();
         let mut rows = Vec::with_capacity(nodes.len());
-        for (index, node) in nodes.iter().enumerate() {
-            passes.truncate(node.depth);
-            let hidden = node.depth.saturating_sub(LEVELS_MAX);
+        for (index, &(node, depth)) in nodes.iter().enumerate() {
+            passes.truncate(depth);
+            let hidden = depth.saturating_sub(LEVELS_MAX);
             let mut before =
                 if hidden > 0 { format!("{}{hidden} ", self.glyphs.far) } else { String::new() };
             before.extend(
@@ -262,19 +268,19 @@ impl<'a> Waterfall<'a> {
                     .skip(1 + hidden)
                     .map(|pass| if *pass { self.glyphs.pass } else { "  " }),
             );
-            let (branch, continued) = match (node.depth, follows[index]) {
+            let (branch, continued) = match (depth, follows[index]) {
                 (0, _) => ("", ""),
                 (_, true) => (self.glyphs.branch, self.glyphs.pass),
                 (_, false) => (self.glyphs.last, "  "),
             };
-            passes.resize(node.depth, false);
+            passes.resize(depth, false);
             passes.push(follows[index]);
-            let has_children = nodes.get(index + 1).is_some_and(|next| next.depth > node.depth);
+            let has_children = nodes.get(index + 1).is_some_and(|(_, next)| *next > depth);
             let below = format!(
                 "{before}{continued}{}",
                 if has_children { self.glyphs.pass } else { "  " }
             );
-            rows.push(Row { node, tree: format!("{before}{branch}"), below });
+            rows.push(Row { node, tree: format!("{before}{branch}"), below, has_children });
         }
         rows
     }
@@ -298,7 +304,9 @@ impl<'a> Waterfall<'a> {
             (true, lines) => format!("(logs only) {}", plural(lines as u64, "line")),
             (false, _) => {
                 let label = label_or_name(&node.label, &node.name);
-                shown(&node.waited_for().map_or(label.to_owned(), |it| format!("{label} on {it}")))
+                // A row below a call shows its other side.
+                let target = node.target.as_ref().filter(|_| !row.has_children);
+                shown(&target.map_or(label.to_owned(), |it| format!("{label} on {it}")))
             }
         };
         let about = if log_only { "~" } else { "" };
@@ -442,6 +450,13 @@ impl<'a> Waterfall<'a> {
         }
         if !legend.is_empty() {
             lines.push(self.paint.on(DIM, &legend.join("   ")));
+        }
+        let folded = journey.nodes.iter().filter(|node| node.folded).count();
+        if folded > 0 && !self.look.unfold {
+            let spans = plural(folded as u64, "span");
+            lines.push(format!(
+                "not shown: {spans} of middleware or duplicate statements (--unfold)"
+            ));
         }
         let applied = if self.look.corrected { "applied" } else { "not applied" };
         for clock in journey.clock.iter().filter(|clock| clock.offset_ns != 0) {

@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_storage::RecordPlace;
-use needle_storage::model::labels::{is_middleware, is_same_request};
+use needle_storage::model::labels::is_same_request;
 use needle_storage::model::{RecordId, StatusCode};
 
 use super::critical_path::critical_path;
 use super::failure::shows_failure;
+use super::folding::mark_folded;
 use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
@@ -82,7 +83,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             label: labels[index].take().unwrap_or_else(|| name.clone()),
             target,
             target_kind,
-            middleware: is_middleware(&name),
+            folded: false,
             name,
             kind: node.kind,
             start: shown_start(node, corrected),
@@ -114,6 +115,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         let is_request = node.access.is_some();
         records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns, is_request });
     }
+    mark_folded(&mut nodes);
     (nodes, records)
 }
 

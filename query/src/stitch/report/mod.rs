@@ -5,6 +5,7 @@ mod completeness;
 mod critical_path;
 mod failure;
 mod flatten;
+mod folding;
 mod self_time;
 mod summary;
 mod targets;

@@ -40,6 +40,7 @@ fn drawn(look: RenderOptions) -> String {
 }
 
 const LOOK: RenderOptions = RenderOptions {
+    unfold: false,
     columns: 80,
     ascii: false,
     critical: false,

@@ -2,7 +2,7 @@
 // batch of fifty steps, runs of middleware, and statements that were recorded twice.
 
 import { middlewareRuns } from "./middleware";
-import { errorsIn, FLAG_DUPLICATE, type JourneyModel } from "./model";
+import { errorsIn, FLAG_DUPLICATE, FLAG_FOLDED, type JourneyModel } from "./model";
 
 /** Fewer are read faster than a summary of them. */
 const ALIKE_MIN = 5;
@@ -17,7 +17,7 @@ export interface AlikeGroup {
   totalNanos: number;
   slowest: number;
   failed: number;
-  /** The row of middleware does not hide what is below its members. */
+  /** Only the row of `alike` hides what is below its members. */
   kind: "alike" | "middleware" | "duplicates";
 }
 
@@ -61,7 +61,7 @@ export function findAlike(model: JourneyModel): Alike {
 function duplicatesOf({ flags, parent }: JourneyModel): Iterable<number[]> {
   const lists = new Map<number | undefined, number[]>();
   flags.forEach((own, node) => {
-    if ((own & FLAG_DUPLICATE) === 0) return;
+    if ((own & FLAG_DUPLICATE) === 0 || (own & FLAG_FOLDED) === 0) return;
     const list = lists.get(parent[node]) ?? [];
     list.push(node);
     lists.set(parent[node], list);

@@ -38,7 +38,7 @@ const SKELETON: Skeleton = {
   },
   critical: [0, 1],
   missing: [4],
-  middleware: [],
+  folded: [],
   inferred: [
     { node: 3, reason: "it logs within a", confidence: 0.6, candidates: [] },
     { node: 5, reason: "same request", confidence: 0.5, candidates: [] },

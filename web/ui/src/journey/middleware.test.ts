@@ -5,12 +5,11 @@ import { buildModel } from "./model";
 import { keyOfRow } from "./rowKey";
 import { nodeOfRow, shownDepths, visibleRows } from "./rows";
 
-/** Returns the rows of a tree as `DEPTH ID`. A node is `PARENT>ID`; `m` is middleware, `!` fails. */
+/** Returns the rows of a tree as `DEPTH ID`. A node is `PARENT>ID`; `m` is folded middleware. */
 function rowsOf(tree: string, openGroups: number[] = []): string {
   const nodes = tree.split(" ").map((text) => {
-    const [parent = "", id = ""] = text.replace("!", "").split(">");
-    const status = text.endsWith("!") ? "error" : "unset";
-    return { ...NODE, node_id: id, parent_node_id: parent, middleware: id.startsWith("m"), status };
+    const [parent = "", id = ""] = text.split(">");
+    return { ...NODE, node_id: id, parent_node_id: parent, folded: id.startsWith("m") };
   });
   const model = buildModel(nodes, { seconds: 0, nanos: 0 });
   const collapsed = new Uint8Array(model.count);
@@ -26,10 +25,6 @@ it("folds middleware side by side and nested, and keeps the handler", () => {
 
 it("unfolds to the whole tree", () => {
   expect(rowsOf(">a a>m1 m1>m2 m2>h", [1])).toBe("0 a, 1 group:m1, 1 m1, 2 m2, 3 h");
-});
-
-it("keeps the middleware in which a failure began", () => {
-  expect(rowsOf(">a a>m1! m1>m2! m2>m3!")).toBe("0 a, 1 group:m1, 1 m3");
 });
 
 it("leaves a single middleware alone", () => {

@@ -11,7 +11,7 @@ export const FLAG_CRITICAL = 2;
 /** Not measured: no span was sent for it. */
 export const FLAG_INFERRED = 4;
 export const FLAG_MISSING = 8;
-export const FLAG_MIDDLEWARE = 16;
+export const FLAG_FOLDED = 16;
 export const FLAG_DUPLICATE = 32;
 /** The flag of the server for a statement that another instrumentation has recorded too. */
 export const DUPLICATE_STATEMENT = "duplicate_statement";
@@ -158,7 +158,7 @@ function flagsOf(node: JourneyNode): number {
     (node.critical ? FLAG_CRITICAL : 0) |
     // A span whose place is inferred was measured all the same.
     (node.inferred && !node.span && !isRequest(node.node_id) ? FLAG_INFERRED : 0) |
-    (node.middleware ? FLAG_MIDDLEWARE : 0) |
+    (node.folded ? FLAG_FOLDED : 0) |
     (node.flags?.includes(DUPLICATE_STATEMENT) ? FLAG_DUPLICATE : 0) |
     (node.missing ? FLAG_MISSING : 0)
   );

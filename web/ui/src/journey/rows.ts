@@ -79,9 +79,10 @@ export function visibleRows(model: JourneyModel, folding: Folding, logMode: LogM
   return rows.slice(0, count);
 }
 
-/** Tells whether a node is a member of a run of middleware. */
+/** Tells whether a node is in a group that does not hide its children. */
 function isInRun(alike: Alike, node: number): boolean {
-  return alike.groups.get(alike.groupOf[node] ?? -1)?.kind === "middleware";
+  const group = alike.groups.get(alike.groupOf[node] ?? -1);
+  return group !== undefined && group.kind !== "alike";
 }
 
 /** Returns for each node the number of its ancestors that have a row. */

@@ -9,7 +9,7 @@ import {
   FLAG_DUPLICATE,
   FLAG_ERROR,
   FLAG_INFERRED,
-  FLAG_MIDDLEWARE,
+  FLAG_FOLDED,
   FLAG_MISSING,
   outlineModel,
   type JourneyModel,
@@ -42,7 +42,7 @@ export function buildSkeleton(skeleton: Skeleton): JourneyModel {
 }
 
 function flagsOf(skeleton: Skeleton): Uint8Array {
-  const { columns, critical, missing, middleware, inferred } = skeleton;
+  const { columns, critical, missing, folded, inferred } = skeleton;
   const failed = columns.status.values.map(isErrorStatus);
   const flags = Uint8Array.from(columns.status.codes, (code) => (failed[code] ? FLAG_ERROR : 0));
   const set = (node: number, flag: number) => {
@@ -50,7 +50,7 @@ function flagsOf(skeleton: Skeleton): Uint8Array {
   };
   for (const node of critical) set(node, FLAG_CRITICAL);
   for (const node of missing) set(node, FLAG_MISSING);
-  for (const node of middleware) set(node, FLAG_MIDDLEWARE);
+  for (const node of folded) set(node, FLAG_FOLDED);
   for (const { node, flags: names } of skeleton.flags)
     if (names.includes(DUPLICATE_STATEMENT)) set(node, FLAG_DUPLICATE);
   for (const { node } of inferred)

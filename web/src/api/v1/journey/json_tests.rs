@@ -15,7 +15,7 @@ pub(super) fn root() -> query::Node {
         label: "GET /cart".into(),
         target: None,
         target_kind: None,
-        middleware: false,
+        folded: false,
         kind: SpanKind::SERVER,
         start: UnixNanos(10),
         corrected_by_ns: -5,

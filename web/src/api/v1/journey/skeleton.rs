@@ -23,8 +23,8 @@ pub(crate) struct Skeleton {
     critical: Vec<usize>,
     /// Indexes of the nodes for parents that were not received.
     missing: Vec<usize>,
-    /// Indexes of the nodes that are middleware.
-    middleware: Vec<usize>,
+    /// Indexes of the nodes that are folded.
+    folded: Vec<usize>,
     /// The nodes whose position is inferred, with the reason.
     inferred: Vec<InferredNode>,
     /// The nodes with irregularities.
@@ -117,7 +117,7 @@ impl Skeleton {
     pub(super) fn of(journey: query::Journey, snapshot: String) -> Skeleton {
         let query::Journey { head, nodes, .. } = journey;
         let mut columns = Columns::default();
-        let mut middleware = Vec::new();
+        let mut folded = Vec::new();
         let (mut critical, mut missing, mut inferred, mut flags) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         // In pre-order, the parent is the last node with a depth that is smaller by one.
@@ -129,13 +129,13 @@ impl Skeleton {
             columns.push(&node, head.start);
             critical.extend(node.critical.then_some(place));
             missing.extend(node.missing.then_some(place));
-            middleware.extend(node.middleware.then_some(place));
+            folded.extend(node.folded.then_some(place));
             inferred.extend(node.inferred.map(|why| InferredNode { node: place, why }));
             if !node.flags.is_empty() {
                 flags.push(FlaggedNode { node: place, flags: node.flags });
             }
         }
-        Skeleton { head, snapshot, columns, critical, missing, middleware, inferred, flags }
+        Skeleton { head, snapshot, columns, critical, missing, folded, inferred, flags }
     }
 }
 

@@ -4,7 +4,8 @@ use std::fmt::{self, Write as _};
 
 use needle_query::model::{Attributes, Record, StatusCode, UnixNanos};
 use needle_query::{
-    CompletenessState, Journey, JourneyError, Node, human_duration, record_message, time_text,
+    CompletenessState, Journey, JourneyError, Node, folded_depths, human_duration, record_message,
+    time_text,
 };
 
 const STYLE: &str = include_str!("page.css");
@@ -62,8 +63,7 @@ impl Page<'_> {
         )?;
         self.head()?;
         self.times()?;
-        self.html.push_str("<h2>Timeline</h2>\n");
-        journey.nodes.iter().try_for_each(|node| self.node(node))?;
+        self.timeline()?;
         self.html.write_str("</main></body></html>\n")
     }
 
@@ -117,7 +117,27 @@ impl Page<'_> {
         Ok(())
     }
 
-    fn node(&mut self, node: &Node) -> fmt::Result {
+    fn timeline(&mut self) -> fmt::Result {
+        let nodes = &self.journey.nodes;
+        self.html.push_str("<h2>Timeline</h2>\n");
+        let folded = nodes.iter().filter(|node| node.folded).count();
+        if folded > 0 {
+            writeln!(
+                self.html,
+                "<input type=\"checkbox\" id=\"unfold\"><label for=\"unfold\" class=\"muted\">\
+                 Show middleware and duplicate statements ({folded})</label>"
+            )?;
+        }
+        let depths = folded_depths(nodes.iter().map(|node| (node.depth, node.folded)));
+        for (node, depth) in nodes.iter().zip(depths) {
+            let [folded, whole] = [depth.unwrap_or(0), node.depth].map(|it| it.min(LEVELS_MAX));
+            self.node(node, &format!("--folded:{folded};--whole:{whole}"))?;
+        }
+        Ok(())
+    }
+
+    /// A node and its logs. `depths` is their style.
+    fn node(&mut self, node: &Node, depths: &str) -> fmt::Result {
         let total_ns = self.journey.duration_ns.max(1) as f64;
         let percent = |ns: i64| (ns as f64 * 100.0 / total_ns).clamp(0.0, 100.0);
         let left = percent(node.start.since(self.journey.start));
@@ -131,11 +151,11 @@ impl Page<'_> {
         };
         write!(
             self.html,
-            "<details class=\"{class}\"><summary><span class=\"step\" style=\"--depth:{}\">\
+            "<details class=\"{class}{}\" style=\"{depths}\"><summary><span class=\"step\">\
              <b>{}</b> {}{} <span class=\"muted\">{}</span></span><span class=\"took\">{}</span>\
              <span class=\"track\"><i style=\"left:{left:.2}%;width:{width:.2}%\"></i></span>\
              </summary><div>",
-            node.depth.min(LEVELS_MAX),
+            if node.folded { " folded" } else { "" },
             Text(&node.service),
             Text(&node.label),
             if has_failed { " <strong>failed</strong>" } else { "" },
@@ -160,19 +180,18 @@ impl Page<'_> {
             self.html.push_str("</details>");
         }
         self.html.push_str("</div></details>\n");
-        node.logs.iter().try_for_each(|log| self.log(node, &log.record))
+        node.logs.iter().try_for_each(|log| self.log(&log.record, depths))
     }
 
     /// A log below its node.
-    fn log(&mut self, node: &Node, record: &Record) -> fmt::Result {
+    fn log(&mut self, record: &Record, depths: &str) -> fmt::Result {
         let message = record_message(record);
         let is_error = matches!(record, Record::Log(log) if log.severity.is_error());
         write!(
             self.html,
-            "<details class=\"log {}\"><summary><span class=\"step\" style=\"--depth:{}\">{}</span>\
+            "<details class=\"log {}\" style=\"{depths}\"><summary><span class=\"step\">{}</span>\
              </summary><div>",
             if is_error { "failed" } else { "" },
-            node.depth.min(LEVELS_MAX) + 1,
             Text(message.lines().next().filter(|line| !line.is_empty()).unwrap_or("(no message)")),
         )?;
         self.entry(record.common().time, &message, &record.common().attributes)?;
