@@ -251,6 +251,8 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) target: Option<String>,
     #[serde(default)]
+    pub(crate) children: usize,
+    #[serde(default)]
     pub(crate) folded: bool,
     #[serde(default)]
     pub(crate) start: Timestamp,

@@ -177,6 +177,7 @@ impl Sent<'_> {
                 "conditions that hold on different records",
                 &[&self.conditions_apart(), SINCE],
             ),
+            no_output("a label", &[&format!("GET /{ABSENT_WORD}"), SINCE]),
         ];
         // The further requests are the same for spans.
         if self.is_logs() {

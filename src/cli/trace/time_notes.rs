@@ -48,7 +48,9 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
     for gap in &journey.gaps {
         let node = journey.nodes.iter().find(|node| node.node_id == gap.node_id);
         // The time of a call is that of its target.
-        let Some(node) = node.filter(|node| node.waited_for().is_none()) else { continue };
+        let Some(node) = node.filter(|node| node.target.is_none() || node.children > 0) else {
+            continue;
+        };
         let (length, start) = (human_duration(gap.duration_ns), clock(timestamp(gap.start), zone));
         lines.push(shown(&format!(
             "gap: {} {} has no records for {length} from {start} on",

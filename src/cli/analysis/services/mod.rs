@@ -40,7 +40,7 @@ pub(crate) struct ServicesCommand {
     /// List the statements, routes and models that services call, by their total time.
     #[arg(long, conflicts_with_all = ["graph", "dot", "exact"])]
     calls: bool,
-    /// With --calls: only the calls to this target, such as "postgresql pg-main:5432".
+    /// With --calls: only the calls to this service or target, such as "postgresql pg-main:5432".
     #[arg(long, value_name = "NAME", requires = "calls")]
     target: Option<String>,
     /// With --calls: show the first N [default: 100].

@@ -17,7 +17,7 @@ pub(crate) struct CallsParameters {
     /// The query for the calling spans. One that tests only the service and the environment is
     /// fast on any time range. An empty query and `*` match everything.
     q: Option<String>,
-    /// Only the calls to the target with this name: `postgresql pg-main:5432`.
+    /// Only the calls to the service or the target with this name: `postgresql pg-main:5432`.
     target: Option<String>,
     /// Maximum number of entries, and of further ones for background calls: 100 by default.
     #[param(value_type = Option<usize>)]
