@@ -132,7 +132,8 @@ fn lines(
     ];
     for other in folded {
         let title = label_or_name(&other.title, &other.message);
-        let what = [other.kind.as_deref().unwrap_or_default(), title].join(" ");
+        let kind = other.kind.as_deref().filter(|kind| !title.contains(kind));
+        let what = [kind.unwrap_or_default(), title].join(" ");
         let count = plural(other.count, "error");
         details.push(("with", format!("{count} of {}: {}", other.service, what.trim())));
     }

@@ -46,7 +46,7 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
         lines.push(format!("pause: no records for {length} from {start} on (shortened above)"));
     }
     for gap in &journey.gaps {
-        let node = journey.nodes.iter().find(|node| node.node_id == gap.node_id);
+        let node = journey.nodes.iter().find(|node| node.node_id == gap.node_id && !node.folded);
         // The time of a call is that of its target.
         let Some(node) = node.filter(|node| node.target.is_none() || node.children > 0) else {
             continue;

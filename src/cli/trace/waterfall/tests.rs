@@ -104,6 +104,7 @@ fn a_deep_tree_stays_narrow_and_says_how_deep_it_is() {
 #[test]
 fn a_journey_in_ascii_with_its_critical_path_and_error_logs_only() {
     let picture = drawn(RenderOptions {
+        unfold: false,
         ascii: true,
         critical: true,
         logs: Logs::Errors,
