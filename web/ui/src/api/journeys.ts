@@ -34,7 +34,10 @@ export function journeys(p: JourneysParameters, signal?: AbortSignal): Promise<J
   return get("/api/v1/journeys", { q, start, end, fields, sort, only, cursor, limit }, signal);
 }
 
-export function journeyCounts({ q, start, end }: Scoped, signal?: AbortSignal): Promise<Schemas["JourneyCounts"]> {
+export function journeyCounts(
+  { q, start, end }: Scoped,
+  signal?: AbortSignal,
+): Promise<Schemas["JourneyCounts"]> {
   return get("/api/v1/journeys/count", { q, start, end }, signal);
 }
 

@@ -9,7 +9,11 @@ export function CallsLink({ call, className }: { call: CallSummary; className: s
   // A call that reaches a service is a request there.
   const kind = call.is_background && call.callee === null && { only: "background" };
   return (
-    <Link to="/explore" search={{ ...search, ...kind, q: call.query, view: "journeys" }} className={className}>
+    <Link
+      to="/explore"
+      search={{ ...search, ...kind, q: call.query, view: "journeys" }}
+      className={className}
+    >
       <DataLine text={call.label || "(other calls)"} />
     </Link>
   );

@@ -168,7 +168,8 @@ function Content(shown: Shown) {
     case "journeys":
       return (
         <JourneysView
-          found={shown.journeys} kind={shown.kind}
+          found={shown.journeys}
+          kind={shown.kind}
           fields={shown.requestColumns.names}
           sort={shown.sort}
           onSort={(sort) => go({ sort })}

@@ -35,7 +35,14 @@ interface JourneysViewProps {
   placeKey: string;
 }
 
-export function JourneysView({ found: query, kind, fields, sort, onSort, placeKey }: JourneysViewProps) {
+export function JourneysView({
+  found: query,
+  kind,
+  fields,
+  sort,
+  onSort,
+  placeKey,
+}: JourneysViewProps) {
   const pages = query.data?.pages;
   const rows = useMemo(() => pages?.flatMap((page) => page.journeys) ?? [], [pages]);
   const columns = useColumns(rows, fields);

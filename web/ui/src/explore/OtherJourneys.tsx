@@ -26,7 +26,8 @@ export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: Found
   if (!background && !hasOthers(found)) return null;
   return (
     <Notice tone="info" className="m-2">
-      Left out: {background ? counted(background, "background journey") : "background journeys"} ({WHAT}).{" "}
+      Left out: {background ? counted(background, "background journey") : "background journeys"} (
+      {WHAT}).{" "}
       <button type="button" className="link" onClick={() => go({ only: "background" })}>
         List {background === 1 ? "it" : "them"}
       </button>

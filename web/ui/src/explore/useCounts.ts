@@ -32,5 +32,10 @@ export function useCounts(): Counts {
       (await patterns({ q, ...times, limit: 1, buckets: 1 }, signal)).total,
     ...options,
   });
-  return { journeys: journeys.data?.requests, background: journeys.data?.background, records, patterns: kinds.data };
+  return {
+    journeys: journeys.data?.requests,
+    background: journeys.data?.background,
+    records,
+    patterns: kinds.data,
+  };
 }

@@ -29,7 +29,10 @@ function usePagesOf(only: JourneyKind, { sort, fields }: Listing, enabled: boole
   return usePages<JourneysAnswer>({
     queryKey: ["journeys", q, times, asOf, sort, fields, only],
     queryFn: ({ pageParam, signal }) =>
-      journeys({ q, ...times, sort, only, fields, cursor: pageParam, limit: PAGE_JOURNEYS }, signal),
+      journeys(
+        { q, ...times, sort, only, fields, cursor: pageParam, limit: PAGE_JOURNEYS },
+        signal,
+      ),
     placeholderData: (before) => before,
     enabled,
   });
