@@ -68,11 +68,12 @@ fn a_proxy_stands_above_a_span_that_goes_on_after_its_response() {
         let mut shop = Shop::default();
         shop.span("web", SpanKind::SERVER, 1, 0, 100, 100 + span_ms).request("req-00000001");
         named(&mut shop, "GET", &[("http.method", "GET"), ("http.route", "/bikes/{id}")]);
+        shop.span("web", SpanKind::INTERNAL, 2, 1, 101, 100 + span_ms);
         shop.log("nginx", 0, "served").request("req-00000001").attribute("rt", "0.048");
         shop.attribute("method", "GET").attribute("path", "/bikes/7").attribute("status", "200");
         let journey = shop.journey("req-00000001");
         let tree = journey.nodes.iter().map(|it| (it.depth, &*it.service));
-        assert_eq!(Vec::from_iter(tree), [(0, "nginx"), (1, "web")], "{span_ms}");
+        assert_eq!(Vec::from_iter(tree), [(0, "nginx"), (1, "web"), (2, "web")], "{span_ms}");
         assert!(journey.nodes[0].start <= journey.nodes[1].start, "{span_ms}");
     }
 }

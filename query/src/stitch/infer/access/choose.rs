@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::links::{Link, Pair, Relation};
+use super::links::{Link, Pair, Relation, serves};
 use super::nearby::Nearby;
 use super::parties::Party;
 use crate::limits::{ACCESS_LINKS_MAX, ACCESS_NEARBY_MAX, DECIDED_BY};
@@ -110,10 +110,16 @@ fn children_of(parties: &[Party]) -> Vec<Child> {
         let is_caused = child.is(Role::Outbound)
             && first_lines.get(&*child.service).is_some_and(|first| first.is(Role::Inbound));
         let mut links = Vec::new();
+        let mut served = BTreeSet::new();
         for number in nearby.candidates(party) {
             let parent = &parties[number];
             Pair { child, parent, number, has_sidecar, is_caused }.add_links(&mut links);
+            served.extend(serves(parent, child).then_some(&parent.service));
         }
+        // A web server in front of a service may be shorter than a span within that service.
+        links.retain(|link| {
+            link.relation != Relation::Within || !served.contains(&parties[link.parent].service)
+        });
         // An application that writes access lines itself stands below its sidecar's line.
         let is_sent_for =
             |link: &Link, role| link.relation == Relation::Sent && parties[link.parent].is(role);

@@ -326,7 +326,7 @@ impl Pair<'_> {
 
 /// Whether the first span of a trace has the request of a web server's line. That server then
 /// stands in front, even if the span is longer: an application may go on after its response.
-fn serves(span: &Party, front: &Party) -> bool {
+pub(super) fn serves(span: &Party, front: &Party) -> bool {
     span.side == Side::Span
         && span.needs_parent
         && front.line.is_some()
