@@ -58,8 +58,8 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
-    /// Spans only: what the span does, by its attributes: `SELECT orders`. Absent if that is its
-    /// name.
+    /// What a span does, by its attributes: `SELECT orders`. Absent if that is its name. Of a log
+    /// event with a message to or from a language model, the role and the text.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub label: Option<String>,
@@ -206,6 +206,7 @@ impl From<model::Record> for Record {
 
 impl Record {
     fn of_log(log: model::Log) -> Record {
+        let label = crate::prompts::prompt_text(&log);
         let model::Log {
             severity,
             severity_text,
@@ -227,6 +228,7 @@ impl Record {
             severity_number: (number > 0).then_some(number),
             body: body.map(AnyValue),
             short_body,
+            label,
             app_line,
             event_name,
             observed_timestamp: observed_time.map(Rfc3339Time),

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use needle_api::prompt_text;
 use needle_storage::model::conventions::EXCEPTION_MESSAGE;
 use needle_storage::model::labels::LabelSource;
 use needle_storage::model::{Record, Span, StatusCode, UnixNanos, Value};
@@ -39,7 +40,8 @@ pub fn one_line(text: &str, bytes_max: usize) -> String {
 pub fn record_message(record: &Record) -> String {
     match record {
         Record::Log(log) => {
-            let body = log.body.as_ref().map(Value::text).or_else(|| log.event_name.clone());
+            let body = prompt_text(log).or_else(|| log.body.as_ref().map(Value::text));
+            let body = body.or_else(|| log.event_name.clone());
             let level = log.severity.level().to_uppercase();
             format!("{level} {}", body.unwrap_or_default()).trim_start().to_owned()
         }

@@ -219,11 +219,10 @@ pub(crate) fn paint_service(service: &str, shown: &str, paint: TextStyler) -> St
 /// The body without the time and level that the line already shows, or name, duration and status of
 /// a span.
 fn text(record: &Record) -> String {
-    let text = record.text();
+    let text = record.label.clone().unwrap_or_else(|| record.text());
     if !record.is_span() {
         return without_time_and_level(text.trim_end_matches(['\n', '\r']), record);
     }
-    let text = record.label.as_ref().unwrap_or(&text);
     let mut words = vec![text.replace(['\n', '\r'], " ")];
     words.extend(record.duration_ns.map(human_duration));
     words.extend(record.status.iter().filter(|status| *status != "unset").cloned());

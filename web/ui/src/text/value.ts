@@ -20,7 +20,7 @@ export function jsonText(value: unknown, indent?: number): string {
 /** What a record says: a log's message, a span's name. */
 export function messageOf(record: LogOrSpan): string {
   if (record.kind === "span") return record.name ?? "";
-  return valueText(record.body) || record.event_name || "";
+  return record.label || valueText(record.body) || record.event_name || "";
 }
 
 export function sortedEntries(attributes: Attributes | undefined): [string, Value][] {
