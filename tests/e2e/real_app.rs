@@ -110,6 +110,10 @@ fn the_graph_has_a_node_for_each_target_only_on_request() {
     let targets = BTreeSet::from(targets.map(|name| json!(name).to_string()));
     assert!(names(&[("targets", "true")]).is_superset(&targets));
     assert!(names(&[]).is_disjoint(&targets));
+    let graph = server.get("/api/v1/services/graph", &[("targets", "true")]).expect(200);
+    assert_eq!(find(list(&graph, "edges"), "callee", "worker")["queues"], json!(["celery"]));
+    let calls = server.get("/api/v1/services/calls", &[("target", "worker")]).expect(200);
+    assert_eq!(calls["calls"][0]["target"], "celery");
 }
 
 #[test]

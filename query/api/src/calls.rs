@@ -71,7 +71,7 @@ pub struct CallSummary {
     /// What the target is.
     #[schema(required)]
     pub target_kind: Option<TargetKind>,
-    /// The service that receives them, if the target is an endpoint that sends spans.
+    /// The service that receives them behind an endpoint or a queue, by the spans of two calls.
     #[schema(required)]
     pub callee: Option<String>,
     /// Number of calls.

@@ -206,6 +206,10 @@ pub struct GraphEdge {
     pub percentiles_exact: bool,
     /// Whether the caller waits for the response.
     pub kind: CallKind,
+    /// With `targets`: the queues that the messages have passed, the first three by name. Absent if
+    /// there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub queues: Vec<String>,
     /// Whether the call is inferred from logs, because the callee sent no span for it.
     pub inferred: bool,
     /// The confidence of an inferred call, from 0 to 1, or null if spans show the call.

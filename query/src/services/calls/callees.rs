@@ -1,6 +1,6 @@
-//! Finds the service behind an endpoint: the *callee*.
+//! Finds the service behind an endpoint or a queue: the *callee*.
 //!
-//! A call names only a host. Its child span has the name of the service, so the traces of the first
+//! A call names no service. Its child span has that name, so the traces of the first
 //! and of the last call of an entry are looked up.
 
 use std::cmp::Reverse;
@@ -80,7 +80,7 @@ fn receivers(
     reader: &Reader<'_>,
     calls: &HashSet<CallId, ahash::RandomState>,
 ) -> Result<HashMap<CallId, String>, ReadError> {
-    let mut services = HashMap::new();
+    let mut services = HashMap::<CallId, String>::new();
     if calls.is_empty() {
         return Ok(services);
     }
@@ -95,7 +95,11 @@ fn receivers(
             let callers = [view.span_id(row), view.parent_span_id(row)].into_iter();
             let mut ids = callers.filter_map(|caller| Some((view.trace_id(row)?.0, caller?.0)));
             if let Some(call) = ids.find(|id| calls.contains(id)) {
-                services.insert(call, view.service(row).to_owned());
+                // Several services may consume one message, and rows come in any order.
+                let service = view.service(row);
+                if services.get(&call).is_none_or(|known| service < known.as_str()) {
+                    services.insert(call, service.to_owned());
+                }
             }
         }
     })?;

@@ -117,7 +117,7 @@ pub(super) struct Totals {
     /// The input tokens and the output tokens, if a call states them.
     pub(super) tokens: [Option<u64>; 2],
     pub(super) repeated: Option<MostRepeated>,
-    /// Only calls to an endpoint have them.
+    /// Only calls to an endpoint or a queue have them.
     pub(super) examples: Option<Examples>,
 }
 
@@ -205,7 +205,9 @@ impl CallCounter {
                 (Some(TargetKind::Model), _) => {
                     call.tokens = tokens.each_mut().map(|reader| reader.text(row)?.parse().ok());
                 }
-                (Some(TargetKind::Endpoint), _) => call.examples = Examples::of_row(view, row),
+                (Some(TargetKind::Endpoint | TargetKind::Queue), _) => {
+                    call.examples = Examples::of_row(view, row)
+                }
                 _ => {}
             }
             self.count(entry, &call, view.trace_id(row));

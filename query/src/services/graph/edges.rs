@@ -1,6 +1,6 @@
 //! Counts the calls of each pair of caller and callee.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 
 use indexmap::IndexSet;
@@ -29,6 +29,8 @@ where
 
 /// The number of all peers overflow the limit.
 const OTHER_PEERS: u32 = u32::MAX;
+/// The queues that an edge names.
+const QUEUES_NAMED: usize = 3;
 
 /// The called service or peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +63,8 @@ pub(super) struct Call {
     pub(super) duration_ns: i64,
     /// The probability that the call took place.
     pub(super) confidence: f64,
+    /// The peer through which a message has reached its service.
+    pub(super) queue: Option<u32>,
 }
 
 /// Some calls that a rollup has counted.
@@ -80,6 +84,9 @@ struct Counts {
     /// cheaper in a list.
     counted: Durations,
     confidence: f64,
+    queues: BTreeSet<u32>,
+    /// Those of `queues`, once the peers are named.
+    queue_names: Vec<String>,
 }
 
 /// The edges of the graph.
@@ -114,12 +121,14 @@ impl Edges {
         if let Some((counts, budget)) = self.count(pair, 1, u64::from(call.failed)) {
             counts.durations.add(call.duration_ns, budget);
             counts.confidence += call.confidence;
+            counts.queues.extend(call.queue);
         }
     }
 
-    pub(super) fn add_total(&mut self, pair: Pair, total: CallTotal<'_>) {
+    pub(super) fn add_total(&mut self, pair: Pair, total: CallTotal<'_>, queues: Vec<u32>) {
         if let Some((counts, budget)) = self.count(pair, total.calls, total.errors) {
             counts.counted.add_sketch(total.sketch, budget);
+            counts.queues.extend(queues);
         }
     }
 
@@ -175,6 +184,11 @@ impl Edges {
                 *number = self.peer(&peers[*number as usize].named(naming));
             }
             let sum = self.counts.entry(pair).or_default();
+            let queues =
+                counts.queues.iter().filter_map(|number| peers.get_index(*number as usize));
+            let targets = queues.filter_map(|queue| queue.named(naming).target);
+            let names = BTreeSet::from_iter(targets.map(|target| target.to_string()));
+            sum.queue_names.extend(names.into_iter().take(QUEUES_NAMED));
             sum.calls += counts.calls;
             sum.errors += counts.errors;
             sum.confidence += counts.confidence;
@@ -241,6 +255,7 @@ impl Edges {
             p99_ns,
             percentiles_exact: exact,
             kind: if pair.is_message { CallKind::Message } else { CallKind::Call },
+            queues: counts.queue_names,
             inferred,
             confidence: inferred.then(|| counts.confidence / counts.calls as f64),
         }

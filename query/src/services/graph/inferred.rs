@@ -201,6 +201,7 @@ fn count_journey(
                 || (waits && caller.status == StatusCode::ERROR),
             duration_ns: if waits { caller.duration_ns } else { node.duration_ns },
             confidence: inference.confidence,
+            queue: None,
         };
         edges.add(
             Pair {

@@ -217,7 +217,7 @@ impl Trace<'_> {
                 let pair =
                     Pair { caller: span.service, callee: Target::Peer(peer.number), is_message };
                 let (failed, duration_ns) = (span.failed, span.duration_ns);
-                Found::Call(pair, Call { failed, duration_ns, confidence: 1.0 })
+                Found::Call(pair, Call { failed, duration_ns, confidence: 1.0, queue: None })
             };
             take(span.peer.map_or(Found::Unanswered, to_peer), [span.scope; 2]);
         }
@@ -290,5 +290,6 @@ fn call_between(caller: &Span, callee: &Span) -> Found {
     let pair = Pair { caller: caller.service, callee: Target::Service(callee.service), is_message };
     let duration_ns = if waits { caller.duration_ns } else { callee.duration_ns };
     let failed = callee.failed || (caller.calls() && caller.failed);
-    Found::Call(pair, Call { failed, duration_ns, confidence: 1.0 })
+    let queue = caller.peer.filter(|_| is_message).map(|peer| peer.number);
+    Found::Call(pair, Call { failed, duration_ns, confidence: 1.0, queue })
 }

@@ -1,6 +1,6 @@
 //! `needle services --calls`: prints the statements, routes and models that services call.
 
-use needle_api::{CallSummary, CallsAnswer};
+use needle_api::{CallSummary, CallsAnswer, TargetKind};
 
 use super::{ServicesCommand, optional};
 use crate::cli::arguments::QuestionArguments;
@@ -67,10 +67,11 @@ fn cells(call: &CallSummary, has_twin: bool) -> [String; 9] {
         Some(statement) => format!("{} …{}", call.label, end_of(statement)),
         None => call.label.clone(),
     };
+    let callee = call.callee.as_deref().filter(|_| call.target_kind != Some(TargetKind::Queue));
     [
         shown(&call.service),
         shown(&label),
-        shown(call.callee.as_deref().or(call.target.as_deref()).unwrap_or("-")),
+        shown(callee.or(call.target.as_deref()).unwrap_or("-")),
         remark(call),
         human_duration(call.total_ns),
         commas(call.calls),

@@ -106,7 +106,8 @@ function Transports({ entry }: { entry: Entry }) {
 }
 
 function PeerLink({ call, peer }: { call: CallSummary; peer: Peer }) {
-  const service = peer === "service" ? call.service : call.callee;
+  const callee = call.target_kind === "queue" ? null : call.callee;
+  const service = peer === "service" ? call.service : callee;
   if (service !== null)
     return <ServiceLink name={service} wraps className="leading-6 hover:underline" />;
   if (call.target === null) return <span className="text-muted">unknown target</span>;

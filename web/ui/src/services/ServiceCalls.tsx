@@ -55,7 +55,7 @@ function Peers({ title, name, graph, side }: PeersProps) {
         {edges.slice(0, CALLS_SHOWN).map((edge) => (
           <li key={edgeKey(edge)} className="flex flex-wrap items-center justify-between gap-x-4">
             <PeerName name={edge[side]} edge={edge} graph={graph} />
-            <CallNumbers edge={edge} />
+            <CallNumbers edge={edge} graph={graph} />
           </li>
         ))}
       </ul>

@@ -9,6 +9,8 @@
 mod read;
 mod write;
 
+use std::collections::BTreeSet;
+
 use needle_storage::model::{TraceId, UnixNanos};
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
@@ -51,6 +53,8 @@ struct Section {
 struct StoredEdge<'a> {
     scope: u32,
     kind: EdgeKind,
+    /// The peers that its messages have passed.
+    queues: BTreeSet<u32>,
     #[serde(borrow)]
     total: CallTotal<'a>,
 }

@@ -223,7 +223,7 @@ impl Candidate<'_> {
         let matches = |scope: u32| self.matches[scope as usize];
         let service =
             |scope: u32, edges: &mut Edges| edges.service(&scopes[scope as usize].service);
-        for StoredEdge { scope, kind, total } in taken {
+        for StoredEdge { scope, kind, queues, total } in taken {
             let (callee, is_message) = match kind {
                 EdgeKind::ToScope { scope: other, is_message }
                     if matches(scope) || matches(other) =>
@@ -244,7 +244,8 @@ impl Candidate<'_> {
                 }
             };
             if let (Some(caller), Some(callee)) = (service(scope, edges), callee) {
-                edges.add_total(Pair { caller, callee, is_message }, total);
+                let queues = queues.iter().map(|at| edges.peer(&peers[*at as usize])).collect();
+                edges.add_total(Pair { caller, callee, is_message }, total, queues);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Counts the calls of each section of a rollup.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use indexmap::IndexMap;
 use needle_storage::model::{RecordId, column};
@@ -29,9 +29,17 @@ struct Counter {
     records: (u64, u64),
     /// By the distance from a border, and by the slots of the first and of the last span.
     sections: IndexMap<(i32, u64, u64), Section, ahash::RandomState>,
-    /// By section and scope: the count, the errors and the durations.
-    edges: HashMap<(usize, u32, EdgeKind), (u64, u64, SketchBuilder), ahash::RandomState>,
+    /// By section and scope.
+    edges: HashMap<(usize, u32, EdgeKind), EdgeCounts, ahash::RandomState>,
     traces: Vec<u64>,
+}
+
+#[derive(Default)]
+struct EdgeCounts {
+    calls: u64,
+    errors: u64,
+    sketch: SketchBuilder,
+    queues: BTreeSet<u32>,
 }
 
 /// Adds the files with the calls to those of a rollup.
@@ -101,12 +109,13 @@ impl Counter {
                     (EdgeKind::ToScope { scope: other, is_message }, Some(call))
                 }
             };
-            let (count, errors, sketch) = self.edges.entry((number, own, kind)).or_default();
-            *count += 1;
+            let counts = self.edges.entry((number, own, kind)).or_default();
+            counts.calls += 1;
             if let Some(call) = call {
                 section.calls += 1;
-                *errors += u64::from(call.failed);
-                sketch.add(call.duration_ns);
+                counts.errors += u64::from(call.failed);
+                counts.sketch.add(call.duration_ns);
+                counts.queues.extend(call.queue);
             }
         });
     }
@@ -127,20 +136,22 @@ impl Counter {
         let (scopes, scope_places) = scopes.sorted();
         let (peer_places, section_places) = (places(peers.iter()), places(self.sections.keys()));
         let mut sorted = BTreeMap::new();
-        for ((section, scope, mut kind), (calls, errors, sketch)) in self.edges {
+        for ((section, scope, mut kind), EdgeCounts { calls, errors, sketch, queues }) in self.edges
+        {
             match &mut kind {
                 EdgeKind::ToScope { scope, .. } => *scope = scope_places[*scope as usize],
                 EdgeKind::ToPeer { peer, .. } => *peer = *peer_places.get(*peer as usize)?,
                 EdgeKind::MissingParent | EdgeKind::Unanswered => {}
             }
             let key = (section_places[section], scope_places[scope as usize], kind);
-            sorted.insert(key, (calls, errors, sketch.finish()));
+            let queues = queues.iter().filter_map(|peer| peer_places.get(*peer as usize).copied());
+            sorted.insert(key, (calls, errors, sketch.finish(), BTreeSet::from_iter(queues)));
         }
         let mut edges: Vec<Vec<StoredEdge<'_>>> =
             self.sections.keys().map(|_| Vec::new()).collect();
-        for (&(section, scope, kind), (calls, errors, sketch)) in &sorted {
+        for (&(section, scope, kind), (calls, errors, sketch, queues)) in &sorted {
             let total = CallTotal { calls: *calls, errors: *errors, sketch };
-            edges[section as usize].push(StoredEdge { scope, kind, total });
+            edges[section as usize].push(StoredEdge { scope, kind, queues: queues.clone(), total });
         }
         let mut files = RollupContent::new();
         files.insert(EDGES_FILE.to_owned(), within_limit(encode(&edges), self.slots)?);

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
-import type { GraphEdge, GraphNode } from "../../api";
+import type { GraphAnswer, GraphEdge, GraphNode } from "../../api";
 import { TargetLink } from "../../calls/TargetLink";
 import { ServiceName } from "../../components/Tags";
 import { useOneTabStop } from "../../design/useOneTabStop";
@@ -10,7 +10,13 @@ import { useScope } from "../../scope/ScopeProvider";
 import { CallNumbers, edgeKey } from "../CallNumbers";
 import type { Excerpt } from "./excerpt";
 
-export function CallList({ excerpt, slow }: { excerpt: Excerpt; slow: ReadonlySet<GraphEdge> }) {
+interface CallListProps {
+  graph: GraphAnswer;
+  excerpt: Excerpt;
+  slow: ReadonlySet<GraphEdge>;
+}
+
+export function CallList({ graph, excerpt, slow }: CallListProps) {
   const rows = useOneTabStop<HTMLUListElement>();
   const nodes = new Map(excerpt.nodes.map((node) => [node.service, node]));
   const order = excerpt.edges.toSorted((a, b) => (b.p95_ns ?? -1) - (a.p95_ns ?? -1));
@@ -30,7 +36,7 @@ export function CallList({ excerpt, slow }: { excerpt: Excerpt; slow: ReadonlySe
                 <ServiceName name={edge.callee} inferred={edge.inferred} wraps />
               </span>
             </CalleeLink>
-            <CallNumbers edge={edge} isSlow={slow.has(edge)} />
+            <CallNumbers edge={edge} graph={graph} isSlow={slow.has(edge)} />
           </li>
         ))}
       </ul>

@@ -113,7 +113,7 @@ function Calls({ graph, services }: { graph: GraphAnswer; services: ServiceSumma
             {...{ excerpt, services, focus, slow, onChoose, onMore }}
           />
         )}
-        <CallList excerpt={excerpt} slow={slow} />
+        <CallList graph={graph} excerpt={excerpt} slow={slow} />
       </div>
     </div>
   );
