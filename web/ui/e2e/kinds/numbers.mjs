@@ -86,8 +86,10 @@ export async function table(page, scope) {
   assert.equal(Number(await all.getAttribute("aria-rowcount")), services.size + 2);
   const rows = await cellsOf(all.locator(".table-row"));
   assert.ok(rows.length > 0);
-  for (const [name, , rate, errors, , p95] of rows)
+  for (const [name, , rate, errors, , p95, , requests] of rows) {
     assertService(services, [name, rate, errors, p95]);
+    assertShows(requests, services.get(name).requests, `the requests of ${name}`);
+  }
 }
 
 export async function map(page, scope) {

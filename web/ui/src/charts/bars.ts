@@ -144,7 +144,8 @@ export function describeTimes(from: number, until: number, zone: Zone): string {
 /** "188 records: 3 errors, 9 warnings, 176 spans". */
 export function describeCounts(count: number, layers: Record<Layer, number>): string {
   const parts = LAYERS.filter((layer) => layers[layer] > 0).map(
-    (layer) => `${layers[layer].toLocaleString("en")} ${LAYER_WORDS[layer]}`,
+    (layer) =>
+      `${layers[layer].toLocaleString("en")} ${layers[layer] === 1 ? LAYER_WORDS[layer].replace(/s$/, "") : LAYER_WORDS[layer]}`,
   );
   return `${count.toLocaleString("en")} ${count === 1 ? "record" : "records"}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}`;
 }

@@ -17,7 +17,7 @@ export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: Found
       <Notice tone="info" className="m-2">
         These are background journeys: {WHAT}.{" "}
         {requests !== 0 && (
-          <button type="button" className="link" onClick={() => go({ only: "" })}>
+          <button type="button" className="link underline" onClick={() => go({ only: "" })}>
             List the requests
           </button>
         )}
@@ -28,7 +28,7 @@ export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: Found
     <Notice tone="info" className="m-2">
       Left out: {background ? counted(background, "background journey") : "background journeys"} (
       {WHAT}).{" "}
-      <button type="button" className="link" onClick={() => go({ only: "background" })}>
+      <button type="button" className="link underline" onClick={() => go({ only: "background" })}>
         List {background === 1 ? "it" : "them"}
       </button>
     </Notice>

@@ -17,7 +17,7 @@ export function FirstError({ error, onShow }: { error: JourneyError; onShow: () 
           </span>
           <DataLine text={errorText(error)} className="line-clamp-2" />
         </span>
-        <span className="flex min-w-0 items-center gap-3">
+        <span className="flex min-w-0 items-center gap-x-3 max-sm:flex-wrap">
           <ServiceName name={error.service} />
           {location && (
             <DataLine text={location} className="truncate font-mono text-xs text-muted" />

@@ -31,7 +31,6 @@ export function TimeByService({ head, corrected, focus, onFocus }: TimeByService
   const colorOf = usePartColor();
   const parts = timeParts(head);
   const total = parts.reduce((sum, part) => sum + part.nanos, 0) || 1;
-  const others = parts.length - NAMED;
   return (
     <section aria-label="Where the time went" className="journey-time">
       <h2 className="shrink-0 text-sm text-muted max-sm:hidden">Where the time went</h2>
@@ -58,7 +57,7 @@ export function TimeByService({ head, corrected, focus, onFocus }: TimeByService
         className="button h-7"
         button={
           <>
-            {others > 0 ? `${others} more` : "Details"}
+            {parts.length > NAMED ? `All ${parts.length}` : "Details"}
             <Skewed clock={head.clock} />
             <Icon name="down" size={11} />
           </>

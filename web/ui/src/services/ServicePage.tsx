@@ -15,6 +15,7 @@ import { ALL_TIME } from "../scope/scope";
 import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
+import { counted } from "../text/counted";
 import { describeChange, describeNumbers } from "./format";
 import { Messages } from "./Messages";
 import { Operations } from "./Operations";
@@ -98,10 +99,10 @@ function NoRecords({ isSilent }: { isSilent: boolean }) {
 }
 
 const SOURCES = {
-  server_spans: "Requests are its server spans",
-  entry_spans: "Requests are its entry spans",
-  access_lines: "Requests are its access lines",
-  log_ids: "Requests are the IDs in its logs",
+  server_spans: "its server spans",
+  entry_spans: "its entry spans",
+  access_lines: "its access lines",
+  log_ids: "the IDs in its logs",
 };
 
 const VERSIONS_SHOWN = 5;
@@ -126,7 +127,9 @@ function Summary({ service, q }: ServiceProps) {
         <span className="text-error">{describeChange(service)}</span>
       </p>
       <p className="text-sm text-muted">
-        {service.requests_from ? SOURCES[service.requests_from] : "It has no requests"}
+        {service.requests_from
+          ? `${counted(service.requests, "request")}, counted by ${SOURCES[service.requests_from]}`
+          : "It has no requests"}
         {names.length > 0 && <DataLine text={` · version ${names.join(", ")}`} />}
       </p>
     </section>

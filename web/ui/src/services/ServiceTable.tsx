@@ -23,7 +23,13 @@ export function ServiceTable({ services }: { services: ServiceSummary[] }) {
   return (
     <DataTable
       label="Services"
-      columns={[NAME, CHANGE, ...numberColumns(rateTitle(services), trendOf), LAST_RECORD]}
+      columns={[
+        NAME,
+        CHANGE,
+        ...numberColumns(rateTitle(services), trendOf),
+        REQUESTS,
+        LAST_RECORD,
+      ]}
       rows={services}
       rowKey={(service) => service.name}
       placeKey={`services ${JSON.stringify(search)}`}
@@ -71,6 +77,16 @@ const CHANGE: ServiceColumn = {
       {describeChange(service)}
     </span>
   ),
+};
+
+const REQUESTS: ServiceColumn = {
+  id: "requests",
+  title: "Total requests",
+  width: "104px",
+  numeric: true,
+  wideOnly: true,
+  sortBy: (service) => service.requests,
+  cell: (service) => service.requests.toLocaleString("en"),
 };
 
 const LAST_RECORD: ServiceColumn = {
