@@ -45,7 +45,7 @@ pub struct ErrorGroup {
     pub kind: Option<String>,
     /// The pattern, or for a stack the first line of the newest message.
     pub message: String,
-    /// `message`, with the labels of the spans in place of a name of one word: `POST /pay: 503`.
+    /// `message`, with the labels of the spans in place of their name: `POST /pay: 503`.
     pub title: String,
     /// The innermost frame of the stack.
     #[schema(required)]

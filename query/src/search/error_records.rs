@@ -60,7 +60,7 @@ pub(crate) struct Shape {
     pub(crate) is_error: bool,
     /// Whether they are calls that belong to no request of their service.
     pub(crate) is_background: bool,
-    /// The label of spans whose name is one word, such as `POST`.
+    /// The label of spans, unless it is their name and has several words.
     pub(crate) label: Option<String>,
 }
 
@@ -143,8 +143,8 @@ fn errors_in<'v>(
         };
         let parts = text.each_mut().map(|names| first(names).unwrap_or_default());
         let [.., name, _] = &parts;
-        let is_generic = !name.is_empty() && !name.contains(' ');
-        let label = is_generic.then(|| sources.get(*row as usize).label()).flatten();
+        let label = (!name.is_empty()).then(|| sources.get(*row as usize).label()).flatten();
+        let label = label.filter(|label| label != name || !name.contains(' '));
         let shape = Shape {
             text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
             version: first(&mut version),

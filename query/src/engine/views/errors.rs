@@ -11,7 +11,9 @@ use std::time::Instant;
 
 use needle_sql::{ErrorText, FRAME_START, MemoryCharge, SqlError};
 use needle_storage::model::{Record, RecordId, Tenant};
-use needle_storage::{DerivedRow, LogTemplate, TemplateStats, TimeBuckets, VariableKind, readable};
+use needle_storage::{
+    DerivedRow, LogTemplate, TemplateStats, TimeBuckets, VariableKind, operation_of, readable,
+};
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
@@ -322,7 +324,10 @@ fn described(
                 XxHash3_64::oneshot(format!("{}\n{}", group.service, group.text).as_bytes())
             ),
             kind: text.exception_type().map(str::to_owned),
-            title: group.tally.title(&message, name).unwrap_or_else(|| message.clone()),
+            title: group
+                .tally
+                .title(&message, &operation_of(name))
+                .unwrap_or_else(|| message.clone()),
             message,
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),

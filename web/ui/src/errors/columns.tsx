@@ -78,7 +78,9 @@ export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
       <p className="flex items-center gap-2">
         {group.is_new && <span className="badge">New</span>}
         <span className="truncate">
-          {group.type && <DataLine text={group.type} className="mr-2 font-semibold" />}
+          {group.type && !group.title.endsWith(`: ${group.type}`) && (
+            <DataLine text={group.type} className="mr-2 font-semibold" />
+          )}
           <DataLine text={group.title || (group.type ? "" : "(no message)")} />
         </span>
       </p>
